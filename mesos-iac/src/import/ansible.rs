@@ -11,7 +11,8 @@ use crate::model::{Cluster, Hosts, appliance, host};
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Names of Ansible's connection variables. Each pair names the same setting, and the first name takes precedence.
+/// Names of Ansible's connection variables. Each pair contains two names for one setting. If both are set, the first
+/// name takes precedence.
 const CONNECTION_VARIABLES: [[&str; 2]; 4] = [
     ["ansible_ssh_host", "ansible_host"],
     ["ansible_ssh_user", "ansible_user"],
@@ -39,7 +40,7 @@ pub fn convert(inventory: &Inventory) -> Conversion {
         .collect();
     importer.declare_attributes(&mut members);
     importer.add_groups(&mut members);
-    for arguments in importer.take_common(&mut members.iter_mut().collect::<Vec<_>>()) {
+    for arguments in importer.take_common_settings(&mut members.iter_mut().collect::<Vec<_>>()) {
         importer.program.call("set", arguments.join(", "));
     }
     let mut cluster = Cluster::new(DEFAULT_NAME);
@@ -53,12 +54,12 @@ pub fn convert(inventory: &Inventory) -> Conversion {
             .filter(|member| member.appliance == Some(name))
             .collect();
         let appliance = built!(appliance(name));
-        let code = with_values(appliance.code, importer.take_common(&mut appliance_members));
+        let code = with_values(appliance.code, importer.take_common_settings(&mut appliance_members));
         importer.program.call("appliance", code);
         cluster = cluster.appliance(appliance.value);
     }
     for mut member in members {
-        let values = importer.take_common(&mut [&mut member]);
+        let values = importer.take_common_settings(&mut [&mut member]);
         importer.program.call("hosts", with_values(member.host.code, values));
         cluster = cluster.hosts(member.host.value);
     }
@@ -227,8 +228,8 @@ impl<'a> Importer<'a> {
             .for_each(|(name, of_type)| self.site.declare(name, *of_type));
     }
 
-    /// Declares a boolean attribute that marks the hosts of each group. Skips a non-empty group if all its hosts
-    /// already have the group as their appliance.
+    /// Declares a boolean attribute for each group, and sets it on the group's hosts. A non-empty group gets no
+    /// attribute if it has become the appliance of all its hosts.
     fn add_groups(&mut self, members: &mut [ImportedHost<'a>]) {
         for group in self
             .inventory
@@ -260,7 +261,7 @@ impl<'a> Importer<'a> {
     }
 
     /// Removes the settings that all `members` share, and returns the arguments of `.set(…)` for each removed setting.
-    fn take_common(&mut self, members: &mut [&mut ImportedHost<'a>]) -> Vec<[String; 2]> {
+    fn take_common_settings(&mut self, members: &mut [&mut ImportedHost<'a>]) -> Vec<[String; 2]> {
         let mut common = members
             .first()
             .map(|member| member.settings.clone())

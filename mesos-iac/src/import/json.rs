@@ -19,7 +19,8 @@ pub(super) struct Node {
     /// JSON pointer from the root of the document.
     pub(super) pointer: String,
     pub(super) line: usize,
-    /// The scalar value, or an empty list or object. The items of a list or object are in `children`.
+    /// The value, if it is a scalar. For a list or an object, this is only an empty placeholder, and the items are in
+    /// `children`.
     value: Json,
     pub(super) children: Vec<Self>,
     /// `true` if the value looked like a secret, so the parser replaced it with a placeholder.
@@ -114,7 +115,8 @@ impl Node {
         }
     }
 
-    /// Returns whether any part of the value was converted or recognized as a status field that the server computes.
+    /// Returns whether the importer has handled any part of the value, either by converting it or by marking it as
+    /// status information from the server.
     pub(super) fn is_partly_handled(&self) -> bool {
         self.leaves()
             .iter()

@@ -131,7 +131,8 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
     is_secret_name(name) && !is_setting || !find(value).is_empty()
 }
 
-/// Returns whether a value is a path in a system directory, such as the path of a key.
+/// Returns whether a value is a path below a standard directory such as `/etc`. Such a value may name a key file, but
+/// is not a secret itself.
 fn is_path(value: &str) -> bool {
     ["/etc/", "/home/", "/opt/", "/root/", "/run/", "/usr/", "/var/", "~/."]
         .iter()
@@ -139,8 +140,8 @@ fn is_path(value: &str) -> bool {
         && value.chars().all(|c| c.is_ascii_alphanumeric() || "/._-~".contains(c))
 }
 
-/// Returns whether `value` is not a literal password, but a configuration keyword, a path, a shell variable or an XML
-/// entity.
+/// Returns whether `value` is a configuration keyword, a path, a shell variable or an XML entity, and therefore not a
+/// password.
 fn is_harmless(value: &str) -> bool {
     let entity = value.strip_prefix('&').and_then(|rest| rest.strip_suffix(';'));
     // A password can also start with `$`, so count the value as a shell variable only if it looks like `${name}`,
@@ -189,7 +190,7 @@ pub(super) fn find(text: &str) -> Vec<Range<usize>> {
     merge_overlapping_ranges(found)
 }
 
-/// Returns the range of the indented YAML block after `position`, which is the end of the line that opens the block.
+/// Returns the byte range of an indented YAML block. `position` is the end of the line that opens the block.
 fn find_yaml_block(text: &str, position: usize) -> Range<usize> {
     let indentation = |line: &str| line.len() - line.trim_start().len();
     let (before, after) = text.split_at(position);

@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 #[derive(Clone)]
 pub(super) struct Converted {
     pub(super) value: Value,
-    /// A description of the value that Ansible would read, if it differs from `value`.
+    /// Explanation for a warning, if Ansible would interpret the imported text as something other than `value`.
     pub(super) difference: Option<String>,
 }
 

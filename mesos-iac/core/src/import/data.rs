@@ -112,7 +112,7 @@ impl Data {
         })
     }
 
-    /// Describes the first part of the value that Ansible interprets differently from how it is written, such as
+    /// Finds the first part of the value whose spelling Ansible does not preserve, and returns a message such as
     /// ``Ansible reads `1.10` as 1.1``. Returns `None` if Ansible reads every part as written.
     #[must_use]
     pub fn difference(&self) -> Option<String> {
@@ -137,7 +137,7 @@ impl Data {
         }
     }
 
-    /// Calls `find` for each leaf in nested lists and maps, and returns the first result.
+    /// Calls `find` for each leaf in nested lists and maps, and returns the first result that is not `None`.
     pub(super) fn find_leaf<T>(&self, find: &dyn Fn(&Self) -> Option<T>) -> Option<T> {
         match self {
             Self::List(items) => items.iter().find_map(|item| item.value.find_leaf(find)),

@@ -41,8 +41,9 @@ pub(super) enum Usage {
 
 /// A mapping of imported variables to attributes.
 ///
-/// A variable sets the attribute with the same name, unless [`Mapping::named`] selects another attribute. Each variable
-/// must have an attribute or be ignored, and each host must be in the cluster or be ignored.
+/// A variable sets the attribute with the same name, unless [`Mapping::named`] selects another attribute. A variable
+/// without an attribute is an error, and so is a host that is not in the cluster, unless the mapping ignores that
+/// variable or host.
 #[derive(Debug, Clone)]
 #[must_use = "a mapping has no effect until `.apply_to(cluster)` is called"]
 pub struct Mapping<'a> {
@@ -97,8 +98,8 @@ impl<'a> Mapping<'a> {
         self
     }
 
-    /// Skips variables. In a name, `*` matches any text: `ec2_*`. A wildcard never skips a variable that was passed to
-    /// [`Mapping::named`].
+    /// Excludes the named variables from the import. A name may contain the wildcard `*`, as in `ec2_*`. A wildcard
+    /// never skips a variable that was passed to [`Mapping::named`].
     #[track_caller]
     pub fn ignore<S: AsRef<str>>(mut self, variables: impl IntoIterator<Item = S>) -> Self {
         for name in variables {
@@ -154,7 +155,7 @@ impl<'a> Mapping<'a> {
             warnings: self.warnings.clone(),
         };
         import.register_keys();
-        import.check_names();
+        import.warn_about_unknown_variables();
         for at in self.encrypted_files {
             let problem = invalid(at, "cannot read a file that is encrypted with Ansible Vault")
                 .hint("skip it with `.ignore_encrypted_files()`, and declare its values as secrets in the definition");
@@ -230,7 +231,7 @@ impl<'a> Import<'a> {
 
     /// Warns if the mapping names a variable that no imported file sets. Without this warning, a misspelled name would
     /// go unnoticed when `.ignore(["*"])` skips the real variable.
-    fn check_names(&mut self) {
+    fn warn_about_unknown_variables(&mut self) {
         let variables = self.mapping.sections.iter().flat_map(|section| &section.variables);
         let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect();
         let named = self.mapping.named.iter().map(|(name, specs)| (name, &specs[0].at));
@@ -308,7 +309,7 @@ impl<'a> Import<'a> {
             let is_effective = names.insert(&variable.name);
             let keys = self.attributes_set_by(&variable.name);
             if keys.is_empty() && is_effective {
-                self.check_unused(variable);
+                self.report_unmapped_variable(variable);
             }
             for key in keys {
                 if is_effective && let Some(other) = setters.insert(key.clone(), variable) {
@@ -346,9 +347,9 @@ impl<'a> Import<'a> {
         }
     }
 
-    /// Converts a variable to an assignment of the attribute `key`. `is_effective` is false if another variable
-    /// overrides this variable. Problems are then not reported, because an overridden variable only appears in the
-    /// output of `explain`.
+    /// Converts a variable to an assignment of the attribute `key`. `is_effective` is false if a value with higher
+    /// precedence overrides the variable. In that case, conversion problems are not reported, because an overridden
+    /// value appears only in the output of `explain`.
     fn convert_to_assignment(&mut self, variable: &Variable, key: String, is_effective: bool) -> Option<Assignment> {
         let spec = self.cluster.keys.get(&key)?;
         let result = self
@@ -374,7 +375,7 @@ impl<'a> Import<'a> {
         })
     }
 
-    fn check_unused(&mut self, variable: &'a Variable) {
+    fn report_unmapped_variable(&mut self, variable: &'a Variable) {
         let name = variable.name.as_str();
         let is_address = self
             .mapping

@@ -131,7 +131,8 @@ pub(super) fn declare_host(name: &str, at: &Location) -> Result<Host, Problem> {
     }
 }
 
-/// Collects hosts and their problems, which [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports.
+/// Collects hosts and errors into one `Hosts` value. The errors are reported later, by
+/// [`ClusterBuilder::build`](crate::model::ClusterBuilder::build).
 pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Problem>>) -> Hosts {
     let (mut hosts, mut problems) = (Vec::new(), Problems::new());
     let mut host_problems = Problems::new();
@@ -139,8 +140,8 @@ pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Probl
         match result {
             Ok(mut host) => {
                 for problem in std::mem::take(&mut host.settings.problems) {
-                    // Remove the host name from the problem. An invalid group variable then causes the same problem on
-                    // every host, and that problem is reported only once.
+                    // Remove the host name from the problem, so that an invalid group variable is reported once instead
+                    // of once per host.
                     let problem = problem_or_limit_notice(&host_problems, Problem { host: None, ..problem });
                     host_problems.push(problem.clone());
                     host.settings.problems.push(problem);

@@ -75,7 +75,7 @@ pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
         }
     }
     if let Some((_, root)) = spec.filter(|_| software.has_masters()) {
-        software.mesos_version = read_manifest(&entries, root, repo_name);
+        software.mesos_version = read_mesos_version(&entries, root, repo_name);
     }
 
     if let Some(image) = spec.and_then(|(_, root)| root.take::<String>("templateName")) {
@@ -146,9 +146,9 @@ fn find_cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n 
     entry.get("type")
 }
 
-/// Returns the Mesos version from the manifest entry of the distribution that `spec` names. If `spec` names no
-/// distribution, uses the first entry that provides Mesos. Without a matching entry, uses the version in `spec`.
-fn read_manifest(entries: &[&Node], spec: &Node, repo_name: Option<&str>) -> Option<Version> {
+/// Returns the Mesos version from the first manifest entry that provides Mesos. If `spec` names a distribution,
+/// considers only the entries for that distribution. If no entry matches, returns the version in `spec`.
+fn read_mesos_version(entries: &[&Node], spec: &Node, repo_name: Option<&str>) -> Option<Version> {
     let distro = spec.get("distro");
     let is_selected = |entry: &&&Node| {
         let mut roles = entry.list("packages").iter().flat_map(|package| package.list("roles"));
@@ -264,7 +264,7 @@ impl NodeGroup<'_> {
         number
     }
 
-    fn add_sizes(&self, mut appliance: Built<Appliance>, program: &mut Program) -> Built<Appliance> {
+    fn set_machine_attributes(&self, mut appliance: Built<Appliance>, program: &mut Program) -> Built<Appliance> {
         let node = self.node;
         let preset = field_by_either_name(node, ["instanceType", "instance_type"]).and_then(|field| {
             let parts = self.split_parts(field, program);
@@ -337,7 +337,7 @@ fn add_groups(groups: &[NodeGroup<'_>], software: &Software<'_>, program: &mut P
     for group in groups {
         let roles = group.node.list("roles");
         let appliance = software.add_roles(built!(appliance(group.name.as_str())), roles, program);
-        let appliance = group.add_sizes(appliance, program);
+        let appliance = group.set_machine_attributes(appliance, program);
         program.call("appliance", appliance.code);
         cluster = cluster.appliance(appliance.value);
         for index in 0..group.instances {

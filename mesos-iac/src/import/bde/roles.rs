@@ -40,7 +40,8 @@ pub(super) struct Software<'a> {
     pub(super) roles: BTreeSet<String>,
 }
 
-/// Declares a function `name` in the generated program that returns the value `built`. Returns a call to that function.
+/// Moves the code of `built` into a function `name` of the generated program. Returns the same value, with a call to
+/// that function as its code.
 fn extract_function<T>(name: &str, type_name: &str, built: Built<T>, program: &mut Program) -> Built<T> {
     let function = format!("fn {name}() -> {type_name} {{\n{}\n}}", indent(&built.code.to_string()));
     if !program.declarations.contains(&function) {

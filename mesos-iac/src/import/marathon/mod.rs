@@ -228,8 +228,8 @@ fn convert_dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet
             found.insert(id.as_str());
         }
     }
-    // A running app must keep exactly the same list of dependencies. If the converted list would differ, mark the field
-    // as not converted, so that it is later copied verbatim with `unchecked_json`.
+    // Deploying the generated program must not change the dependency list of a running app. If the converted list would
+    // differ, mark the field as not converted, so that it is later copied verbatim with `unchecked_json`.
     let is_exact = |item: &Node| item.text().is_some_and(|id| found.contains(id.as_str()));
     if let Some(list) = entry
         .node

@@ -18,14 +18,15 @@ macro_rules! optional {
     )+ };
 }
 
-/// Builds an `App` from the valid JSON fields that have a builder method. Dependencies and secrets are converted later.
+/// Builds an `App` from its JSON. Converts only the fields that are valid and for which `App` has a builder method.
+/// Dependencies and secrets are converted later.
 pub(super) fn convert(id: &str, node: &Node, version: Version, is_running: bool) -> Built<App> {
     let mut reader = AppReader {
         node,
         version,
         app: built!(app(id)),
     };
-    reader.read_process();
+    reader.read_command_and_container();
     reader.read_scalars();
     reader.read_ports(is_running);
     reader.read_lists();
@@ -75,7 +76,7 @@ impl AppReader<'_> {
         self.apply(name, |app, list| list.items()?.iter().try_fold(app, add))
     }
 
-    fn read_process(&mut self) {
+    fn read_command_and_container(&mut self) {
         let node = self.node;
         self.apply("cmd", |app, field| Some(call!(app, cmd(field.read::<String>()?))));
         self.apply("args", |app, field| Some(call!(app, args(read_texts(field)?))));
@@ -160,8 +161,8 @@ impl AppReader<'_> {
         });
     }
 
-    /// Marks the legacy list `old` as converted if it only repeats the field `part` of each item in the newer list
-    /// `new`. For example, `ports` usually repeats the field `port` of each item in `portDefinitions`.
+    /// Marks the legacy list `old` as converted if it is redundant. It is redundant if its items equal the `part`
+    /// fields of the items in the list `new`. For example, `ports` usually repeats each `port` of `portDefinitions`.
     fn mark_legacy_list_converted(&self, old: &str, new: &str, part: &str) {
         let parts = self
             .node

@@ -89,8 +89,9 @@ impl ImportedApp<'_> {
                 );
                 self.app = call!(self.app, secret_at(pointer, secret));
             } else if self.is_running && !pointer.starts_with("/env/") && lacks_field(&original, &pointer) {
-                // The converted app has a field that the running app lacks, so remove the field. Marathon would treat
-                // even an explicit default value, such as the network `HOST`, as a change.
+                // The conversion has added a field that the running app lacks, so remove the field again. Marathon
+                // would treat the added field as a change even if it only had the default value, such as the network
+                // `HOST`.
                 self.app = call!(self.app, unchecked_json(pointer, "null"));
             }
         }
@@ -150,7 +151,7 @@ impl ImportedApp<'_> {
     }
 }
 
-/// Returns whether the field at `pointer` is missing or `null` while its parent object exists.
+/// Returns whether the parent object of `pointer` exists, but the field itself is missing or `null`.
 fn lacks_field(json: &Json, pointer: &str) -> bool {
     let parent = pointer.rsplit_once('/').and_then(|(parent, _)| json.pointer(parent));
     parent.is_some_and(Json::is_object) && json.pointer(pointer).is_none_or(Json::is_null)

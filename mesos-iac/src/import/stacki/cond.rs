@@ -75,7 +75,7 @@ impl CondError {
 pub struct Cond {
     pub(super) text: String,
     pub(super) release: Release,
-    /// The parsed expression, in which a dummy value replaces each XML entity. `None` if the condition has a syntax
+    /// The expression, parsed with a dummy value in place of each XML entity. `None` if the condition has a syntax
     /// error.
     pub(super) parsed: Option<Parsed>,
 }
@@ -87,7 +87,7 @@ impl Cond {
     /// # Errors
     /// The condition is not supported, or has a syntax error that is fatal in this release of Stacki.
     pub fn parse(text: &str, release: Release) -> Result<Self, CondError> {
-        let parsed = match syntax::parse(&expand(text, &|_| Some("1".into()))?, release) {
+        let parsed = match syntax::parse(&expand_entities(text, &|_| Some("1".into()))?, release) {
             Err(CondError::Syntax) if release == Release::Stacki5 => None,
             result => Some(result?),
         };
@@ -109,7 +109,7 @@ impl Cond {
         };
         // Parse the text again with the real attribute values, because an entity's value is inserted into the source
         // text and can change its syntax.
-        let parsed = syntax::parse(&expand(&self.text, &attribute)?, self.release);
+        let parsed = syntax::parse(&expand_entities(&self.text, &attribute)?, self.release);
         match parsed.and_then(|parsed| interpreter.holds(&parsed.expr)) {
             Err(CondError::Syntax | CondError::Exception) if self.release == Release::Stacki5 => Ok(false),
             result => result,
@@ -129,7 +129,7 @@ impl Cond {
     }
 }
 
-fn expand(text: &str, attribute: &dyn Fn(&str) -> Option<CondValue>) -> Result<String, CondError> {
+fn expand_entities(text: &str, attribute: &dyn Fn(&str) -> Option<CondValue>) -> Result<String, CondError> {
     let expand = |piece| match piece {
         Piece::Text(text) => Ok(text),
         Piece::Entity(name) => match attribute(&name) {

@@ -61,7 +61,7 @@ struct AttributeUsage {
     /// `true` if a condition uses the attribute's exact value, for example in a comparison, and not only its truth
     /// value.
     is_compared: bool,
-    /// Global value to assume if the tables set no global value although a condition requires a value.
+    /// Default that a condition needs for this attribute. Used only if the tables set no global value.
     fallback: Option<&'static str>,
 }
 
@@ -245,8 +245,8 @@ impl Database {
         }
     }
 
-    /// Supplies a default, a secret or a placeholder for an attribute that no table sets. If a placeholder would affect
-    /// a condition, asks the user to set the attribute instead.
+    /// Sets a default, a secret or a placeholder as the value of an attribute that no table sets. An attribute that a
+    /// condition uses gets no placeholder; instead, a TODO asks the user to set the attribute.
     fn assume_value(&mut self, name: &str, usage: AttributeUsage, program: &mut Program) {
         let is_address = ["_ip", ".ip", "addr", "address"]
             .iter()

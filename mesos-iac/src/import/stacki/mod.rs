@@ -109,8 +109,8 @@ fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database
     Ok(database)
 }
 
-/// Moves each password in a declared file's content into a new secret attribute, and replaces the password with the
-/// entity `&NAME;`.
+/// If `declaration` is a file, declares a secret attribute for each password in the file's content. Replaces each
+/// password with the entity `&NAME;`, where `NAME` is the new attribute.
 fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> Result<(), String> {
     let Spec::File(FileSpec {
         path,
@@ -173,8 +173,8 @@ fn resolve_duplicates(declarations: &mut [&mut Declaration]) {
     }
 }
 
-/// Marks each resource that the command `check` would reject as not converted. Returns the errors that do not belong to
-/// a specific resource.
+/// Excludes a resource from the conversion if the command `check` would reject it. Returns the errors that do not
+/// belong to a specific resource.
 fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &Database) -> Problems {
     loop {
         let mut cluster = Cluster::new(DEFAULT_NAME);

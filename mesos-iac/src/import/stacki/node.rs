@@ -20,7 +20,7 @@ const CONDITIONAL_CODE_REASON: &str = "the surrounding shell code decides whethe
 /// condition.
 const SELECTORS: [&str; 4] = ["arch", "os", "release", "cond"];
 
-/// Conditions of an element and its parents, or the reason why the element is not converted.
+/// Conditions of an XML element and of its ancestors, or the reason why the element cannot be converted.
 type ScopeConditions = Result<Vec<Cond>, String>;
 
 /// A Stacki node XML file, with the resources that it declares and the lines that could not be converted.
@@ -29,7 +29,7 @@ pub(super) struct NodeFile<'a> {
     release: Release,
     pub(super) declarations: Vec<Declaration>,
     line_starts: Vec<usize>,
-    /// Reason why each unconverted line was not converted, keyed by line number.
+    /// Numbers of the lines that could not be converted, each with the reason.
     reasons: BTreeMap<usize, String>,
     remarks: Vec<Range<usize>>,
     secrets: Vec<Range<usize>>,
@@ -87,7 +87,7 @@ impl<'a> NodeFile<'a> {
         self.line_starts.partition_point(|start| *start <= position) + 1
     }
 
-    /// Returns the number of each line that has non-blank text within the byte `range`.
+    /// Returns the line numbers of all non-blank lines in the byte range `range`.
     fn non_blank_line_numbers(&self, range: &Range<usize>) -> Vec<usize> {
         let lines = self.file.text[range.clone()]
             .split('\n')
@@ -318,7 +318,7 @@ impl<'a> NodeFile<'a> {
         self.declare(Spec::File(spec), element.range.clone(), scope, problem.map(Into::into));
     }
 
-    /// Returns the number of the first unconverted line that may change the resource `spec`.
+    /// Finds the first unconverted line whose commands may change the resource `spec`, and returns its line number.
     pub(super) fn find_unconverted_mention(&self, spec: &Spec) -> Option<usize> {
         let continues_path = |c: char| c.is_alphanumeric() || "._-/".contains(c);
         let mentions = |text: &str| match spec {

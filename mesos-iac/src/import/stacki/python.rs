@@ -199,7 +199,7 @@ impl Interpreter<'_> {
         let all = |items: &[Expr]| items.iter().map(|item| self.evaluate(item)).collect::<Result<_>>();
         match expr {
             Expr::Constant(value) => Ok(value.clone()),
-            Expr::Name(name) => self.read(name),
+            Expr::Name(name) => self.read_attribute(name),
             Expr::List(items) => all(items).map(Value::List),
             Expr::Tuple(items) => all(items).map(Value::Tuple),
             Expr::Not(inner) => Ok(Value::Bool(!self.holds(inner)?)),
@@ -221,7 +221,7 @@ impl Interpreter<'_> {
         }
     }
 
-    fn read(&self, name: &str) -> Result<Value> {
+    fn read_attribute(&self, name: &str) -> Result<Value> {
         let escaped = |text: &String| Value::Text(text.replace('.', DOT_PLACEHOLDER));
         Ok(match ((self.attribute)(name), self.release) {
             (None, _) => Value::None,

@@ -90,8 +90,8 @@ impl Spec {
         }
     }
 
-    /// Returns whether this resource overrides every property that is set in `earlier`. Both resources have the same
-    /// ID.
+    /// Returns whether this declaration overrides every property that is set in `earlier`, a previous declaration of
+    /// the same resource.
     pub(super) fn replaces(&self, earlier: &Self) -> bool {
         let (Self::File(new), Self::File(old)) = (self, earlier) else {
             return true;

@@ -92,7 +92,7 @@ impl Builder {
         Ok(index)
     }
 
-    /// Adds the hosts of a pattern such as `web[1:3]:2222`.
+    /// Expands a pattern such as `web[1:3]:2222`, and adds the resulting hosts to `group` with the given variables.
     pub(super) fn add_pattern(
         &mut self,
         group: usize,
@@ -187,8 +187,8 @@ impl Builder {
         if self.hosts.is_empty() {
             let problem =
                 Problem::new(Code::EmptyCluster, "the inventory has no hosts").at("found", self.groups[ALL].at.clone());
-            // Include the first warning in the error, because a skipped key or file is the likely reason why no hosts
-            // were found.
+            // If there are warnings, include the first one in the error. A warning about a skipped key or file probably
+            // explains why no hosts were found.
             return Err(match self.warnings.iter().next() {
                 Some(warning) => Problem {
                     message: format!("{}; {}", problem.message, warning.message),
@@ -231,7 +231,8 @@ impl Builder {
         })
     }
 
-    /// Returns the length of the longest path from `all` to each group. Groups without parents become children of `all`.
+    /// Returns the depth of each group in the hierarchy, which is the length of the longest path from the root group
+    /// `all`. Also makes `all` the parent of each group that has no parent.
     fn compute_depths(&mut self) -> Result<Vec<usize>, Problem> {
         let mut children = vec![Vec::new(); self.groups.len()];
         for (group, parents) in self.parents.iter_mut().enumerate() {

@@ -64,7 +64,8 @@ fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Pr
     }
 }
 
-/// Decides whether to accept or reject a variable that is not mapped to an attribute.
+/// Returns the policy for a variable that is not mapped to an attribute. Supported or irrelevant `ansible_*` settings
+/// are accepted, and all other variables are reported as errors.
 pub(super) fn usage(variable: &Variable) -> Usage {
     let Some(name) = variable.name.strip_prefix("ansible_") else {
         return Usage::Attribute;

@@ -26,7 +26,7 @@ pub(super) fn add_path(builder: &mut Builder, path: &Path) -> Result<(), Problem
             .any(|name| path.ends_with(name));
         !is_reserved && !SKIPPED_EXTENSIONS.contains(&extension(path).as_str())
     };
-    for file in walk(path, 0, &mut is_inventory)? {
+    for file in list_files_recursively(path, 0, &mut is_inventory)? {
         add_source(builder, &Source::read(&file)?)?;
     }
     Ok(())
@@ -69,7 +69,7 @@ pub(super) fn add_source(builder: &mut Builder, source: &Source) -> Result<(), P
     }
 }
 
-/// Adds the `group_vars` and `host_vars` of a directory.
+/// Reads the subdirectories `group_vars` and `host_vars` of `directory`, and adds their variables to the inventory.
 pub(super) fn add_variables(inventory: &mut Inventory, directory: &Path) -> Result<(), Problem> {
     let mut reader = VariableReader {
         warnings: &mut inventory.warnings,
@@ -103,7 +103,7 @@ impl VariableReader<'_> {
         if directory.symlink_metadata().is_err() {
             return Ok(variables);
         }
-        let mut unread = list(&directory)?;
+        let mut unread = list_directory(&directory)?;
         for (index, name) in names.enumerate() {
             let mut paths = VARIABLE_EXTENSIONS
                 .iter()
@@ -122,7 +122,7 @@ impl VariableReader<'_> {
     }
 
     fn read_path(&mut self, path: &Path) -> Result<Vec<Variable>, Problem> {
-        let files = walk(path, 0, &mut |path| {
+        let files = list_files_recursively(path, 0, &mut |path| {
             let extension = extension(path);
             let is_read = extension.is_empty() || !path.is_dir() && VARIABLE_EXTENSIONS.contains(&extension.as_str());
             if !is_read {
@@ -162,25 +162,29 @@ impl VariableReader<'_> {
     }
 }
 
-/// Recursively lists the files below `path` that `is_selected` accepts, sorted by name. If `path` is not a directory,
-/// returns only `path`.
-fn walk(path: &Path, depth: usize, is_selected: &mut dyn FnMut(&Path) -> bool) -> Result<Vec<PathBuf>, Problem> {
+/// Lists the files below `path`, sorted by name. Skips each file and subdirectory that `is_selected` rejects. If `path`
+/// is not a directory, returns only `path`.
+fn list_files_recursively(
+    path: &Path,
+    depth: usize,
+    is_selected: &mut dyn FnMut(&Path) -> bool,
+) -> Result<Vec<PathBuf>, Problem> {
     check_depth(depth, &start_of(path))?;
     let metadata = path.metadata().map_err(|error| unreadable(path, &error))?;
     if !metadata.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
     let mut files = Vec::new();
-    for entry in list(path)? {
+    for entry in list_directory(path)? {
         if is_selected(&entry) {
-            files.extend(walk(&entry, depth + 1, is_selected)?);
+            files.extend(list_files_recursively(&entry, depth + 1, is_selected)?);
         }
     }
     Ok(files)
 }
 
 /// Lists a directory, except for hidden files and editor backups that end in `~`.
-fn list(directory: &Path) -> Result<BTreeSet<PathBuf>, Problem> {
+fn list_directory(directory: &Path) -> Result<BTreeSet<PathBuf>, Problem> {
     let mut paths = BTreeSet::new();
     for entry in directory.read_dir().map_err(|error| unreadable(directory, &error))? {
         let entry = entry.map_err(|error| unreadable(directory, &error))?;

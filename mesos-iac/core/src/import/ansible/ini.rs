@@ -39,7 +39,7 @@ pub(super) fn add(builder: &mut Builder, source: &Source) -> Result<(), Problem>
             Section::Variables => add_variable(builder, group, line, &at)?,
             Section::Children => {
                 let (name, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
-                if !is_group_name(name) || !is_line_end(rest) {
+                if !is_group_name(name) || !is_empty_or_comment(rest) {
                     return Err(invalid(&at, "invalid child group: expected one group name")
                         .hint("list hosts in a section without `:children`"));
                 }
@@ -64,7 +64,7 @@ fn is_group_name(name: &str) -> bool {
     !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || c == ':' || c == ']')
 }
 
-fn is_line_end(rest: &str) -> bool {
+fn is_empty_or_comment(rest: &str) -> bool {
     rest.is_empty() || rest.trim_start().starts_with('#')
 }
 
@@ -81,7 +81,7 @@ fn parse_header<'a>(line: &'a str, at: &Location) -> Result<Option<(&'a str, Sec
         )
     };
     let (title, rest) = line.split_once(']').ok_or_else(problem)?;
-    if !is_line_end(rest) {
+    if !is_empty_or_comment(rest) {
         return match rest.trim_start().starts_with(';') {
             true => Err(problem().hint("start a comment after a header with `#`")),
             false => Ok(None),

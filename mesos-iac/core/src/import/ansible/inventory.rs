@@ -54,8 +54,8 @@ pub struct InventoryGroup {
 }
 
 impl Inventory {
-    /// Declares the hosts of a group and of its child groups, and applies their connection variables. Use
-    /// [`Inventory::attributes`] to import all other variables.
+    /// Declares the hosts of a group and of its child groups, and applies connection variables such as `ansible_user`
+    /// to the hosts. Use [`Inventory::attributes`] to import all other variables.
     ///
     /// Names of groups and hosts can be combined: `web:db` is the union, `web:&staging` the intersection, and `web:!web-3`
     /// the difference. [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports unknown names.
@@ -136,7 +136,8 @@ impl Inventory {
         group.members.iter().filter_map(|index| self.hosts.get(*index))
     }
 
-    /// Returns the groups of a host and their ancestors except `all`, from lowest to highest precedence.
+    /// Returns all groups that contain the host directly or indirectly, from lowest to highest precedence. Omits the
+    /// group `all`.
     pub fn groups_of<'a>(&'a self, host: &'a InventoryHost) -> impl Iterator<Item = &'a InventoryGroup> {
         host.groups.iter().filter_map(|index| self.groups.get(*index))
     }
@@ -149,7 +150,7 @@ impl Inventory {
         group.variables.iter().map(Arc::as_ref).chain(from_files.flatten())
     }
 
-    /// Returns the effective variables of a host by name, as `ansible-inventory --host` does.
+    /// Returns the variables that take effect on a host, keyed by variable name, as `ansible-inventory --host` does.
     #[must_use]
     pub fn variables<'a>(&'a self, host: &'a InventoryHost) -> BTreeMap<&'a str, &'a Variable> {
         self.assignments(host)

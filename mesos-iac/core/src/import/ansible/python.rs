@@ -42,8 +42,8 @@ impl Parser<'_> {
         self.rest = self.rest.trim_start_matches([' ', '\t']);
     }
 
-    /// Consumes `token` if the remaining text starts with it. An empty `token` matches the end of the text or the start
-    /// of a comment.
+    /// Consumes `token` if the remaining text starts with it. Returns whether the token was found. An empty `token`
+    /// matches the end of the text or the start of a comment.
     fn accept(&mut self, token: &str) -> bool {
         self.skip_spaces();
         if token.is_empty() {

@@ -12,7 +12,8 @@ pub(super) fn text(text: &str) -> Data {
     }
 }
 
-/// Converts a map key to its JSON string. Returns `None` for lists and maps, which cannot be keys.
+/// Converts a map key to a string, because JSON allows only strings as keys. Returns `None` for lists and maps, which
+/// cannot be keys.
 pub(super) fn key(key: &Data) -> Option<String> {
     match key.to_json() {
         Json::String(text) => Some(text),
@@ -83,7 +84,7 @@ fn parse_yaml_integer(word: &str) -> Option<Data> {
         [b'0', b'x', _, ..] => (&body[2..], 16),
         [b'0', b'b', _, ..] => (&body[2..], 2),
         [b'0', ..] => (body, 8),
-        _ => return is_base_60(body).then(|| signed_integer(word, parse_base_60(body))),
+        _ => return is_decimal_or_base_60(body).then(|| signed_integer(word, parse_base_60(body))),
     };
     has_only_digits(digits, radix).then(|| signed_integer(word, parse_magnitude(digits, radix)))
 }
@@ -91,7 +92,7 @@ fn parse_yaml_integer(word: &str) -> Option<Data> {
 fn parse_yaml_float(word: &str) -> Option<Data> {
     let (whole, rest) = strip_sign(word).split_once('.')?;
     let (fraction, exponent) = rest.split_once(['e', 'E']).unwrap_or((rest, "+0"));
-    let has_valid_start = is_base_60(whole) || word.starts_with('.') && starts_with_digit(fraction);
+    let has_valid_start = is_decimal_or_base_60(whole) || word.starts_with('.') && starts_with_digit(fraction);
     if !has_valid_start || !has_only_digits(fraction, 10) || !exponent.starts_with(['+', '-']) || exponent.contains('_')
     {
         return None;
@@ -104,7 +105,7 @@ fn parse_yaml_float(word: &str) -> Option<Data> {
 }
 
 /// Returns whether the text is a decimal or base-60 number, such as `12` or `12:30`.
-fn is_base_60(text: &str) -> bool {
+fn is_decimal_or_base_60(text: &str) -> bool {
     let mut parts = text.split(':');
     starts_with_digit(text)
         && parts.next().is_some_and(|first| has_only_digits(first, 10))

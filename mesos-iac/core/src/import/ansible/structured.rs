@@ -66,8 +66,8 @@ fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Pro
     let index = builder.group(&group.name, &group.at);
     for section in read_sections(builder, group)? {
         let members = match section.value {
-            // Accept a single name without a trailing colon, as in `hosts: web-1`. Do not accept text with a space,
-            // which means that YAML has joined several lines of names into one string.
+            // Accept a single name without a trailing colon, as in `hosts: web-1`. Reject text that contains a space,
+            // because such text usually consists of several lines of names that YAML has joined into one string.
             Data::Text(name) if !name.contains([' ', '=']) => vec![Variable::new(name, Data::Null, &section.at)],
             value => entries(value, &format!("`{}`", section.name), &section.at)?,
         };

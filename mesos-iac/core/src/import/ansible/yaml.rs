@@ -178,7 +178,7 @@ fn resolve_scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
 }
 
 fn invalid_tag_error(tag: &str, at: &Location) -> Problem {
-    // Show the tag's name in the error only if it is a standard YAML tag. Any other apparent tag may be an unquoted
+    // Show the tag's name in the error only if it is a standard YAML tag. An unknown tag may really be an unquoted
     // password that starts with `!`.
     const STANDARD: [&str; 12] = [
         "binary",

@@ -38,7 +38,8 @@ impl AttributeTable {
         &self.rows
     }
 
-    /// Returns the `environment` cell of the `global` row, which restricts that row to an environment.
+    /// Returns the `environment` cell of the `global` row. If the cell is set, the row applies only to the hosts in
+    /// that environment.
     #[must_use]
     pub fn environment(&self) -> Option<&str> {
         self.environment.as_deref()

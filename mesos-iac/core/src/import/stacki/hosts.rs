@@ -142,7 +142,8 @@ impl HostTable {
         collect_hosts([Err(problem.at("used", Location::caller()).hint(hint))])
     }
 
-    /// Returns a builder that maps the remaining columns to attributes.
+    /// Returns a builder that maps columns to attributes. The columns `APPLIANCE`, `IP`, `GROUPS` and `COMMENT` need no
+    /// mapping.
     pub fn attributes(&self) -> Mapping<'_> {
         self.mapping(self.hosts.iter())
     }
@@ -262,8 +263,8 @@ fn interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<Variable>
         }
     }
     if defaults.is_empty() {
-        // Fall back to the interface on the network `private`. Stacki 1.0 has no column `DEFAULT`, and takes a host's
-        // address from that network.
+        // No interface is marked as the default, so use the interface on the network `private`. Stacki 1.0 has no
+        // column `DEFAULT`, and takes a host's address from that network.
         defaults.extend(
             (0..interfaces.len()).filter(|index| cell_text(&interfaces[*index].cells, "network") == Some("private")),
         );
