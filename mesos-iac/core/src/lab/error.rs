@@ -31,8 +31,8 @@ pub enum LabError {
     /// A host cannot have its declared address.
     #[error("{0} cannot have the address {1} in the lab: {2}")]
     Address(HostName, IpAddr, String),
-    /// A host (first field) declares an address that another host (second field) already uses, for example after a
-    /// rename.
+    /// A host declares an address that an existing host already uses, for example after a rename. The fields are the
+    /// new host and the existing host.
     #[error("{0} cannot have its address in the lab: {1} has that address")]
     AddressInUse(HostName, HostName),
     /// The host already exists, but was created with a different value for a setting. The second field names that

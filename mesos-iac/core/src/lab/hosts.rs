@@ -131,7 +131,7 @@ impl Lab {
         &self.directory
     }
 
-    /// Returns the file with the private key that all hosts accept.
+    /// Returns the path of the private SSH key for logging in to any host of the lab.
     pub fn key_file(&self) -> PathBuf {
         self.directory.join("controller/id_ed25519")
     }
@@ -141,7 +141,8 @@ impl Lab {
         self.directory.join("known_hosts")
     }
 
-    /// Returns the file for `--inputs` that contains the addresses of all hosts.
+    /// Returns the path of a file that contains the addresses of all hosts, in the format that the option `--inputs`
+    /// reads.
     pub fn inputs_file(&self) -> PathBuf {
         self.directory.join("inputs.toml")
     }
@@ -202,8 +203,8 @@ impl Lab {
             .or_else(|error| self.require_hosts(std::slice::from_ref(host)).and(Err(error)))
     }
 
-    /// Lets a running host set kernel parameters until its next boot. Parameters that would also affect this machine
-    /// are simulated with plain files. Returns the names of the simulated parameters.
+    /// Lets a running host set kernel parameters until its next boot. If setting a parameter would also affect this
+    /// machine, a plain file simulates that parameter. Returns the names of the simulated parameters.
     pub(crate) fn allow_sysctls(&self, host: &HostName, names: &[&str]) -> Result<Vec<String>> {
         let Some(init) = Container::new(self, host).init() else {
             return Ok(Vec::new());
@@ -352,7 +353,7 @@ impl Lab {
     /// # Errors
     /// A host is unknown, or its boot fails.
     pub fn reset(&self, hosts: &[HostName]) -> Result<()> {
-        self.change(hosts, LockedHost::reset)
+        self.change_hosts(hosts, LockedHost::reset)
     }
 
     /// Resets hosts as if they were reinstalled, which also gives them new host keys and machine IDs.
@@ -360,7 +361,7 @@ impl Lab {
     /// # Errors
     /// A host is unknown, or its boot fails.
     pub fn reimage(&self, hosts: &[HostName]) -> Result<()> {
-        self.change(hosts, LockedHost::reimage)
+        self.change_hosts(hosts, LockedHost::reimage)
     }
 
     /// Reboots hosts, and waits for their SSH servers.
@@ -368,7 +369,7 @@ impl Lab {
     /// # Errors
     /// A host is not running, or its boot fails.
     pub fn reboot(&self, hosts: &[HostName]) -> Result<()> {
-        self.change(hosts, LockedHost::reboot)
+        self.change_hosts(hosts, LockedHost::reboot)
     }
 
     /// Stops hosts at once, like a power failure, but without losing written data.
@@ -376,7 +377,7 @@ impl Lab {
     /// # Errors
     /// A host is unknown, or its processes do not end.
     pub fn power_off(&self, hosts: &[HostName]) -> Result<()> {
-        self.change(hosts, |host| host.container.power_off())
+        self.change_hosts(hosts, |host| host.container.power_off())
     }
 
     /// Boots hosts that are off.
@@ -384,7 +385,7 @@ impl Lab {
     /// # Errors
     /// A host is unknown, or its boot fails.
     pub fn start(&self, hosts: &[HostName]) -> Result<()> {
-        self.change(hosts, LockedHost::start)
+        self.change_hosts(hosts, LockedHost::start)
     }
 
     /// Replaces the SSH host keys of running hosts.
@@ -392,7 +393,7 @@ impl Lab {
     /// # Errors
     /// A host is not running, or its SSH server does not restart.
     pub fn rekey(&self, hosts: &[HostName]) -> Result<()> {
-        self.change(hosts, LockedHost::rekey)
+        self.change_hosts(hosts, LockedHost::rekey)
     }
 
     /// Connects hosts to the network, or disconnects them so that their packets are lost silently.
@@ -400,7 +401,7 @@ impl Lab {
     /// # Errors
     /// A host is unknown.
     pub fn set_connected(&self, hosts: &[HostName], is_connected: bool) -> Result<()> {
-        self.change(hosts, |host| host.set_connected(is_connected))
+        self.change_hosts(hosts, |host| host.set_connected(is_connected))
     }
 
     /// Creates the login key, unless it exists. [`Lab::up`] also does this.
@@ -441,7 +442,7 @@ impl Lab {
         unknown.map_or(Ok(()), |name| Err(LabError::UnknownHost(name.clone())))
     }
 
-    fn change<'l>(
+    fn change_hosts<'l>(
         &'l self,
         hosts: &'l [HostName],
         change: impl Fn(&LockedHost<'l>) -> Result<()> + Sync,

@@ -51,9 +51,9 @@ impl Destination {
         parsed.ok_or_else(|| LabError::invalid(format!("server {text:?}"), "expected HOST or HOST:PORT"))
     }
 
-    /// Returns the servers to allow for downloads from an HTTP or HTTPS URL. Omits loopback and link-local addresses.
-    /// The proxy runs outside the lab, so such an address would reach this machine or its network instead of the lab
-    /// host.
+    /// Returns the destinations that the proxy must allow so that hosts can download from an HTTP or HTTPS URL. Omits
+    /// loopback and link-local addresses: the proxy runs outside the lab, so it would connect to this machine or its
+    /// network instead of the lab host.
     pub fn for_downloads(url: &str) -> BTreeSet<Self> {
         let mut servers = Url::parse(url)
             .and_then(|url| Self::parse_all(url.server).ok())
@@ -181,7 +181,8 @@ struct Settings {
 }
 
 impl Settings {
-    /// Reads the settings. If they are missing or unreadable, all downloads are denied.
+    /// Reads the settings file. If the file is missing or unreadable, returns default settings, which deny all
+    /// downloads.
     fn read(directory: &Path) -> Self {
         let json = std::fs::read(directory.join(SETTINGS_FILE)).unwrap_or_default();
         let settings = serde_json::from_slice::<Self>(&json)
@@ -433,7 +434,7 @@ fn handle_request(mut client: &TcpStream, directory: &Path) -> io::Result<()> {
                     .open(directory.join(LOG_FILE))?;
                 log.write_all(format!("{error}\n").as_bytes())?;
             }
-            // Put the reason in the status line, because package managers do not show the body.
+            // Put the error message in the HTTP status line, because package managers do not show the response body.
             let status = if is_denied { 403 } else { 502 };
             client.write_all(
                 format!("HTTP/1.1 {status} {error}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n").as_bytes(),

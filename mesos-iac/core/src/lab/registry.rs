@@ -24,7 +24,7 @@ pub struct Member {
     pub name: HostName,
     /// Declared address. Without one, the lab assigns an address.
     pub address: Option<IpAddr>,
-    /// Other names and addresses of the real host that this lab host simulates, taken from the definition.
+    /// Additional names and addresses that the definition gives to the real host, which this lab host simulates.
     pub aliases: BTreeSet<String>,
 }
 
@@ -225,7 +225,7 @@ impl Registry {
                 return reject(&format!("{other} has that address"));
             }
         }
-        // Drop the entry of a host that has only reserved its address, if another host now declares that address.
+        // Cancel each address reservation for which no host exists, if another host now declares the reserved address.
         self.entries
             .retain(|name, entry| owners.get(&entry.address).is_none_or(|owner| owner == name));
         let taken: BTreeSet<IpAddr> = owners

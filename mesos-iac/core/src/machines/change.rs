@@ -54,7 +54,7 @@ impl<'c> Change<'c> {
             .collect();
         let mut changes = Self::for_providers(cluster, store, &remaining)?;
         changes.retain(|change| !change.request.removed.is_empty());
-        // Reject `terminate` if an earlier `launch` did not finish creating a machine that is to be kept. The provider
+        // Reject `terminate` if one of the remaining machines is incomplete after an interrupted `launch`. The provider
         // would otherwise create that machine during `terminate`.
         let unfinished: Vec<&HostName> = changes.iter().flat_map(|change| &change.request.added).collect();
         if !unfinished.is_empty() {
@@ -186,7 +186,7 @@ impl<'c> Change<'c> {
 }
 
 /// Compares the desired `machine` with its `record`, and rejects changes that would replace a machine that is already
-/// in use. For such a machine, also restores the original user and login keys in `machine`.
+/// in use. If the machine is in use, also copies the login user and the login keys from `record` to `machine`.
 fn reconcile_with_record(machine: &mut MachineSpec, record: &Record) -> Result<()> {
     if machine.provider != record.spec.provider {
         return Err(immutable_property_error(machine, "provider"));

@@ -85,7 +85,8 @@ pub(crate) struct FirstContact {
     pub(crate) tasks: Vec<HostTask>,
     pub(crate) options: FleetOptions,
     pub(crate) access: Access,
-    /// Machines whose key was installed in this run. Retries skip that step, so that sshd is not reloaded each time.
+    /// Machines on which this run has installed the new host key. Retries skip `Step::Install` for these machines, so
+    /// that sshd is not reloaded each time.
     pub(crate) installed: std::collections::BTreeSet<HostName>,
 }
 
@@ -93,7 +94,8 @@ pub(crate) struct FirstContact {
 type HostKeyResult = std::result::Result<Fingerprint, Obstacle>;
 
 impl FirstContact {
-    /// Tries the remaining steps once on each machine. Keeps only the tasks for which another attempt may succeed.
+    /// Tries the remaining steps of the key replacement once on each machine. Afterwards, `tasks` contains only the
+    /// machines that failed and are worth retrying.
     pub(crate) fn attempt(&mut self, store: &mut Store) -> Result<BTreeMap<HostName, HostKeyResult>> {
         let mut outcomes = BTreeMap::new();
         for step in [Step::Generate, Step::Install, Step::Verify] {

@@ -97,7 +97,8 @@ impl Heat {
         self
     }
 
-    /// Sets the flavors of the cloud: name, processors and memory in MiB. Defaults to `m1.small` to `m1.xlarge`.
+    /// Sets the flavors that the cloud offers, each as its name, number of processors and memory in MiB. The defaults
+    /// range from `m1.small` to `m1.xlarge`.
     pub fn flavors<N: Into<String>>(mut self, flavors: impl IntoIterator<Item = (N, u32, u32)>) -> Self {
         self.flavors = flavors
             .into_iter()
@@ -269,9 +270,9 @@ impl Provider for Heat {
         let (name, applied) = (self.stack_name(request), read_applied_template(request)?);
         let stack = self.find_stack(request)?;
         if stack.is_none() && !applied.is_null() {
-            // If the stack is missing, fail instead of assuming that it was deleted. The credentials may belong to
-            // another OpenStack project, and `terminate` would then drop the records of machines that are still
-            // running.
+            // If the stack is missing, fail instead of assuming that it was deleted. The user may only have selected
+            // the wrong OpenStack project. If the stack counted as deleted, `terminate` would drop the records of
+            // machines that are still running.
             let file = request.directory.join(APPLIED_TEMPLATE);
             return Err(MachineError::invalid(
                 format!("missing stack {name}, which an earlier `launch` created"),

@@ -49,8 +49,8 @@ impl LabHosts {
         self
     }
 
-    /// Returns the shell script `lab.sh`, through which the providers `Lab::here` and `Terraform::lab` create, list and
-    /// remove lab hosts.
+    /// Returns the shell script `lab.sh`. The providers `Lab::here` and `Terraform::lab` run this script to create,
+    /// list and remove lab hosts.
     fn script(&self, request: &Request) -> String {
         format!(
             r#"# usage: sh lab.sh up HOST... | down [HOST...] | list

@@ -106,7 +106,7 @@ impl From<&str> for Network {
     }
 }
 
-/// Validates the optional static network of a provider whose machines the user boots manually. Returns `None` if no
+/// Validates the network settings for machines with static addresses, and returns the subnet. Returns `None` if no
 /// network is set, which means that the machines use DHCP.
 pub(super) fn static_subnet(network: Option<&Network>, request: &Request) -> Result<Option<Subnet>> {
     network.map(|network| network.check(request, 1)).transpose()

@@ -19,9 +19,10 @@ pub type Files = BTreeMap<String, String>;
 /// A backend that creates machines. Passed to [`ClusterBuilder::provider`].
 ///
 /// `launch` and `terminate` write the [files](Self::files), show the [preview](Self::preview), ask for confirmation,
-/// and call [`apply`](Self::apply). After an interruption, they repeat all steps.
+/// and call [`apply`](Self::apply). If a command is run again after an interruption, it repeats all these steps.
 pub trait Provider: Send + Sync + 'static {
-    /// Returns the name that [`Machine::PROVIDER`] selects, such as `heat`.
+    /// Returns the name of the provider, such as `heat`. Hosts select the provider by setting [`Machine::PROVIDER`] to
+    /// this name.
     fn name(&self) -> &str;
 
     /// Generates the input files for the provider's tool, without changing anything. Files in `hosts/NAME/` are deleted
@@ -96,7 +97,7 @@ pub struct Request {
 }
 
 impl Request {
-    /// Iterates over the machines, without their seeds.
+    /// Iterates over the specifications of the machines, without their initial SSH host keys.
     pub fn specs(&self) -> impl Iterator<Item = &MachineSpec> {
         self.machines.iter().map(|(machine, _)| machine)
     }

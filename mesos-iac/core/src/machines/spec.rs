@@ -144,7 +144,8 @@ impl MachineSpec {
         MachineError::invalid(format!("{}: {}", self.name, problem.as_ref()), hint)
     }
 
-    /// Returns the image if the provider accepts it. `expected` describes valid images.
+    /// Returns the machine's image, or an error if the image is missing or `is_valid` rejects it. `expected` describes
+    /// valid images for the error message.
     pub(super) fn checked_image(&self, expected: &str, is_valid: fn(&str) -> bool) -> Result<&str> {
         let problem = match self.image.as_deref() {
             Some(image) if is_valid(image) => return Ok(image),
@@ -185,7 +186,7 @@ impl MachineSpec {
             .find_map(|(name, differs)| differs.then_some(name))
     }
 
-    /// Returns image, size and address on one line.
+    /// Returns a one-line description of the machine, with its image, size and address.
     pub(super) fn summary(&self) -> String {
         let size = || format!("{} CPU, {} MiB", self.cpus, self.memory_mib);
         let mut parts: Vec<String> = self.image.iter().cloned().collect();

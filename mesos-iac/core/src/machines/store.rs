@@ -19,8 +19,8 @@ const FORMAT: u32 = 1;
 const RECORDS_FILE: &str = "machines.json";
 /// Name of the file that contains the random ID of the machine directory. This file also serves as the lock file.
 const ID_FILE: &str = "machines.id";
-/// Name of a marker file that is created whenever the records are saved. Git tracks the records but ignores the marker,
-/// so if only the marker exists, a Git checkout has removed the records.
+/// Name of a marker file that is created whenever the records are saved. Git tracks the records but ignores the marker.
+/// A marker without records therefore shows that the records were lost, for example by switching branches.
 const LAUNCHED_MARKER: &str = "launched";
 
 /// A machine that exists, or that a provider may have started to create.
@@ -121,7 +121,7 @@ impl Store {
             write_private(&ignore_file, &format!("*\n!{RECORDS_FILE}\n"))?;
         }
         if id.is_empty() {
-            id = write_id(lock.file()).map_err(file_error("write", &id_file))?;
+            id = write_random_id(lock.file()).map_err(file_error("write", &id_file))?;
         }
         if directory.join(LAUNCHED_MARKER).exists() && !directory.join(RECORDS_FILE).exists() {
             return Err(MachineError::invalid(
@@ -188,7 +188,7 @@ impl Store {
     }
 
     /// Removes the initial host key, the provider files and the record of a machine. The key is removed first, so that
-    /// a new machine cannot reuse it after an interruption.
+    /// an interruption cannot leave it behind for a later machine with the same name.
     pub(super) fn forget(&mut self, host: &HostName) -> Result<()> {
         remove_directory(&self.seed_directory(host))?;
         match self.records.remove(host) {
@@ -211,7 +211,7 @@ impl Store {
     }
 }
 
-fn write_id(mut file: &File) -> io::Result<String> {
+fn write_random_id(mut file: &File) -> io::Result<String> {
     let id = hex(&crate::random::bytes::<8>()?);
     file.write_all(id.as_bytes())?;
     file.sync_all()?;
@@ -272,8 +272,8 @@ pub(crate) fn with_launched(mut cluster: Cluster, parent: &Path) -> Result<Clust
         .collect();
     for (host, is_declared_in_lab) in cluster.hosts_mut().iter_mut().zip(declared_in_lab) {
         let Some(record) = records.remove(host.name()) else {
-            // If the host's provider is the lab, mark the host as a lab host even before it is launched. Commands then
-            // never connect to a real host that has the lab host's name or address.
+            // If the host's provider is the lab, mark the host as a lab host even before it is launched. Otherwise
+            // commands could connect to a real machine that happens to have the same name or address.
             host.is_launched_in_lab = is_declared_in_lab && !host.is_local();
             continue;
         };

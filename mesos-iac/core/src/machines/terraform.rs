@@ -34,7 +34,7 @@ pub(super) trait Target: Send + Sync + 'static {
         request.user_data()
     }
 
-    /// Returns the addresses after the configuration was applied.
+    /// Returns the addresses of the machines. Called after Terraform has applied the configuration.
     fn addresses(&self, request: &Request, terraform: &Tool<'_>) -> Result<BTreeMap<HostName, Addresses>> {
         match request.machines.is_empty() {
             true => Ok(BTreeMap::new()),
@@ -196,7 +196,8 @@ impl Terraform<Blocks> {
         )
     }
 
-    /// Creates each machine with a module, like [`Terraform::resource`]. A local source must be an absolute path.
+    /// Creates each machine by calling the Terraform module `source`. `arguments` works as in [`Terraform::resource`].
+    /// If the module is local, `source` must be an absolute path.
     pub fn module(
         source: impl Into<String>,
         arguments: impl Fn(&MachineSpec, &str) -> Json + Send + Sync + 'static,
@@ -213,7 +214,8 @@ impl Terraform<Blocks> {
         })
     }
 
-    /// Names the attribute or module output that contains the machine's own address.
+    /// Sets the name of the resource attribute or module output that contains the address of the machine's network
+    /// card.
     pub fn address_from(mut self, attribute: impl Into<String>) -> Self {
         self.target.address = Some(attribute.into());
         self
