@@ -23,7 +23,7 @@ pub struct Allowed {
     pub by: Allowance,
 }
 
-/// An `.allow(…)` is unnecessary: its lint finds nothing.
+/// Lint for an unnecessary `.allow(…)` call, which suppresses no finding.
 pub static UNUSED_ALLOWANCE: Lint = Lint {
     name: "unused-allowance",
     level: Level::Warning,
@@ -31,7 +31,7 @@ pub static UNUSED_ALLOWANCE: Lint = Lint {
     page: include_str!("pages/unused-allowance.md"),
 };
 
-/// Lints that this module reports itself. No [`Rule`] registers them.
+/// Lints that this module reports directly, instead of through a registered [`Rule`].
 pub(super) const LINTS_WITHOUT_RULE: &[&Lint] = &[&UNUSED_ALLOWANCE];
 
 /// Runs all registered rules on a cluster. Findings that the definition allows are returned in a separate list.
@@ -72,7 +72,7 @@ impl Findings {
     #[must_use]
     pub fn errors(&self) -> Problems {
         let mut problems = Problems::new();
-        problems.extend(self.of(Level::Error).map(|finding| finding.problem.clone()));
+        problems.extend(self.with_level(Level::Error).map(|finding| finding.problem.clone()));
         problems
     }
 
@@ -80,11 +80,11 @@ impl Findings {
     #[must_use]
     pub fn warnings(&self) -> Problems {
         let mut problems = Problems::new();
-        problems.extend(self.of(Level::Warning).map(|finding| finding.problem.clone()));
+        problems.extend(self.with_level(Level::Warning).map(|finding| finding.problem.clone()));
         problems
     }
 
-    fn of(&self, level: Level) -> impl Iterator<Item = &Finding> {
+    fn with_level(&self, level: Level) -> impl Iterator<Item = &Finding> {
         self.found.iter().filter(move |finding| finding.lint.level == level)
     }
 
@@ -100,7 +100,8 @@ impl Findings {
 /// The `.allow(…)` calls of a definition, and a record of which ones suppressed a finding.
 struct Allowances<'c> {
     all: Vec<(Option<&'c HostName>, &'c Allowance)>,
-    /// Index into `all` of the first allowance for each lint and host. The host is `None` for cluster-wide allowances.
+    /// Maps each pair of lint and host to the index of its first allowance in `all`. The host is `None` for
+    /// cluster-wide allowances.
     first: HashMap<(*const Lint, Option<&'c HostName>), usize>,
     used: BTreeSet<usize>,
 }

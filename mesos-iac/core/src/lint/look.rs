@@ -193,7 +193,7 @@ impl<'c> LintHost<'c> {
         self.by_path.get(path).map(|index| &self.files[*index])
     }
 
-    /// Returns the files directly in this directory, each with its name.
+    /// Returns the name and the rendered file of each text file in `directory`. Does not search subdirectories.
     pub fn files_in<'a>(&'a self, directory: &'a str) -> impl Iterator<Item = (&'c str, &'a RenderedFile<'c>)> {
         self.files.iter().filter_map(move |file| {
             let name = file.path.strip_prefix(directory)?.strip_prefix('/')?;

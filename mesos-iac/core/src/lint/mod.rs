@@ -53,8 +53,8 @@ pub struct Rule {
 
 inventory::collect!(Rule);
 
-/// Registers a [`Rule`]: its function and the lints that it can report. Without a function, it registers lints that roles
-/// report themselves ([`Cx::report`](crate::Cx::report)).
+/// Registers a [`Rule`]: its function and the lints that it can report. Without a function, registers only the lints,
+/// for roles that report the findings themselves ([`Cx::report`](crate::Cx::report)).
 ///
 /// ```
 /// use mesos_iac::lint::{Level, Lint};

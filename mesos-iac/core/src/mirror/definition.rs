@@ -48,7 +48,7 @@ pub struct Mirror {
 
 /// The place from which a host gets the packages of a mirror.
 enum PackageOrigin<'w> {
-    /// The host serves the mirror, so it stores the packages of all formats.
+    /// The host is the mirror's server, and therefore stores both the deb and the rpm packages.
     Serving,
     /// The host has no server or URL to download from, so it stores the packages of its own format (deb or rpm)
     /// locally.
@@ -272,7 +272,8 @@ impl Mirror {
             .option("priority", "1")
             .option("index_digest", &digest);
         if let Some(url) = url.filter(|_| uses_zypper) {
-            // Add the server as a second URL. zypper falls back to the server for files that are missing locally.
+            // Add the server as a second base URL. zypper then reads the index from the local directory, and downloads
+            // the packages from the server.
             repository = repository.option("baseurl", url);
         }
         cx.add(repository.after(parts));
@@ -356,8 +357,8 @@ impl Declares for MirrorServer {
             unit_file("mesos-iac-mirror@.service")
                 .unit("Description", "Connection to the package mirrors")
                 .exec_start(command)
-                // Treat exit status 1 as success, so that a client that disconnects does not leave a failed unit
-                // behind.
+                // The server exits with status 1 if a client disconnects early. Treat that status as success, so that
+                // systemd does not keep a failed unit for the connection.
                 .service("SuccessExitStatus", "1")
                 .service("User", USER)
                 .service("StandardInput", "socket")

@@ -94,9 +94,9 @@ fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<L
     })
 }
 
-/// Shortens the file list of each rpm package to the files that other packages might depend on. Keeps paths that start
-/// with `/etc/` or contain `bin/`, which is the convention for rpm indexes, and paths that a dependency in the lock
-/// file names.
+/// Shortens the file list of each rpm package to the files that other packages might depend on. Following the
+/// convention for rpm indexes, keeps the paths that start with `/etc/` or contain `bin/`. Also keeps each path that one
+/// of the `packages` names as a dependency.
 fn shorten_file_lists(packages: &mut [LockedPackage]) {
     let relations = packages.iter().flat_map(|package| &package.relations);
     let dependencies = relations.filter(|(key, _)| *key != FILES).flat_map(|(_, list)| list);

@@ -11,8 +11,8 @@ pub(super) const ORIGIN: &str = "mesos-iac-mirror";
 pub(super) const FILES: &str = "files";
 pub(super) const PREREQUISITES: &str = "requires-before-install";
 
-/// Path and content of the two index files of a repository: the package list, and the file that contains the digest of
-/// that list.
+/// The two index files of a repository, each as its path and content. The first file lists the packages, and the second
+/// file contains the digest of the first.
 pub(super) type Index = [(&'static str, String); 2];
 
 /// Returns the index of a flat apt repository.

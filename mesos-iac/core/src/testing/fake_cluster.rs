@@ -87,7 +87,7 @@ impl FakeCluster {
         self
     }
 
-    /// Selects a resource or `role=NAME` for the next run, like `--only`. Further calls select more.
+    /// Restricts the next run to a resource or to `role=NAME`, like `--only`. Each further call adds to the selection.
     ///
     /// # Panics
     /// Panics if no host has such a resource or role.
@@ -114,13 +114,13 @@ impl FakeCluster {
         self
     }
 
-    /// Lets rolling updates of the next run continue despite this many failed hosts, like `--max-failures`.
+    /// Sets the number of failed hosts that rolling updates tolerate in the next run, like `--max-failures`.
     pub const fn max_failures(&mut self, hosts: usize) -> &mut Self {
         self.settings.turns.max_failures = hosts;
         self
     }
 
-    /// Lets rolling updates of the next run ignore this many unavailable hosts, like `--allow-down`.
+    /// Sets the number of unavailable hosts that rolling updates ignore in the next run, like `--allow-down`.
     pub const fn allow_down(&mut self, hosts: usize) -> &mut Self {
         self.settings.turns.allowed_down = hosts;
         self
@@ -333,7 +333,7 @@ impl FakeRun {
             .collect()
     }
 
-    /// Returns the totals of a host, or `None` if the run applied nothing there.
+    /// Returns the run's summary for a host, or `None` if the run applied nothing on that host.
     #[must_use]
     pub fn summary(&self, host: &str) -> Option<Summary> {
         self.events.iter().find_map(|(name, event)| match event {
@@ -342,7 +342,7 @@ impl FakeRun {
         })
     }
 
-    /// Returns the plan of a host, or `None` if the run made none.
+    /// Returns the plan of a host, or `None` if the run made no plan for that host.
     #[must_use]
     pub fn plan(&self, host: &str) -> Option<&Plan> {
         self.events.iter().find_map(|(name, event)| match event {

@@ -19,8 +19,9 @@ pub struct FakeHost {
 impl FakeHost {
     /// Creates a simulated host for the catalog of `host`, without applying the catalog.
     ///
-    /// The host has the declared properties, the directories that packages provide, and generated values for secrets.
-    /// Downloads succeed without a network, and the archive files that the catalog extracts are present.
+    /// The simulated host has the declared operating system, architecture and address. It also has the directories that
+    /// packages would provide, and a placeholder value for each secret. Downloads succeed without a network, and the
+    /// archive files that the catalog extracts are present.
     #[must_use]
     pub fn new(host: &CompiledHost) -> Self {
         let system = FakeSystem::new();
@@ -68,7 +69,7 @@ impl FakeHost {
                 Effect::Group(name) => system.create_group(&name, None, true),
                 _ => Ok(()),
             };
-            // Ignore errors, because a group may already exist: creating a user also creates its group.
+            // Ignore errors. A group may already exist, because creating a user also creates the user's group.
             drop(created);
         }
         Self::with_system(system)

@@ -191,7 +191,8 @@ fn find_missing_parents<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> {
     missing.collect()
 }
 
-/// Returns the resources that an explicit dependency orders before the resource that creates their parent directory.
+/// Returns the resources that are applied before their parent directory is created, because an explicit dependency
+/// forces that order.
 fn find_parents_created_late<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c AbsPath, &'c DroppedEdge)> {
     let directories = host.provenance().dropped.iter();
     let directories = directories.filter(|dropped| dropped.edge.because == Reason::Directory);
@@ -199,13 +200,13 @@ fn find_parents_created_late<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c Abs
     let late = directories.filter_map(|dropped| {
         let (entry, directory) = (find(&dropped.of)?, find(&dropped.edge.on)?);
         let (parent, _) = created_path(directory)?;
-        (writes_below(entry, parent) && !is_standard_directory(parent)).then_some((entry, parent, dropped))
+        (creates_path_inside(entry, parent) && !is_standard_directory(parent)).then_some((entry, parent, dropped))
     });
     late.collect()
 }
 
 /// Returns whether the resource creates a path in this directory, and therefore needs the directory to exist.
-fn writes_below(entry: &Entry, directory: &AbsPath) -> bool {
+fn creates_path_inside(entry: &Entry, directory: &AbsPath) -> bool {
     let effects = entry.resource.behavior().effects();
     let below = |effect: &Effect| matches!(effect, Effect::Path(path) if path.is_within(directory));
     !effects.removes && effects.writes.iter().any(below)

@@ -138,7 +138,7 @@ impl NameRule {
         }
     }
 
-    /// Describes the accepted names.
+    /// Returns a hint that describes the accepted file names.
     fn describe(self) -> String {
         let list = |words: &[&str]| {
             let words: Vec<String> = words.iter().map(|word| format!("`{word}`")).collect();
@@ -202,7 +202,8 @@ fn created_files(entry: &Entry) -> Vec<AbsPath> {
     effects.writes.into_iter().filter_map(path).collect()
 }
 
-/// Returns the program that reads a directory, and the names that it accepts.
+/// Returns the program that reads its configuration from `directory`, and the rule for the file names that the program
+/// accepts.
 fn program_for_directory(directory: &AbsPath, host: &LintHost<'_>) -> Option<(&'static str, NameRule)> {
     let directory = directory.as_str();
     // In its drop-in directories, systemd reads only `.conf` files.

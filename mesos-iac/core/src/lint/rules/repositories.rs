@@ -35,7 +35,8 @@ fn check_repositories(cx: &LintCx<'_>) {
         for (id, path, text) in declared.chain(files.filter(|(_, path, _)| is_repository_file(path))) {
             // A local repository needs no signature, because its packages do not cross the network.
             let is_local = text.contains("file:/") && !text.contains("http");
-            // A mirror needs no signature either, because its local index contains the digests of its packages.
+            // A repository that `Mirror` declares needs no signature, because the host verifies each package against a
+            // digest in a local index.
             let is_locked = text.contains(crate::mirror::ROOT);
             let line = text.lines().enumerate().find(|(_, line)| disables_signatures(line));
             if let Some((number, line)) = line.filter(|_| !is_local && !is_locked) {

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn matches_only_whole_words() {
+    fn default_credentials_must_be_whole_words() {
         assert_eq!(
             find_default_credentials("  stats auth admin:admin"),
             Some("admin:admin")

@@ -14,7 +14,8 @@ pub static CONSTANT_TRIGGER: Lint = Lint {
 
 lint_rule!(check_triggers => [&CONSTANT_TRIGGER]);
 
-/// Describes a resource that changes in every run or never, regardless of the host. Returns `None` for other resources.
+/// If a resource always or never counts as changed, returns a phrase for the lint message that states which case
+/// applies. Returns `None` if the result depends on the state of the host.
 fn describe_constant_result(entry: &Entry) -> Option<&'static str> {
     let resource: &dyn Any = &*entry.resource;
     let has_guard = || resource.downcast_ref::<Command>().is_some_and(Command::has_probe);

@@ -95,7 +95,7 @@ fn unit_text(host: &LintHost<'_>, unit: &str) -> Option<UnitText> {
 fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &UnitText) -> Vec<Finding> {
     let (unit, id) = (service.unit(), &entry.id);
     let mut findings = Vec::new();
-    if service.is_enabled() == Some(true) && !text.can_enable() && !is_started_by_others(host, &unit) {
+    if service.is_enabled() == Some(true) && !text.can_enable() && !is_started_by_another_resource(host, &unit) {
         let finding = ENABLED_WITHOUT_INSTALL.finding(format!(
             "{id} is enabled, but nothing starts it at boot: its unit file has no [Install] section"
         ));
@@ -130,9 +130,9 @@ fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &U
     findings
 }
 
-/// Returns whether another declared resource starts the unit, such as a dependent unit, a target's link, or an enabled
-/// socket or path unit.
-fn is_started_by_others(host: &LintHost<'_>, unit: &str) -> bool {
+/// Returns whether another declared resource starts the unit. That resource can be a unit file that depends on the
+/// unit, a link in a `.wants` or `.requires` directory, or an enabled socket or path unit.
+fn is_started_by_another_resource(host: &LintHost<'_>, unit: &str) -> bool {
     const KEYS: [&str; 4] = ["Wants", "Requires", "BindsTo", "Upholds"];
     let is_unit_file = |path: &str| DIRECTORIES.iter().any(|directory| path.starts_with(directory));
     let is_required = host.files().iter().filter(|file| is_unit_file(file.path)).any(|file| {
