@@ -67,7 +67,7 @@ pub struct Captured {
     pub stdout: Vec<u8>,
     /// Standard error, up to the limit.
     pub stderr: Vec<u8>,
-    /// One of the outputs exceeded the limit.
+    /// `true` if standard output or standard error exceeded the limit and was cut off.
     pub truncated: bool,
 }
 
@@ -166,9 +166,9 @@ impl Channel {
         captured
     }
 
-    /// Captures the output of a command that stops when its standard input is closed. Closes the input after
-    /// `time_out`, and then waits for at most `grace` until the command ends. The returned boolean is true if the
-    /// command ended before `time_out`. Returns `None` if the command is still running.
+    /// Captures the output of a command that stops when its standard input is closed. If the command is still running
+    /// after `time_out`, closes its input and waits up to `grace` for the command to end. The returned boolean is true
+    /// if the command ended before `time_out`. Returns `None` if the command has not ended after the grace period.
     ///
     /// # Errors
     /// The same as for [`Exit::wait`].

@@ -352,7 +352,7 @@ pub(super) const NOT_FORWARDED: &str = "the jump host did not forward the connec
 /// Text of [`Attempt::outcome`] if the server accepts a key, but requires another login method in addition.
 pub(super) const KEY_IS_NOT_ENOUGH: &str = "accepted, but the server also requires another login method";
 
-/// Prefix of [`Attempt::with`] for an SSH agent that offers no keys.
+/// Text with which [`Attempt::with`] starts if the SSH agent is unusable or has no keys.
 pub(super) const SSH_AGENT: &str = "the SSH agent at";
 
 fn authentication_hint(user: &str, tried: &[Attempt]) -> String {

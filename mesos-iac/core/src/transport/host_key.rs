@@ -85,7 +85,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn key_contains_its_type() {
+    fn key_type_is_read_from_the_blob() {
         let key = key("ssh-ed25519", 7);
         assert_eq!(key.key_type(), "ssh-ed25519");
         assert_eq!(HostKey::from_blob(key.blob()), Some(key));

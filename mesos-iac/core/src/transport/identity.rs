@@ -21,7 +21,8 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    /// Returns whether a key of the SSH agent is this key, or a certificate for it.
+    /// Returns whether `blob`, a key that the SSH agent lists, is this identity's public key or a certificate for that
+    /// key.
     pub(super) fn has_agent_key(&self, blob: &[u8]) -> bool {
         let public = self.public.as_deref();
         public.is_some_and(|public| public == blob || certifies(blob, public))

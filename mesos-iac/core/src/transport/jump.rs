@@ -25,8 +25,8 @@ use super::target::Target;
 /// not logged in yet (`MaxStartups`).
 const MAX_LOGINS: usize = 6;
 
-/// Identifies a jump host by its position in the chain of hops and its endpoint. The position is needed because an
-/// endpoint that occurs twice in one chain would otherwise wait for its own login permit.
+/// Identifies a jump host by its position in the chain of hops and its endpoint. The position prevents a deadlock: if
+/// one endpoint occurred twice in a chain, the two logins would otherwise compete for the same permits.
 type JumpHost = (usize, String);
 
 /// Concurrency limit and recent results of the logins to one jump host.
@@ -34,7 +34,8 @@ struct Logins {
     permits: Semaphore,
     /// Time of the last successful login.
     succeeded: Cell<Option<Instant>>,
-    /// Time and stage of the last login timeout. A timeout is recorded only if no other login succeeded in the meantime.
+    /// Time and stage of the last login that timed out. A timeout is recorded only if no other login succeeded while
+    /// that login was in progress.
     unanswered: Cell<Option<(Instant, Stage)>>,
 }
 

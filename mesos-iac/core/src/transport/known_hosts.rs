@@ -104,7 +104,7 @@ pub struct HostRecords {
     known_without_port: Vec<Record>,
     revoked: Vec<Record>,
     authority: Option<Place>,
-    /// Name in the first valid entry that lists the host by name instead of by address.
+    /// Host name from the first valid entry that matches the host's name but not its address.
     alias: Option<String>,
     has_address_entry: bool,
     searched: Vec<PathBuf>,
@@ -155,11 +155,13 @@ impl KnownHosts {
                     file: file.clone(),
                     line: index + 1,
                 };
-                records.add(&line, &names, place).map_err(|why| KnownHostsError::Line {
-                    host: target.host.clone(),
-                    place: place(),
-                    why,
-                })?;
+                records
+                    .add_matching_line(&line, &names, place)
+                    .map_err(|why| KnownHostsError::Line {
+                        host: target.host.clone(),
+                        place: place(),
+                        why,
+                    })?;
             }
         }
         Ok(records)
@@ -180,7 +182,12 @@ impl HostRecords {
         }
     }
 
-    fn add(&mut self, line: &Line<'_>, names: &[Name], place: impl Fn() -> Place) -> Result<(), &'static str> {
+    fn add_matching_line(
+        &mut self,
+        line: &Line<'_>,
+        names: &[Name],
+        place: impl Fn() -> Place,
+    ) -> Result<(), &'static str> {
         let matches: Vec<Match> = names.iter().map(|name| line.matches(&name.text)).collect();
         if matches.contains(&Match::Unreadable) {
             return match line.marker {
@@ -229,8 +236,8 @@ impl HostRecords {
 
     /// Checks the key that `target` presents.
     ///
-    /// The key must not be revoked for the host. It must be one of the pinned keys of the target or, if none is pinned,
-    /// one of the known keys of the host.
+    /// A key that is revoked for the host is always rejected. If the target has pinned keys, the key must be one of
+    /// them. Otherwise the known-hosts files must list the key for the host.
     ///
     /// # Errors
     /// A [`HostKeyError`] with the expected keys and their lines.
@@ -536,7 +543,7 @@ mod tests {
     }
 
     #[test]
-    fn accepts_bytes_outside_utf_8() {
+    fn accepts_files_with_invalid_utf_8() {
         let target = target("zk1", "192.0.2.1", 22);
         let mut text = b"\xff\xfe\x00 \xff \xff\n".to_vec();
         text.extend(with_keys("zk1 K1 \u{e9}").into_bytes());

@@ -33,7 +33,7 @@ pub(super) enum Match {
     Unreadable,
 }
 
-/// A line other than a blank line or a comment, with an unparsed key.
+/// An entry of a known-hosts file, split into its marker, its host patterns and its unparsed key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Line<'a> {
     pub(super) marker: Marker,
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn accepts_bytes_outside_utf_8() {
+    fn accepts_lines_with_invalid_utf_8() {
         let line = Line::split(b"\xff\xfe,zk1 ssh-ed25519 AAAA").unwrap();
         assert_eq!(line.matches("zk1"), Match::Yes);
         assert_eq!(line.matches("zk2"), Match::No);

@@ -32,8 +32,8 @@ use super::wire::{Wire, WireHandle};
 /// Time limit for notifying the server when a session is closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Supported host key algorithms in order of preference, each with its key type. Excludes SHA-1, and host certificates,
-/// which this transport cannot verify.
+/// Supported host key algorithms in order of preference, each with its key type. The list omits algorithms that use
+/// SHA-1. It also omits host certificates, because this transport cannot verify them.
 const HOST_KEY_ALGORITHMS: [(&str, &str); 6] = [
     ("ssh-ed25519", "ssh-ed25519"),
     ("ecdsa-sha2-nistp256", "ecdsa-sha2-nistp256"),
@@ -47,8 +47,8 @@ const HOST_KEY_ALGORITHMS: [(&str, &str); 6] = [
 /// several times slower.
 const CIPHERS: &str = "aes256-gcm@openssh.com,aes128-gcm@openssh.com,chacha20-poly1305@openssh.com";
 
-/// An open connection after login. If the session is dropped, the connection stays open until its last channel is
-/// dropped.
+/// An open, authenticated SSH connection that uses libssh2. If the session is dropped, the connection stays open until
+/// its last channel is dropped.
 pub struct Libssh2Session {
     pub(super) session: AsyncSession<Wire>,
     pub(super) wire: WireHandle,
@@ -205,9 +205,10 @@ async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, TransportError> {
 
 /// Connects and verifies the host key.
 ///
-/// A server with several host keys presents the one whose type the client prefers. The client prefers the types in the
-/// known-hosts files. A pinned fingerprint does not reveal the type of its key. So if the presented key is not pinned,
-/// the other types are tried one after the other, each over a new connection.
+/// A server with several host keys presents the one whose type the client prefers, so this function first requests the
+/// types that the known-hosts files list. A pinned fingerprint does not reveal the type of its key. If the target has
+/// pins and the presented key matches none of them, the function therefore tries each remaining key type over a new
+/// connection.
 async fn connect_verified(
     target: &Target,
     records: &HostRecords,

@@ -37,7 +37,8 @@ pub(super) enum Purpose {
     Forward(String, u16),
 }
 
-/// Opens a channel, sends the caller's end to `reply`, and transfers data until the channel is closed.
+/// Returns a future that opens a channel, sends the caller's end to `reply`, and transfers data until the channel is
+/// closed.
 pub(super) fn run(
     session: &Libssh2Session,
     purpose: Purpose,
@@ -141,7 +142,7 @@ struct ChannelDriver {
     channel: RefCell<AsyncChannel<Wire>>,
     /// Locked while a packet is being sent on the channel.
     sending: Mutex<()>,
-    /// The channel is closing. From now on, only the close message may be sent.
+    /// `true` once the channel has started to close. After that, only the close message may be sent.
     closing: Cell<bool>,
     ended: Notify,
 }
@@ -175,15 +176,15 @@ impl ChannelDriver {
                 forward_output(stderr_stream, stderr)
             );
             let status = match first.and(second) {
-                Ok(()) => self.status().await,
+                Ok(()) => self.wait_for_exit_status().await,
                 Err(error) => Err(self.lost_error(&error.to_string())),
             };
             exit.send(status).ok();
-            // Stop `feed`, because the command has ended and reads no more input.
+            // Stop `forward_input`, because the command has ended and reads no more input.
             self.ended.notify_one();
             self.close().await;
         };
-        let work = async { tokio::join!(self.feed(stdin_stream, input), outputs) };
+        let work = async { tokio::join!(self.forward_input(stdin_stream, input), outputs) };
         let close_early = async {
             // Wait until the caller has dropped every handle of the channel.
             abandoned.await.ok();
@@ -213,7 +214,7 @@ impl ChannelDriver {
     }
 
     /// Sends the input of the caller, followed by end-of-file.
-    async fn feed(&self, mut stream: AsyncStream<Wire>, mut input: DuplexStream) {
+    async fn forward_input(&self, mut stream: AsyncStream<Wire>, mut input: DuplexStream) {
         let mut buffer = vec![0; CHUNK];
         loop {
             let length = tokio::select! {
@@ -258,7 +259,7 @@ impl ChannelDriver {
         true
     }
 
-    async fn status(&self) -> Result<ExitStatus, TransportError> {
+    async fn wait_for_exit_status(&self) -> Result<ExitStatus, TransportError> {
         let lost = |error: async_ssh2_lite::Error| self.lost_error(&error_message(&error));
         self.run(async |channel| channel.wait_eof().await).await.map_err(lost)?;
         // Wait for the server to close the channel. If the client closed the channel first, the server would not send

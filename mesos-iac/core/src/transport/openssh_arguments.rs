@@ -109,8 +109,9 @@ fn pinned_keys_command(target: &Target, records: &HostRecords) -> Result<String,
     ))
 }
 
-/// Returns a `KnownHostsCommand` that prints the revoked keys of the host. The client reads the same known-hosts files,
-/// but looks the host up under only one name, so it would miss a key that is revoked under another name.
+/// Returns a `KnownHostsCommand` that prints the revoked keys of the host, or `None` if there are no such keys. `ssh`
+/// reads the known-hosts files itself, but looks the host up under only one name. Without this command, `ssh` would
+/// miss a key that is revoked under another name of the host.
 fn revoked_keys_command(records: &HostRecords) -> Option<String> {
     let script = echo_script("@revoked ", records.revoked().iter());
     (!script.is_empty()).then(|| format!("/bin/sh -c '{script}' sh %f %H"))

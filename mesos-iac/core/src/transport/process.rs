@@ -52,9 +52,9 @@ async fn drive(
                 ended.send_replace(true);
                 status
             },
-            forward(output, ends.stdout),
+            forward_output(output, ends.stdout),
             forward_and_keep_tail(errors, ends.stderr, has_ended.clone()),
-            feed(input, ends.input, has_ended.clone()),
+            forward_input(input, ends.input, has_ended.clone()),
         );
         let status = match status {
             Ok(status) => interpret(status, &tail),
@@ -73,7 +73,7 @@ async fn drive(
     }
 }
 
-async fn feed(pipe: Option<ChildStdin>, mut input: DuplexStream, mut has_ended: watch::Receiver<bool>) {
+async fn forward_input(pipe: Option<ChildStdin>, mut input: DuplexStream, mut has_ended: watch::Receiver<bool>) {
     let Some(mut pipe) = pipe else { return };
     let mut buffer = vec![0; CHUNK];
     loop {
@@ -88,7 +88,7 @@ async fn feed(pipe: Option<ChildStdin>, mut input: DuplexStream, mut has_ended: 
     }
 }
 
-async fn forward(pipe: Option<impl AsyncRead + Unpin>, mut output: OutputSender) {
+async fn forward_output(pipe: Option<impl AsyncRead + Unpin>, mut output: OutputSender) {
     let Some(mut pipe) = pipe else { return };
     let mut buffer = vec![0; CHUNK];
     while let Ok(length @ 1..) = pipe.read(&mut buffer).await {

@@ -65,7 +65,8 @@ impl Route {
         target
     }
 
-    /// Returns the names and the port under which known-hosts files list the host.
+    /// Returns the target to look up in known-hosts files. It differs from the route's own target for a jump host, and
+    /// if `HostKeyAlias` is set.
     #[must_use]
     pub fn known_as(&self) -> Target {
         let mut target = self.target.clone();

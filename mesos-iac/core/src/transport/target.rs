@@ -24,7 +24,7 @@ pub struct Target {
 }
 
 /// Settings that depend on the environment of the controller. The library reads neither environment variables nor the
-/// home directory, so the command line sets these.
+/// home directory, so the command-line interface fills in these settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SshOptions {
     /// Known-hosts files. `trust` appends to the first one. Missing files count as empty.
@@ -49,7 +49,7 @@ pub(super) enum LoginKeys {
     /// The key files and all keys of the SSH agent.
     #[default]
     All,
-    /// Only the keys that the key files identify. The matching private keys may still come from the SSH agent.
+    /// Only the keys of the configured key files. The SSH agent is used only if it holds one of these keys.
     Named,
 }
 

@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn completes_a_last_line_without_line_feed() {
+    fn adds_missing_line_feed_before_the_new_key() {
         let scratch = ScratchDirectory::new("feed");
         let file = scratch.0.join("known_hosts");
         fs::write(&file, "# mine").unwrap();

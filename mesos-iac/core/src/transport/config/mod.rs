@@ -74,11 +74,11 @@ pub struct SshConfig {
     user: LocalUser,
 }
 
-/// A host on a route, before the configuration is applied.
+/// A jump host or the final host of a route, before the settings of `ssh_config` are applied to it.
 struct Hop<'h> {
     target: &'h Target,
-    /// Hosts that precede this one in a `ProxyJump` list. If there are any, this host's own `ProxyJump` setting is
-    /// ignored.
+    /// Jump hosts that come before this host in a `ProxyJump` list, and through which this host is reached. If the list
+    /// is not empty, this host's own `ProxyJump` setting is ignored.
     after: &'h [Target],
     /// Number of hops from this host to the final host. 0 for the final host itself.
     depth: usize,
@@ -172,7 +172,8 @@ impl SshConfig {
         route.key_alias.clone_from(&alias);
         route.jump_name = is_jump_host.then(|| hop.target.address.clone());
         if has_chosen_keys || is_enabled(settings.get(Keyword::IdentitiesOnly))? {
-            // Offer only the named keys, because other keys could use up the login attempts that the server allows.
+            // Offer only the keys of the identity files, because the SSH agent's other keys could use up the login
+            // attempts that the server allows.
             route.keys = LoginKeys::Named;
         }
         if !has_chosen_keys {

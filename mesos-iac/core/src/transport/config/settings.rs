@@ -103,7 +103,8 @@ impl<'c> Settings<'c> {
         self.query.target.user.as_deref().unwrap_or(configured)
     }
 
-    /// Adds the lines of a file. `outer` is the condition of the block that includes the file.
+    /// Adds the lines of a file that apply to the host. For an included file, `outer` is the result of the `Host` or
+    /// `Match` block that contains the `Include` line.
     fn add_file(&mut self, lines: &'c [Line], outer: BlockMatch<'c>) -> Result<(), SshConfigError> {
         let mut applies = outer;
         for line in lines {
@@ -113,19 +114,19 @@ impl<'c> Settings<'c> {
                     let patterns = line.arguments.iter().map(String::as_str);
                     applies = outer.and(BlockMatch::when(matches_patterns(patterns, name, u8::eq)));
                 }
-                Keyword::Match => applies = outer.and(self.evaluate(line)?),
+                Keyword::Match => applies = outer.and(self.evaluate_match_line(line)?),
                 Keyword::Include => {
                     for file in &line.included {
                         self.add_file(file, applies)?;
                     }
                 }
-                _ => self.add(line, applies)?,
+                _ => self.add_line(line, applies)?,
             }
         }
         Ok(())
     }
 
-    fn add(&mut self, line: &'c Line, applies: BlockMatch<'c>) -> Result<(), SshConfigError> {
+    fn add_line(&mut self, line: &'c Line, applies: BlockMatch<'c>) -> Result<(), SshConfigError> {
         let keyword = match line.keyword {
             // Store `ProxyCommand` under `ProxyJump`, because only the first line with either keyword takes effect.
             Keyword::ProxyCommand => Keyword::ProxyJump,
@@ -146,7 +147,7 @@ impl<'c> Settings<'c> {
     }
 
     /// Evaluates the criteria of a `Match` line. Never runs a command.
-    fn evaluate(&mut self, line: &'c Line) -> Result<BlockMatch<'c>, SshConfigError> {
+    fn evaluate_match_line(&mut self, line: &'c Line) -> Result<BlockMatch<'c>, SshConfigError> {
         let mut applies = BlockMatch::Yes;
         let mut words = line.arguments.iter().map(String::as_str).filter(|word| *word != "=");
         while let Some(word) = words.next() {

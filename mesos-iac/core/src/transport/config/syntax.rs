@@ -71,7 +71,7 @@ pub(super) struct Line {
     pub(super) keyword: Keyword,
     pub(super) arguments: Vec<String>,
     pub(super) place: Place,
-    /// Lines of each file that an `Include` names.
+    /// If this is an `Include` line, the lines of each included file. Otherwise empty.
     pub(super) included: Vec<Vec<Self>>,
 }
 
