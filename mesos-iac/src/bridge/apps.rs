@@ -120,7 +120,7 @@ impl Apps {
         Some(tasks)
     }
 
-    /// Removes a service port from `tasks` if HAProxy cannot serve the port, or if the app's labels exclude it.
+    /// Removes from `tasks` each service port that HAProxy cannot serve or that the labels of its app exclude.
     pub(super) fn filter(&self, tasks: &mut Tasks, options: &Options) {
         let apps: BTreeMap<String, &App> = self.apps.iter().map(|app| (app.name(), app)).collect();
         let skipped = &mut tasks.skipped;
@@ -259,7 +259,7 @@ mod tests {
     use super::*;
     use serde_json::{Value as Json, json};
 
-    /// Returns the served ports with their servers, and the reports about ports that are not served.
+    /// Returns two lists: the served ports with their servers, and a message for each skipped port.
     fn list_served_and_skipped_ports(apps: &Json, options: &Options) -> (Vec<String>, Vec<String>) {
         let apps = Apps::parse(&json!({ "apps": apps }).to_string()).unwrap();
         let mut tasks = apps.tasks().unwrap();

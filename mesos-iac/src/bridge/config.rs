@@ -121,8 +121,9 @@ impl BridgeConfig {
     /// Validates the settings of the configuration.
     ///
     /// # Errors
-    /// Describes the first problem: no Marathon, port 0, credentials for an unknown Marathon, an HAProxy older than
-    /// [`HaProxyVersion::OLDEST`], an invalid domain, or a `validate` command without `{}`.
+    /// Returns a message about the first problem found: no Marathon address, port 0, credentials for an unknown
+    /// Marathon, an HAProxy older than [`HaProxyVersion::OLDEST`], an invalid domain, or a `validate` command without
+    /// `{}`.
     pub fn check(&self) -> Result<(), String> {
         if self.marathons.is_empty() {
             return Err("missing Marathon address: expected at least one".to_owned());

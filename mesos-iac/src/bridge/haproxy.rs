@@ -145,7 +145,7 @@ impl Writer<'_> {
         let owners: BTreeMap<String, &ServicePort> = tasks
             .services
             .iter()
-            .filter(|service| label_names(service, names).is_none())
+            .filter(|service| host_names_from_label(service, names).is_none())
             .flat_map(|service| {
                 host_names(service, names, domain)
                     .into_iter()
@@ -156,7 +156,7 @@ impl Writer<'_> {
         // This rule prevents a new app from taking over the traffic of an existing app.
         let mut claims = BTreeMap::<&str, BTreeSet<&str>>::new();
         for service in &tasks.services {
-            for name in label_names(service, names).into_iter().flatten() {
+            for name in host_names_from_label(service, names).into_iter().flatten() {
                 claims.entry(name).or_default().insert(&service.app);
             }
         }
@@ -248,15 +248,16 @@ fn bind_address(address: IpAddr, port: u16) -> String {
     }
 }
 
-/// Returns the host names that a label sets for a service port. Returns `None` without such a label.
-fn label_names<'n>(service: &ServicePort, names: &'n HostNames) -> Option<&'n Vec<String>> {
+/// Returns the host names that a label sets for a service port. Returns `None` if the port has no `HAPROXY_<n>_VHOST`
+/// label.
+fn host_names_from_label<'n>(service: &ServicePort, names: &'n HostNames) -> Option<&'n Vec<String>> {
     names.get(&service.app)?.get(&service.index)
 }
 
 /// Returns the host names of a service port, as listed in its `HAPROXY_<n>_VHOST` label. Without that label, the app's
 /// first port gets the app's default host name, and its other ports get no name.
 fn host_names(service: &ServicePort, names: &HostNames, domain: &str) -> Vec<String> {
-    if let Some(names) = label_names(service, names) {
+    if let Some(names) = host_names_from_label(service, names) {
         return names.clone();
     }
     let default = own_host_name(&service.app, domain).filter(|_| service.index == 0);
@@ -375,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn label_cannot_claim_a_default_name() {
+    fn label_cannot_claim_default_host_of_other_app() {
         // The app `a` is processed before `www`, but its label must not take the default host name of `www`.
         let names = HostNames::from([(
             "a".to_owned(),
@@ -405,7 +406,7 @@ mod tests {
     }
 
     #[test]
-    fn names_cannot_inject_settings() {
+    fn app_and_server_names_cannot_inject_settings() {
         let clean = render_ports(80, "good\t90\th:1\n").text;
         for app in [
             "x\n    server evil 10.6.6.6:1",
@@ -492,7 +493,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_the_host_names_of_a_service_port() {
+    fn limits_the_number_of_host_names_per_port() {
         let many = (0..20_000).map(|number| format!("n{number}.example.com")).collect();
         let names = HostNames::from([("a".to_owned(), BTreeMap::from([(0, many)]))]);
         let rendered = render_host_names("a\t20000\t10.0.0.1:1\n", &names, HaProxyVersion::new(2, 6));

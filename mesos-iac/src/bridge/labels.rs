@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 pub type HostNames = BTreeMap<String, BTreeMap<usize, Vec<String>>>;
 
 /// Parses the host names in Marathon's response to `GET /v2/apps`. The label `HAPROXY_<n>_VHOST` of an app contains the
-/// names of its service port `<n>`, separated by commas. The first service port is 0.
+/// host names for the app's service port with the index `<n>`, separated by commas. Indices start at 0.
 ///
 /// # Errors
 /// The JSON is invalid.
@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_the_host_names_of_a_label() {
+    fn limits_the_number_of_host_names_per_label() {
         let parse = |value: String| {
             let json = serde_json::json!({"apps": [{"id": "/x", "labels": {"HAPROXY_0_VHOST": value}}]});
             parse_labels(&json.to_string()).unwrap()

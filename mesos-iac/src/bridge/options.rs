@@ -42,7 +42,7 @@ pub(crate) struct Options {
     /// Load balancer groups to serve. The bridge serves an app only if its label `HAPROXY_GROUP` lists one of these
     /// groups. If the set is empty, the bridge serves all apps.
     pub(crate) groups: BTreeSet<String>,
-    /// Timeouts that differ from the defaults.
+    /// Timeouts that the definition sets. They override the defaults.
     pub(crate) timeouts: BTreeMap<Timeout, HumanDuration>,
 }
 

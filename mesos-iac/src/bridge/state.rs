@@ -60,7 +60,8 @@ impl State {
 pub(super) struct Lock(#[expect(dead_code, reason = "it is held, and never read")] FileLock);
 
 impl Lock {
-    /// Creates the state directory if necessary, and locks it. Fails at once if another run has the lock.
+    /// Creates the state directory if necessary, and locks the file `lock` in that directory. Fails at once if another
+    /// run has the lock.
     pub(super) fn take(directory: &AbsPath) -> Result<Self, BridgeError> {
         std::fs::DirBuilder::new()
             .recursive(true)

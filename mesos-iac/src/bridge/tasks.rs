@@ -59,12 +59,12 @@ impl fmt::Display for Server {
     }
 }
 
-/// Parses the response of Marathon 0.7 and later to `GET /v2/tasks` with `Accept: text/plain`. Each line is a service port:
-/// the app, the port and its tasks, separated by tabs.
+/// Parses the response of Marathon 0.7 and later to `GET /v2/tasks` with `Accept: text/plain`. Each line describes one
+/// service port and contains the app name, the port number and the addresses of the tasks, separated by tabs.
 ///
-/// Apps without ports have a space instead of the port. They are ignored, as are blank lines. A line with an invalid
-/// app or port is skipped. If a task is invalid, only this task is skipped. [`Tasks::skipped`] reports the skipped
-/// lines and tasks.
+/// The line of an app without ports has a space in place of the port number. The parser ignores such lines and blank
+/// lines. A line with an invalid app or port is skipped. If a task is invalid, only this task is skipped.
+/// [`Tasks::skipped`] reports the skipped lines and tasks.
 ///
 /// ```
 /// use mesos_iac::bridge::parse_tasks;
@@ -172,7 +172,7 @@ fn parse_port(text: &str) -> Option<u16> {
     text.parse().ok().filter(|port| is_number && *port != 0)
 }
 
-/// Parses `HOST:PORT`. IPv6 addresses may have brackets, but Marathon also writes them without.
+/// Parses `HOST:PORT`. Accepts IPv6 addresses with or without brackets, because Marathon writes both forms.
 fn parse_server(text: &str) -> Option<Server> {
     let (host, port) = text.rsplit_once(':')?;
     let port = parse_port(port)?;
