@@ -15,8 +15,8 @@ const STATISTICS_FIELDS: [&str; 5] = [
     "lastError",
 ];
 
-/// Groups of job fields that are managed together. If the definition sets any field of a group, the group's other
-/// fields are removed from the job.
+/// Groups of job fields that are managed together. If the definition sets any field of a group, the group's fields that
+/// the definition omits are removed from the job.
 const FIELD_GROUPS: [&[&str]; 2] = [&["schedule", "scheduleTimeZone", "parents"], &["command", "container"]];
 
 /// URL path prefix of the scheduler API in Chronos 3 and later.

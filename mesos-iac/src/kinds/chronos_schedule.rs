@@ -43,7 +43,8 @@ pub(super) fn is_same_schedule(desired: &str, current: &str, has_time_zone: bool
         return false;
     };
     let is_run = |passed: i64| match period {
-        // Months and years vary in length, so check only that the time of day is the same.
+        // Months and years vary in length, so accept any later date. The time of day must be the same, unless the
+        // period also has hours, minutes or seconds.
         Period {
             months: 1.., seconds, ..
         } => passed >= 0 && (seconds > 0 || passed % DAY == 0),
@@ -143,7 +144,7 @@ struct Period {
 }
 
 impl Period {
-    /// Parses a period such as `P1DT12H`. Returns `None` for a period of 0.
+    /// Parses a period such as `P1DT12H`. Returns `None` if the period is invalid or zero.
     fn parse(text: &str) -> Option<Self> {
         let text = text.strip_prefix('P')?;
         let (date, time) = text.split_once('T').unwrap_or((text, ""));

@@ -63,7 +63,8 @@ impl DaemonApi {
         }
     }
 
-    /// Returns a client for the first address that accepts connections, or the error of the last address.
+    /// Returns a client for the first address that accepts connections. If every address fails, returns the last
+    /// connection error.
     pub(super) fn connect<'s>(&self, system: &'s dyn ReadSystem) -> Result<Client<'s>> {
         if system.is_simulated() {
             return Err(Error::System(SystemError::Unknowable {

@@ -13,7 +13,7 @@ use serde_json::Value as Json;
 const COMPLETE_MAPS: [&str; 3] = ["env", "labels", "secrets"];
 
 /// Fields that the definition replaces completely. Nested values that are missing in the desired value are removed, so
-/// the diff has to show them.
+/// the diff has to show their removal.
 const REPLACED_FIELDS: [&str; 4] = ["container", "healthChecks", "portDefinitions", "readinessChecks"];
 
 /// Nested fields to which the server adds default values, grouped by the name of their parent field. An update keeps
@@ -133,19 +133,19 @@ pub(super) fn keep_current_values(mut desired: Json, current: &Json) -> Json {
     if let Json::Object(fields) = &mut desired {
         for (name, desired) in fields.iter_mut() {
             if let Some(current) = current.get(name).filter(|_| !COMPLETE_MAPS.contains(&name.as_str())) {
-                copy_values(name, desired, current, is_replaced(name));
+                copy_current_values(name, desired, current, is_replaced(name));
             }
         }
     }
     desired
 }
 
-fn copy_values(name: &str, desired: &mut Json, current: &Json, is_replaced: bool) {
+fn copy_current_values(name: &str, desired: &mut Json, current: &Json, is_replaced: bool) {
     match (desired, current) {
         (Json::Object(desired), Json::Object(current)) if !desired.contains_key(SECRET_FIELD) => {
             for (name, desired) in desired.iter_mut() {
                 if let Some(current) = current.get(name) {
-                    copy_values(name, desired, current, is_replaced);
+                    copy_current_values(name, desired, current, is_replaced);
                 }
             }
             let is_server_field = |field: &str| {
@@ -181,7 +181,7 @@ fn copy_values(name: &str, desired: &mut Json, current: &Json, is_replaced: bool
                 .collect();
             for (desired, counterpart) in desired.iter_mut().zip(counterparts) {
                 if let Some(current) = counterpart {
-                    copy_values(name, desired, current, is_replaced);
+                    copy_current_values(name, desired, current, is_replaced);
                 }
             }
         }
@@ -203,8 +203,8 @@ fn is_server_value(parent: &str, name: &str, value: &Json) -> bool {
     is_server_field || is_empty(value) || (name, value.as_str()) == ("path", Some("/"))
 }
 
-/// Returns whether the current value of a field satisfies the desired one. If `is_replaced` is set, any additional
-/// field in the current value is a mismatch, unless the server added that field.
+/// Returns whether the current value of a field matches the desired value. Nested fields that exist only in `current`
+/// are normally ignored. If `is_replaced` is set, they count as a mismatch, unless the server added them.
 fn matches(name: &str, desired: &Json, current: Option<&Json>, is_replaced: bool) -> bool {
     let Some(current) = current else {
         return is_empty(desired);
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn ignores_order_and_duplicates_in_sets() {
+    fn unordered_lists_ignore_order_and_duplicates() {
         let current = json!({
             "healthChecks": [{ "path": "/b", "intervalSeconds": 60 }, { "path": "/a", "intervalSeconds": 5 }],
             "constraints": [["rack", "LIKE", "r."], ["hostname", "UNIQUE"]],
@@ -469,8 +469,8 @@ mod tests {
                 "container": { "portMappings": [{ "containerPort": 80, "servicePort": 10001 }] },
             })
         );
-        // The desired health check with a delay of 5 s must be paired with the current check that has this delay. The
-        // two desired checks without a delay must inherit 6 s from the other current check.
+        // Marathon has two checks, with delays of 5 s and 6 s. The definition claims the first one by setting 5 s, so
+        // its two checks without a delay must inherit 6 s.
         let checks = |checks: Json| json!({ "healthChecks": checks });
         assert_eq!(
             keep_current_values(

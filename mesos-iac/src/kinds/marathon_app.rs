@@ -192,7 +192,7 @@ impl MarathonApp {
         )))
     }
 
-    /// Sends the changes to Marathon. Returns the ID of the resulting deployment.
+    /// Asks Marathon to create, update or delete the app. Returns the ID of the resulting deployment, if there is one.
     fn request_change(&self, system: &dyn System, diff: &Diff) -> Result<Option<String>> {
         let target = format!("/v2/apps{}", self.id);
         let Some(desired) = &self.app else {
@@ -233,16 +233,22 @@ impl MarathonApp {
             let response = self.api.send(system, HttpChange::Put, &target, body.as_bytes())?;
             ("update", response)
         };
-        self.deployment_id(action, &response, system)
+        self.read_deployment_id(action, &response, system)
     }
 
     fn delete(&self, system: &dyn System, target: &str) -> Result<Option<String>> {
         let response = self.api.send(system, HttpChange::Delete, target, b"")?;
-        self.deployment_id("remove", &response, system)
+        self.read_deployment_id("remove", &response, system)
     }
 
-    /// Returns the ID of the deployment that a change has started.
-    fn deployment_id(&self, action: &str, response: &HttpAnswer, system: &dyn ReadSystem) -> Result<Option<String>> {
+    /// Reads the deployment ID from Marathon's response to a change request. Returns an error if Marathon rejected the
+    /// change.
+    fn read_deployment_id(
+        &self,
+        action: &str,
+        response: &HttpAnswer,
+        system: &dyn ReadSystem,
+    ) -> Result<Option<String>> {
         let action = format!("{action} app {}", self.id);
         match response.status {
             200..300 => {
@@ -410,8 +416,8 @@ fn build_complete_update(desired: &Map<String, Json>, current: &Json) -> Json {
     Json::Object(app)
 }
 
-/// Summarizes an app that will be deleted by its number of instances. The diff must not show the app's JSON, which may
-/// contain secrets.
+/// Returns the text that the diff shows for an app that will be deleted, such as `3 instances`. The diff must not show
+/// the app's JSON, which may contain secrets.
 fn summarize_app(app: &Json) -> Shown {
     Shown::Value(match app["instances"].as_u64() {
         Some(1) => "1 instance".to_owned(),

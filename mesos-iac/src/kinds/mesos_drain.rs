@@ -17,7 +17,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 const JOURNAL_PATH: &str = "/var/lib/mesos-iac-mesos-drain.json";
 const JOURNAL_FORMAT: u32 = 1;
 const OPERATOR_API: &str = "/master/api/v1";
-const SCHEDULE: &str = "/master/maintenance/schedule";
+const SCHEDULE_ENDPOINT: &str = "/master/maintenance/schedule";
 
 /// Extra time to wait after the grace period, so that Mesos frameworks can acknowledge that their tasks have ended.
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -53,8 +53,8 @@ pub(crate) struct MesosDrain {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum DrainPhase {
-    /// Waits until the agent is registered with the leading master. This can take a while, because updating the masters
-    /// often triggers a leader election just before the drain.
+    /// Waits until the agent is registered with the leading master. Registration can take a while, because updating the
+    /// masters often triggers a leader election just before the drain.
     AwaitLeader,
     Start,
     AwaitTasks,
@@ -225,7 +225,7 @@ impl MesosDrain {
             let missing = || Error::message("the Mesos agent knows no leading master");
             let host = agent.master_hostname.as_ref().ok_or_else(missing)?;
             let master = DaemonApi::at(host, self.master_port, self.agent.login.clone()).connect(system)?;
-            master.get_json(SCHEDULE).map(|_| master)
+            master.get_json(SCHEDULE_ENDPOINT).map(|_| master)
         };
         // First try the master that the agent reports as the leader. Only if that fails, look for the leader in the
         // metrics of all masters. The metrics endpoint is rate-limited, which would slow down a large batch of hosts.
@@ -253,7 +253,10 @@ impl MesosDrain {
                 Activity::Draining | Activity::Drained => {}
             }
         } else {
-            let (windows, machine) = (read_windows(&self.connect_to_leader(&agent, system)?)?, agent.machine());
+            let (windows, machine) = (
+                read_maintenance_windows(&self.connect_to_leader(&agent, system)?)?,
+                agent.machine(),
+            );
             if !windows.iter().any(|window| machine.is_in(window)) {
                 diff.push("agent", "active", "scheduled for maintenance");
             }
@@ -355,21 +358,21 @@ impl Converge for MesosDrain {
             DrainPhase::AwaitLeader => self
                 .check_start(system)
                 .map(|_| Check::NoChange)
-                .map_err(|error| start_error(&error)),
-            DrainPhase::Start => self.check_start(system).map_err(|error| start_error(&error)),
+                .map_err(|error| add_skip_drain_hint(&error)),
+            DrainPhase::Start => self.check_start(system).map_err(|error| add_skip_drain_hint(&error)),
             DrainPhase::AwaitTasks => self.check_remaining_tasks(system),
             DrainPhase::AwaitMaster => self
                 .check_drain_reported_complete(system)
-                .map_err(|error| end_error(&error)),
+                .map_err(|error| add_manual_end_hint(&error)),
             DrainPhase::End => Self::check_end(system),
         }
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         match self.phase {
-            DrainPhase::Start => self.start(system).map_err(|error| start_error(&error)),
+            DrainPhase::Start => self.start(system).map_err(|error| add_skip_drain_hint(&error)),
             DrainPhase::AwaitLeader | DrainPhase::AwaitTasks | DrainPhase::AwaitMaster => Ok(()),
-            DrainPhase::End => self.end(system).map_err(|error| end_error(&error)),
+            DrainPhase::End => self.end(system).map_err(|error| add_manual_end_hint(&error)),
         }
     }
 
@@ -385,20 +388,20 @@ impl Converge for MesosDrain {
     }
 }
 
-fn start_error(error: &Error) -> Error {
+fn add_skip_drain_hint(error: &Error) -> Error {
     Error::message(format!(
         "{error}; to skip the drain, add `.without_drain()` to the role"
     ))
 }
 
-fn end_error(error: &Error) -> Error {
+fn add_manual_end_hint(error: &Error) -> Error {
     Error::message(format!(
         "{error}; to end the drain yourself, reactivate the agent in Mesos, and delete {JOURNAL_PATH}"
     ))
 }
 
-fn read_windows(leader: &Client<'_>) -> Result<Vec<Json>> {
-    Ok(array_items(&leader.get_json(SCHEDULE)?["windows"]).to_vec())
+fn read_maintenance_windows(leader: &Client<'_>) -> Result<Vec<Json>> {
+    Ok(array_items(&leader.get_json(SCHEDULE_ENDPOINT)?["windows"]).to_vec())
 }
 
 /// Removes the machine from the maintenance window that begins at `start`. Windows with other start times were created
@@ -417,18 +420,19 @@ fn remove_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
 /// Applies an idempotent `edit` to the maintenance schedule, then reads the schedule back, and retries until the
 /// schedule contains the edit.
 ///
-/// Mesos can only replace the whole schedule, so the hosts of a batch may overwrite each other's edits. Each host therefore
-/// reads the schedule again after a random delay that outlasts concurrent requests.
+/// Mesos can only replace the whole schedule, so the hosts of a batch may overwrite each other's edits. To notice a
+/// lost edit, each host waits a random time, long enough for concurrent requests to finish, and then reads the schedule
+/// again.
 fn edit_schedule(leader: &Client<'_>, system: &dyn System, edit: impl Fn(&mut Vec<Json>)) -> Result<()> {
     for attempt in 1..=SCHEDULE_ATTEMPTS {
         let started = Instant::now();
-        let current = read_windows(leader)?;
+        let current = read_maintenance_windows(leader)?;
         let mut edited = current.clone();
         edit(&mut edited);
         if edited == current {
             return Ok(());
         }
-        leader.post(system, SCHEDULE, &json!({"windows": edited}))?;
+        leader.post(system, SCHEDULE_ENDPOINT, &json!({"windows": edited}))?;
         let jitter = Duration::from_millis(RandomState::new().hash_one(attempt) % 250) * attempt;
         std::thread::sleep(SCHEDULE_DELAY + started.elapsed() * 2 + jitter);
     }

@@ -196,7 +196,7 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
 /// Resources that an agent detects if the definition does not configure them for any role.
 const DETECTED_RESOURCES: [&str; 5] = ["cpus", "mem", "disk", "gpus", "ports"];
 
-/// Returns whether `new` includes everything in `old`. For example, a number may grow and a set may gain items.
+/// Returns whether `new` includes everything in `old`, as a larger number or a set with additional items does.
 fn is_addition(old: Option<&Value>, new: Option<&Value>) -> bool {
     match (old, new) {
         (None, _) => true,
@@ -267,8 +267,8 @@ mod tests {
         }
     }
 
-    /// Returns the text and verdict of each change under the additive reconfiguration policy. The texts omit their
-    /// explanation in parentheses.
+    /// Compares two agents under the additive reconfiguration policy. Returns the message and verdict of each change.
+    /// The explanation in parentheses is cut from each message.
     fn changes(old: &AgentDescription, new: &AgentDescription) -> Vec<(String, Verdict)> {
         let changes = reconfiguration(old, new, true);
         let without_additions = reconfiguration(old, new, false);

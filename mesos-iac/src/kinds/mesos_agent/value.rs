@@ -8,7 +8,8 @@ use std::ops::RangeInclusive;
 pub struct Scalar(u64);
 
 impl Scalar {
-    /// Rounds a number to three decimals. Returns `None` if it is negative, NaN or too large (at least 2⁵³ / 1000).
+    /// Creates a scalar by rounding `number` to three decimals. Returns `None` if the number is negative, NaN or too
+    /// large (at least 2⁵³ / 1000).
     #[must_use]
     pub fn new(number: f64) -> Option<Self> {
         let thousandths = (number * 1000.0).round();
