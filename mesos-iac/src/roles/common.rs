@@ -6,7 +6,8 @@ use crate::roles::Version;
 use crate::roles::flags::{CheckedFlag, EnvironmentLine, FlagText, Flags, Program};
 use crate::words::{AbsPath, Secret};
 
-/// Resources that a daemon depends on, such as its package and files. A change of any of them restarts the daemon.
+/// Resources that a daemon depends on, such as its package and files. The daemon restarts when any of these resources
+/// changes.
 #[derive(Default)]
 pub(super) struct Changes(Vec<Dependency>);
 

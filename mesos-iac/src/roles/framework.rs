@@ -26,7 +26,7 @@ pub(super) struct Placement {
 }
 
 impl Placement {
-    /// Creates the settings for an installation from the package `name`, which also contains the systemd unit.
+    /// Creates the settings for an installation from the package `name`. The package must contain the systemd unit.
     pub(super) fn from_package(name: &str) -> Self {
         Self {
             source: Source::packages([name]),
@@ -157,8 +157,8 @@ impl Framework<'_> {
     }
 
     /// Declares the framework's package or archive, Java and the configuration directory. The callback `provides`
-    /// records which paths and users the package creates. The callback can omit the unit and the environment file,
-    /// which are recorded automatically.
+    /// records which paths and users the package creates. The callback need not record the unit and the environment
+    /// file, because this method records them.
     pub(super) fn declare_software(
         &self,
         cx: &mut Cx<'_>,
@@ -171,8 +171,8 @@ impl Framework<'_> {
             None => Some(java::default_package(cx)?),
         };
         if let Some(java) = java {
-            // On rpm hosts that do not use Upstart, order the Java package before the service. Do not add this
-            // dependency on other hosts, because it would change their catalogs and invalidate their saved plans.
+            // On rpm hosts that do not use Upstart, order the Java package before the service. On all other hosts, omit
+            // this ordering, because adding it would change their catalogs and invalidate their saved plans.
             let is_ordered = uses_rpm(cx) && placement.init != Init::Upstart;
             cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
         }

@@ -10,7 +10,7 @@ pub(super) type JavaPackages = ByFamily<Option<String>>;
 /// and Java 8 on rpm hosts.
 ///
 /// # Errors
-/// The distribution has no Java 8.
+/// The host runs an rpm-based distribution that has no Java 8 package.
 pub(super) fn default_package(host: &HostView<'_>) -> Result<String> {
     let name = match (host.family(), os_release(host)) {
         (_, Some(("rhel", 10..) | ("fedora", 42..) | ("photon", 5..))) => {

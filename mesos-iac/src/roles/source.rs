@@ -72,7 +72,7 @@ impl From<YumRepositoryBuilder> for Repository {
 }
 
 impl PartialEq for Source {
-    /// Compares the `Debug` output, because the builders of repositories do not implement `PartialEq`.
+    /// Compares two sources by their `Debug` output, because the repository builders do not implement `PartialEq`.
     fn eq(&self, other: &Self) -> bool {
         format!("{self:?}") == format!("{other:?}")
     }
@@ -237,8 +237,8 @@ impl Source {
     }
 }
 
-/// Handles of the packages or the archive that a [`Source`] declared. Pass the handles to `restart_on` to restart a
-/// service after an upgrade, because mesos-iac prevents package scripts from restarting services.
+/// Handles of the packages or the archive that a [`Source`] declared. mesos-iac prevents package scripts from
+/// restarting services. To restart a service after an upgrade, pass these handles to `restart_on`.
 #[derive(Debug, Clone)]
 pub struct Installed(Vec<Dependency>);
 

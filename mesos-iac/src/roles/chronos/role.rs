@@ -191,8 +191,8 @@ impl Declares for Chronos {
 }
 
 /// Renders the flags for the systemd unit. Returns the content of an environment file that contains the flag values,
-/// and command-line arguments that refer to those variables. The values are kept out of the unit file, because some are
-/// secret and every user can read that file.
+/// and command-line arguments that refer to the variables in that file. The values are kept out of the unit file,
+/// because some values are secret and every user can read unit files.
 ///
 /// # Errors
 /// Returns an error for each flag whose value is invalid in an environment file or on a command line.

@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value as Json};
 
-/// Path of the file, and name of the variable in it, from which a Docker package reads the daemon's options.
+/// File from which a Docker package reads the daemon's options, with the name of the variable that holds them.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OptionsFile {
     pub(super) path: &'static str,

@@ -67,8 +67,8 @@ impl Docker {
         self
     }
 
-    /// Returns an error unless the host uses Red Hat's `docker` package. Among the rpm packages of Docker before 1.12,
-    /// only that package is known to read `/etc/sysconfig/docker`, where the role writes the options.
+    /// Returns an error unless the host uses Red Hat's `docker` package. For Docker before 1.12, the role writes the
+    /// options to `/etc/sysconfig/docker`, and no other rpm package is known to read that file.
     fn require_red_hat_package(&self, cx: &Cx<'_>) -> Result<()> {
         let source = self.source.for_host(cx)?;
         if cx.family() == Some(Family::RedHat) && source.package_names().iter().any(|name| name == "docker") {

@@ -213,7 +213,8 @@ fn resolve_name(known: &Known, name: &str, version: Version) -> Result<ResolvedF
     Err(invalid_flag_error(message).hint(format!("write `{current}`")))
 }
 
-/// Creates the error for a flag name that no version of the program has. The hint suggests a similar name.
+/// Creates the error for a flag name that no version of the program has. If a known flag has a similar name, the hint
+/// suggests that name.
 fn unknown_flag_error(known: &Known, name: &str, version: Version) -> Problem {
     let dashless = name.trim_start_matches('-');
     let bare = dashless.trim_start_matches("no-");
@@ -291,7 +292,7 @@ fn check_value(known: &Known, flag: &ResolvedFlag, written: &Written, version: V
     match written {
         Written::Switch(on) => {
             let on = on != flag.is_inverted;
-            // A switch cannot be turned off if it defaults to `true` and has no negating flag.
+            // In Marathon and Chronos, a switch cannot be turned off if it defaults to `true` and has no negating flag.
             let is_impossible = known.dialect == Dialect::Scallop
                 && !on
                 && facts.negating_flag_in(version).is_none()

@@ -120,8 +120,8 @@ impl CheckedFlag {
     }
 
     /// Renders the flag as command-line arguments. Mesos uses `--name=value`, `--name` and `--no-name`. Marathon and
-    /// Chronos use `--name value` and `--name`. A switch that is turned off yields no arguments if the program has no
-    /// flag to turn it off; the switch is then off by default.
+    /// Chronos use `--name value` and `--name`. Some switches are off by default and have no negating flag. Setting
+    /// such a switch to `false` yields no arguments.
     ///
     /// # Errors
     /// The value is a secret, which the process list would show to every user, or the command-line syntax cannot
@@ -158,8 +158,8 @@ impl CheckedFlag {
         }
     }
 
-    /// Renders the flag as a file for a flag directory, such as `/etc/mesos-master`. Returns `None` if no file is
-    /// needed, because the flag is a switch that is turned off and the program has no flag to turn it off.
+    /// Renders the flag as a file for a flag directory, such as `/etc/mesos-master`. Returns `None` for a switch that
+    /// is set to `false` and has no negating flag, because such a switch is off by default.
     ///
     /// # Errors
     /// The value ends with a newline, which the init scripts remove, or contains a NUL byte.
@@ -184,8 +184,8 @@ impl CheckedFlag {
         Ok(Some(FlagFile { name, content }))
     }
 
-    /// Renders the flag as the environment variable `MESOS_NAME` or `MARATHON_NAME`. Returns `None` if no variable is
-    /// needed, because the flag is a switch that is turned off and the program has no flag to turn it off.
+    /// Renders the flag as the environment variable `MESOS_NAME` or `MARATHON_NAME`. Returns `None` for a switch that
+    /// is set to `false` and has no negating flag, because such a switch is off by default.
     ///
     /// # Errors
     /// The program reads no flags from its environment, or an environment file cannot express the value.

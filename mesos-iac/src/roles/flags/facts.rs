@@ -110,8 +110,8 @@ impl Facts {
         }
     }
 
-    /// Sets the value format of the flag to that of the type `V`. If `V` is an enum of fixed words, those words become
-    /// the flag's allowed values.
+    /// Takes the flag's value format from the type `V`. If `V` is an enum of fixed words, those words become the flag's
+    /// allowed values.
     pub(super) const fn with_type<V: FlagValue>(mut self) -> Self {
         self.form = V::FORM;
         if self.choices.is_empty() && !V::CHOICES.is_empty() {
@@ -164,8 +164,8 @@ impl Facts {
         self
     }
 
-    /// Sets the built-in items of a list flag. If the built-in items contain a `/`, as `cgroups/cpu` does, validation
-    /// accepts an unknown item without a `/` as the name of a Mesos module.
+    /// Sets the built-in items of a list flag. If any of these items contains a `/`, as `cgroups/cpu` does, the flag
+    /// also accepts the names of Mesos modules, which contain no `/`.
     pub(super) const fn members(mut self, members: &'static [&'static str]) -> Self {
         self.members = members;
         self

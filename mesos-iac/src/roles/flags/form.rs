@@ -260,17 +260,17 @@ fn outdated_item_error(item: &str, meaning: ItemMeaning, text: &str) -> FormErro
         ItemMeaning::AliasOf(replacement) => {
             let reason = match item == text {
                 true => format!("{item:?} is deprecated"),
-                false => combined_item_reason(item),
+                false => cannot_combine_message(item),
             };
             FormError::new(reason).suggest(replace_item(text, item, replacement))
         }
-        ItemMeaning::ReplacedBy(_) if item != text => FormError::new(combined_item_reason(item)),
+        ItemMeaning::ReplacedBy(_) if item != text => FormError::new(cannot_combine_message(item)),
         ItemMeaning::ReplacedBy(flag) => FormError::new(format!("{item:?} is deprecated: use `{flag}`")),
         ItemMeaning::Member => FormError::new(format!("{item:?} is deprecated")),
     }
 }
 
-fn combined_item_reason(item: &str) -> String {
+fn cannot_combine_message(item: &str) -> String {
     format!("invalid item {item:?}: it cannot be combined with other items")
 }
 

@@ -183,13 +183,13 @@ impl Bytes {
         Self(bytes)
     }
 
-    /// Creates a size from a number of mebibytes, limited to `u64::MAX` bytes.
+    /// Creates a size from a number of mebibytes. The result saturates at `u64::MAX` bytes.
     #[must_use]
     pub const fn megabytes(megabytes: u64) -> Self {
         Self(megabytes.saturating_mul(1 << 20))
     }
 
-    /// Creates a size from a number of gibibytes, limited to `u64::MAX` bytes.
+    /// Creates a size from a number of gibibytes. The result saturates at `u64::MAX` bytes.
     #[must_use]
     pub const fn gigabytes(gigabytes: u64) -> Self {
         Self(gigabytes.saturating_mul(1 << 30))

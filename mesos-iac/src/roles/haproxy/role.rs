@@ -247,7 +247,8 @@ impl HaProxy {
             reserved_ports,
             output: AbsPath::new(format!("{GENERATED_DIRECTORY}/marathon.cfg"))?,
             validate: CommandLine::new(["/usr/sbin/haproxy", "-c", "-f", HAPROXY_CONFIG, "-f", "{}"])?,
-            // Reload HAProxy only if it is running, so that an HAProxy that an administrator has stopped stays stopped.
+            // Reload HAProxy only if it is running. The bridge must not start HAProxy after an administrator has
+            // stopped it.
             reload: CommandLine::new(["systemctl", reload, "haproxy.service"])?,
             state: AbsPath::new(STATE_DIRECTORY)?,
         };

@@ -53,7 +53,7 @@ fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>
     }
 }
 
-/// The agents that a master accepts.
+/// Kind of Mesos agents that a master accepts, depending on its `--credentials` flag.
 enum AcceptedAgents<'c> {
     /// Only agents without a credential, because the master has no `--credentials`.
     Anonymous,
@@ -83,7 +83,7 @@ pub(super) fn check_agent_credentials(cx: &LintCx<'_>, group: &ClusterDaemons<'_
     }
 }
 
-/// Returns the message and the hint of a finding if a master rejects an agent with this principal.
+/// If `master` would reject an agent that logs in as `principal`, returns the message and the hint for the finding.
 fn explain_rejected_principal(
     host: &LintHost<'_>,
     master: &Mesos<'_>,
@@ -116,7 +116,7 @@ fn explain_rejected_principal(
     }
 }
 
-/// Returns the message and the hint of a finding if a master rejects agents without a credential.
+/// If `master` rejects agents that have no credential, returns the message and the hint for the finding.
 fn explain_missing_credential(host: &LintHost<'_>, master: &Mesos<'_>) -> Option<(String, &'static str)> {
     let setting = master.get("authenticate_agents")?;
     matches!(setting.value.trim(), "true" | "1").then(|| {
@@ -150,7 +150,8 @@ fn accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<Accept
     Some(AcceptedAgents::Principals(principals, setting.clone()))
 }
 
-/// Returns the principal in the credential of an agent.
+/// Reads the principal from the file that an agent's `--credential` flag names. Returns `None` if the content of the
+/// file is unknown or invalid.
 fn read_principal(host: &LintHost<'_>, credential: &Setting<'_>) -> Option<String> {
     let text = file_content(host, credential)?;
     match text.trim_start().starts_with('{') {

@@ -46,7 +46,8 @@ fn check_firewalls(cx: &LintCx<'_>) {
             })
         };
         // Report a stopped firewall service only if no other firewall replaces it.
-        if let Some(name) = find_service(false).filter(|_| find_service(true).is_none() && !loads_rules(host)) {
+        if let Some(name) = find_service(false).filter(|_| find_service(true).is_none() && !has_firewall_resource(host))
+        {
             let message = format!("the definition stops the firewall {name} and starts no other one");
             let id = ResourceId::new("core.service", name).ok();
             cx.report(finding(&FIREWALL_OFF, host, id.as_ref(), message).hint(FIREWALL_HINT));
@@ -54,8 +55,8 @@ fn check_firewalls(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns whether a resource activates a firewall without a service.
-fn loads_rules(host: &LintHost<'_>) -> bool {
+/// Returns whether the host gets a firewall from a resource other than a service: an nftables table or an enabled ufw.
+fn has_firewall_resource(host: &LintHost<'_>) -> bool {
     host.catalog().resources().any(|entry| {
         let resource: &dyn Any = &*entry.resource;
         let ufw = resource.downcast_ref::<Ufw>();

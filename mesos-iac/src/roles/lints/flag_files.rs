@@ -211,8 +211,8 @@ fn check_unread_files(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     }
 }
 
-/// Returns the path relative to the subdirectory `attributes` or `resources` of a Mesos flag directory. Returns `None`
-/// if the path is outside these subdirectories.
+/// Returns the part of `path` below the subdirectory `attributes` or `resources` of a Mesos flag directory, such as
+/// `rack` for `/etc/mesos-slave/attributes/rack`. Returns `None` for any other path.
 fn attribute_or_resource_name(path: &str) -> Option<&str> {
     FLAG_DIRECTORIES.iter().find_map(|directory| {
         let rest = path.strip_prefix(directory)?;

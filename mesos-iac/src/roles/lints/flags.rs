@@ -265,7 +265,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_release_message_names_neighbors() {
+    fn unknown_release_message_lists_nearest_ones() {
         let message = |text: &str| describe_unknown_release(text.parse().unwrap());
         for known in ["0.19", "0.22.1", "1.2.3", "1.11.0"] {
             assert_eq!(message(known), None, "{known}");

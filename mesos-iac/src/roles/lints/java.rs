@@ -14,7 +14,7 @@ lints! {
 }
 
 lint_rule!(check_java => [&MISSING_JRE]);
-lint_rule!(check_versions => [&JAVA_VERSION]);
+lint_rule!(check_java_versions => [&JAVA_VERSION]);
 
 /// Packages that need Java but don't install it.
 const PACKAGES_NEEDING_JAVA: [&str; 5] = [
@@ -73,7 +73,7 @@ fn check_java(cx: &LintCx<'_>) {
 
 /// Reports hosts that install an unsuitable version of Java for Marathon or Chronos. The last releases of both programs
 /// were built for Java 8. Older versions of Java are accepted for Chronos and for Marathon before 0.11.
-fn check_versions(cx: &LintCx<'_>) {
+fn check_java_versions(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let installed = host
             .catalog()

@@ -43,8 +43,8 @@ fn check_ports(cx: &LintCx<'_>) {
 
 /// Reports daemons on a host that listen on the same port.
 ///
-/// The function sorts the listeners by their first port. It then does not need to compare all pairs: a port range that
-/// overlaps any earlier range also overlaps the earlier range with the highest last port.
+/// To avoid comparing all pairs, the function sorts the listeners by the start of their port range. It then compares
+/// each range only with the earlier range that ends highest. If any earlier range overlaps, that one does too.
 fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
     let mut listeners: Vec<&Listener<'_>> = listeners.iter().collect();
     listeners.sort_by_key(|listener| *listener.ports.start());

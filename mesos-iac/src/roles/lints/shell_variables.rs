@@ -24,7 +24,7 @@ fn check_variables(cx: &LintCx<'_>) {
         let files = VARIABLE_FILES.into_iter().filter_map(|path| host.file(path));
         for file in files.filter(|file| !is_read_by_systemd(host, file)) {
             for (index, line) in file.text.lines().enumerate() {
-                let Some((name, rest)) = text_after_assignment(line) else {
+                let Some((name, rest)) = find_command_after_assignment(line) else {
                     continue;
                 };
                 let message = format!(
@@ -53,7 +53,7 @@ fn is_read_by_systemd(host: &LintHost<'_>, file: &RenderedFile<'_>) -> bool {
 
 /// Finds the part of an unquoted value that a shell would run as a command, such as `b` in `NAME=a b`. Returns the
 /// variable's name and that part, or `None` if the line runs no command.
-fn text_after_assignment(line: &str) -> Option<(&str, &str)> {
+fn find_command_after_assignment(line: &str) -> Option<(&str, &str)> {
     let line = line.trim();
     let assignment = line.strip_prefix("export ").unwrap_or(line).trim_start();
     let (name, value) = assignment.split_once('=')?;
@@ -119,7 +119,11 @@ mod tests {
             ("# A=b c", None),
             ("[ -z \"$A\" ] && A=1", None),
         ] {
-            assert_eq!(text_after_assignment(line).map(|(_, rest)| rest), expected, "{line}");
+            assert_eq!(
+                find_command_after_assignment(line).map(|(_, rest)| rest),
+                expected,
+                "{line}"
+            );
         }
     }
 }

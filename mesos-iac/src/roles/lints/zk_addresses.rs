@@ -20,7 +20,7 @@ lints! {
     ZK_PASSWORD_SHOWN = Warning "zk-password-shown": "a password of ZooKeeper, Marathon or Chronos is visible on a command line";
 }
 
-lint_rule!(check_addresses => [
+lint_rule!(check_zookeeper_addresses => [
     &ZK_URL_FORM, &LEADING_BLANK_LINE, &ZK_PATH_MISMATCH, &ZK_SERVERS_DIFFER, &ZK_LOCALHOST, &ZK_ONE_SERVER, &ZK_PASSWORD_SHOWN
 ]);
 
@@ -34,7 +34,7 @@ struct ZooKeeperClient<'a, 'c> {
     url: ZkUrl,
 }
 
-fn check_addresses(cx: &LintCx<'_>) {
+fn check_zookeeper_addresses(cx: &LintCx<'_>) {
     let mut clients: Vec<ZooKeeperClient<'_, '_>> = Vec::new();
     for host in cx.hosts() {
         for daemon in Daemon::BOTH {
@@ -59,13 +59,13 @@ fn check_addresses(cx: &LintCx<'_>) {
     }
     check_paths(cx, &clients);
     check_server_lists(cx, &clients);
-    check_ensembles(cx, &clients);
+    check_missing_ensemble_servers(cx, &clients);
     check_localhost(cx, &clients);
     check_single_zookeeper_server(cx, &clients);
 }
 
-/// Reads the ZooKeeper address of a daemon and reports errors. Returns `None` if the address is invalid, or if the
-/// definition does not contain it.
+/// Parses the ZooKeeper address in a daemon's setting, and reports the address if it is invalid. Returns `None` if the
+/// address is invalid, unknown or not a ZooKeeper URL.
 fn read_client<'a, 'c>(
     cx: &LintCx<'_>,
     host: &'a LintHost<'c>,
@@ -207,7 +207,7 @@ fn check_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
 
 /// Reports daemons whose list of ZooKeeper servers differs from the list that most daemons of their cluster use.
 fn check_server_lists(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
-    // For each pair of ZooKeeper server and path, count how many clients use each server list that contains the server.
+    // Group the clients by ZooKeeper server and path. Within each group, count how often each server list occurs.
     let mut lists: BTreeMap<(&str, &str), BTreeMap<&BTreeSet<String>, usize>> = BTreeMap::new();
     for client in clients.iter().filter(|client| !client.url.is_loopback()) {
         for server in &client.url.servers {
@@ -249,7 +249,7 @@ fn check_server_lists(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
 }
 
 /// Reports daemons whose list of ZooKeeper servers omits a voting server of the declared ensemble.
-fn check_ensembles(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
+fn check_missing_ensemble_servers(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     let addresses = cx
         .hosts()
         .iter()

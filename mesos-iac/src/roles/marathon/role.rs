@@ -139,7 +139,7 @@ impl Marathon {
             .set(marathon::HOSTNAME, cx.addr()?)
             .set(marathon::HTTP_PORT, self.port);
         if self.has_service_user() {
-            // Run tasks as root. By default they would run as Marathon's unprivileged user and fail to start.
+            // Run tasks as root. By default they would run as the user `marathon`, which the Mesos agents do not have.
             defaults = defaults.set(marathon::MESOS_USER, "root");
         }
         defaults = defaults.merge(self.login_flag());

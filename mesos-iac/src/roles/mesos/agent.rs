@@ -239,7 +239,8 @@ impl MesosAgent {
         Ok(())
     }
 
-    /// Returns a finding of the lint `undrained-agent` if a drain cannot use the HTTP API of a master or of this agent.
+    /// Returns an `undrained-agent` finding if this agent cannot be drained, because its HTTP API or that of a master
+    /// is inaccessible.
     fn undrained_agent_finding(&self, cx: &Cx<'_>) -> Option<Finding> {
         match self.mesos.master_api_obstacle(cx) {
             Some(obstacle) => Some(obstacle.finding("a master")),

@@ -208,8 +208,8 @@ impl Mesos {
         }
     }
 
-    /// Returns the ZooKeeper and the path under which the masters elect their leader. Daemons with the same result
-    /// belong to the same Mesos cluster.
+    /// Returns the ZooKeeper ensemble or URL, and the path under which the masters elect their leader. Daemons with the
+    /// same result belong to the same Mesos cluster.
     pub(super) fn election_key(&self) -> (ZooKeeperLocation, String) {
         (self.zookeeper.clone(), self.path.clone())
     }
@@ -266,7 +266,8 @@ impl Mesos {
         (requires_login && self.http_login.is_none()).then_some(ApiObstacle::MissingLogin)
     }
 
-    /// Returns the environment variables for every program that loads the Mesos library.
+    /// Returns the TLS environment variables that every program using the Mesos library needs. The list is empty if TLS
+    /// is disabled.
     pub(in crate::roles) fn environment(&self) -> Result<Vec<EnvironmentLine>> {
         match &self.tls {
             Some(tls) => Ok(tls.environment(self.version).map_err(invalid_value)?),

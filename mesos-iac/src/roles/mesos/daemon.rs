@@ -85,7 +85,7 @@ impl DaemonSetup<'_> {
         }));
         match layout.flags {
             FlagStorage::Wrapper | FlagStorage::ApacheWrapper => self.declare_flag_files(cx, changes),
-            FlagStorage::DefaultFiles => self.declare_default_files(cx, changes),
+            FlagStorage::DefaultFiles => self.declare_etc_default_files(cx, changes),
             FlagStorage::EnvironmentFile => self.declare_environment_file(cx, changes),
             FlagStorage::CommandLine => self.declare_command_line(cx, changes),
         }
@@ -157,7 +157,7 @@ impl DaemonSetup<'_> {
         }
         // If the ZooKeeper URL contains a password, pass a `file://` reference instead of the URL itself.
         // `mesos-init-wrapper` puts the value on the command line, where every user of the host could see the password.
-        content = content.and(Content::text(match self.has_password() {
+        content = content.and(Content::text(match self.zk_url_has_password() {
             true => format!("{variable}=file:///etc/mesos/zk\n"),
             false => format!("{variable}=`cat /etc/mesos/zk`\n"),
         }));
@@ -169,7 +169,7 @@ impl DaemonSetup<'_> {
     }
 
     /// Returns whether the ZooKeeper URL contains a password.
-    fn has_password(&self) -> bool {
+    fn zk_url_has_password(&self) -> bool {
         self.flag(self.zk_flag())
             .is_some_and(|flag| matches!(flag.value(), FlagText::Secret(_)))
     }
@@ -238,7 +238,7 @@ impl DaemonSetup<'_> {
         Ok(())
     }
 
-    fn declare_default_files(self, cx: &mut Cx<'_>, mut changes: Changes) -> Result<()> {
+    fn declare_etc_default_files(self, cx: &mut Cx<'_>, mut changes: Changes) -> Result<()> {
         let mut content = self.variables()?;
         if let Some(program) = self.address_program {
             content = content.and(Content::text(format!("MESOS_IP=`{program}`\n")));
@@ -289,7 +289,7 @@ impl DaemonSetup<'_> {
         Ok(())
     }
 
-    /// Renders all flags and other environment variables, one per line.
+    /// Renders the flags as environment variables, followed by the daemon's other variables, one per line.
     fn variables(&self) -> Result<Content> {
         Ok(render_flag_variables(&self.flags)?.and(render_environment(&self.environment)))
     }
@@ -354,8 +354,8 @@ impl DaemonSetup<'_> {
         settings.fold(unit, |unit, (section, key, value)| unit.set(section, key, value))
     }
 
-    /// Declares the service, and its unit or drop-in. The service restarts if a resource in `changes`
-    /// changes.
+    /// Declares the daemon's service, and any unit, drop-in, Upstart job or init script that the service needs. The
+    /// service restarts if a resource in `changes` changes.
     fn declare_service(self, cx: &mut Cx<'_>, mut changes: Changes, unit: Option<UnitFileBuilder>) {
         let Mesos { layout, version, .. } = self.mesos;
         let name = layout.service(self.daemon, *version);

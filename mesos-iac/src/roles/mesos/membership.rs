@@ -10,7 +10,7 @@ pub(super) const fn quorum(masters: usize) -> usize {
 /// A change of the number of masters, as set by `MesosMaster::changing_from`.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Change {
-    /// Current number of masters.
+    /// Number of masters before the change.
     pub(super) from: usize,
     pub(super) location: Location,
 }

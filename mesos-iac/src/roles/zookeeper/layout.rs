@@ -105,7 +105,7 @@ impl ZooKeeperLayout {
         }
     }
 
-    /// Returns the user and group as which the rpm package's systemd unit runs ZooKeeper.
+    /// Returns the user and group that ZooKeeper runs as when it is installed from this layout's rpm package.
     pub(super) fn rpm_service_account(&self) -> (&str, &str) {
         if self.packages == Self::mesosphere().packages && self.user == Self::mesosphere().user {
             ("root", "root")

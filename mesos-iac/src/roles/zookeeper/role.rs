@@ -280,7 +280,7 @@ impl ZooKeeper {
         self.ensemble == ensemble
     }
 
-    /// Returns the Java package that the role installs on a host.
+    /// Returns the Java package that the role installs on a host, or `None` if the role installs no Java there.
     fn java_package(&self, host: &HostView<'_>, is_rpm: bool) -> Result<Option<String>> {
         match self.java.get(host)? {
             None if is_rpm && host.family() != Some(Family::Photon) => java::default_package(host).map(Some),
@@ -569,7 +569,7 @@ impl Declares for ZooKeeper {
         let mut config =
             file(format!("{}/zoo.cfg", layout.config)).content(self.zoo_cfg(layout, &servers, server.observer));
         if self.super_digest.is_some() {
-            // Restrict the file to root and the service user, because it contains a password digest.
+            // Let only root and the service's group read `zoo.cfg`, because the file contains a password digest.
             config = config.owner("root").group(group).mode(0o640);
         }
         let config = cx.add(config);

@@ -9,7 +9,8 @@ use std::ops::RangeInclusive;
 /// A firewall that drops incoming connections, except for certain ports.
 #[derive(Debug)]
 pub(crate) struct Firewall<'c> {
-    /// Resource with the rule that drops all other connections, or the first rule of firewalld.
+    /// Resource that lint findings name: the one whose rule drops connections by default. For firewalld, it is the
+    /// first rule that opens a port.
     pub(crate) id: &'c ResourceId,
     open: Vec<RangeInclusive<u16>>,
 }
@@ -87,8 +88,9 @@ impl<'c> Firewall<'c> {
         Some(Self { id, open })
     }
 
-    /// Reads the resources of firewalld. A port counts as open if any zone opens it. Returns `None` unless the definition
-    /// starts firewalld and opens a port, or if anything else may open more ports.
+    /// Determines the open ports from the host's firewalld resources. A port counts as open if any zone opens it.
+    /// Returns `None` if the definition does not start firewalld or opens no port. Also returns `None` if the open
+    /// ports are uncertain, for example because a script calls `firewall-cmd`.
     pub(crate) fn read_firewalld(host: &LintHost<'c>, commands: &[HostCommand<'c>]) -> Option<Self> {
         let is_started = host.get::<Service>("firewalld")?.is_running() == Some(true);
         let mut programs = commands.iter().filter_map(|command| command.program().first());

@@ -79,7 +79,7 @@ fn sections(text: &str) -> Vec<Section> {
 }
 
 impl Section {
-    /// Returns the lines that begin with `keyword`, each with its remaining words.
+    /// Returns each line that begins with `keyword`, together with the words after the keyword.
     pub(crate) fn lines_with<'a>(&'a self, keyword: &'a str) -> impl Iterator<Item = (&'a Line, &'a [String])> {
         self.lines.iter().filter_map(move |line| {
             let (first, rest) = line.words.split_first()?;

@@ -95,13 +95,15 @@ fn start_script_reads_files(release: Option<Release>) -> bool {
     release.is_none_or(|release| !release.is_at_least(1, 5))
 }
 
-/// Returns whether the start script passes the content of files as variables instead of flags.
+/// Returns whether the start script passes the values from flag files to Marathon as environment variables instead of
+/// command-line arguments.
 fn passes_files_as_variables(release: Release) -> bool {
     release.is_at_least(1, 4)
 }
 
 impl<'c> Marathon<'c> {
-    /// Returns the effective value of a flag. The command line and files override variables.
+    /// Returns the setting that determines the value of a flag. The command line and flag files override environment
+    /// variables.
     pub(crate) fn get(&self, name: &str) -> Option<&Setting<'c>> {
         let find = |channel| {
             self.settings

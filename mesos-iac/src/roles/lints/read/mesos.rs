@@ -123,7 +123,7 @@ impl Daemon {
         }
     }
 
-    /// Returns the current name of a flag.
+    /// Returns the newest name of a flag that may have been renamed. An unknown name is returned unchanged.
     pub(crate) fn current_name(self, name: &str) -> &str {
         self.flag(name).map_or(name, |facts| facts.name())
     }
@@ -262,8 +262,8 @@ impl StartedProgram<'_> {
 }
 
 impl<'c> Mesos<'c> {
-    /// Returns the effective value of a flag. Finds the flag under all of its names. The command line overrides
-    /// variables.
+    /// Returns the setting that determines the value of a flag. Old names of a renamed flag also match. The command
+    /// line overrides environment variables.
     pub(crate) fn get(&self, name: &str) -> Option<&Setting<'c>> {
         let facts = self.daemon.flag(name);
         let find = |channel| {
@@ -511,7 +511,8 @@ impl<'c> Setting<'c> {
         self.value.contains(['$', '`', '«'])
     }
 
-    /// Replaces a value `file://PATH` with the content of that file, if the definition contains the file.
+    /// Returns a copy of the setting. If the value is `file://PATH` and the definition contains that file, the copy has
+    /// the file's content as its value.
     pub(crate) fn resolve_file(&self, host: &LintHost<'c>) -> Self {
         let path = self.value.trim().strip_prefix("file://");
         let Some(file) = path.and_then(|path| host.file(path)) else {

@@ -87,7 +87,8 @@ pub(crate) fn docker_release(host: &LintHost<'_>) -> Option<Release> {
     pinned_release(host, &DOCKER_PACKAGES).or_else(|| role_version().map(Release::from))
 }
 
-/// Returns the major and minor version of an operating system. Further parts are ignored, as in `7.9.2009`.
+/// Returns the major and minor version of an operating system. Further numbers are ignored, so `7.9.2009` gives
+/// `(7, 9)`.
 pub(crate) fn parse_os_version(os: &Os) -> Option<(u32, u32)> {
     let mut parts = os.version.as_deref()?.split('.');
     let major = parts.next()?.parse().ok()?;

@@ -81,8 +81,8 @@ pub(crate) fn words(text: &str) -> Vec<String> {
     commands(text).concat()
 }
 
-/// Returns the commands in the argument of `sh -c` or a similar shell. If the program is not a shell, returns the
-/// command itself.
+/// If the command has the form `sh -c SCRIPT`, with any common shell, returns the commands in the script. Otherwise
+/// returns the command itself.
 pub(crate) fn unwrap_shell(words: &[String]) -> Vec<Vec<String>> {
     let [program, arguments @ ..] = skip_wrappers(words) else {
         return Vec::new();
@@ -174,8 +174,8 @@ pub(crate) struct Variable {
     pub(crate) value: String,
 }
 
-/// Returns the variables in a file for a shell or for systemd. Reads lines such as `NAME=value` and
-/// `export NAME=value`.
+/// Returns the variables that a shell script or a systemd environment file assigns. Reads lines such as `NAME=value`
+/// and `export NAME=value`.
 pub(crate) fn variables(text: &str) -> impl Iterator<Item = Variable> {
     text.lines().filter_map(|line| {
         let line = line.trim();
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn extracts_commands_from_shell_c_argument() {
+    fn extracts_commands_from_inline_shell_script() {
         let words = words("/bin/bash -c \"rm -f /x && exec /usr/sbin/mesos-slave --ip=$(hostname -i)\"");
         let commands = unwrap_shell(&words);
         assert_eq!(commands[0], ["rm", "-f", "/x"]);
