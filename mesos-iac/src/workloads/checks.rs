@@ -15,8 +15,8 @@ pub(super) fn is_variable_name(name: &str) -> bool {
     !name.is_empty() && !name.contains(|c: char| c == '=' || c.is_control())
 }
 
-/// Finds a NUL byte in the JSON of a workload and returns its path, such as `env.MODE`. A Mesos agent could not start
-/// such a workload, because arguments, environment variables and paths cannot contain NUL bytes.
+/// Returns the path of the first field in a workload's JSON that contains a NUL byte, such as `env.MODE`. A Mesos agent
+/// could not start such a workload, because arguments, environment variables and paths cannot contain NUL bytes.
 pub(super) fn find_nul(json: &Json) -> Option<String> {
     let find_in = |name: &str, json: &Json| {
         find_nul(json).map(|rest| format!("{name}{}{rest}", if rest.is_empty() { "" } else { "." }))

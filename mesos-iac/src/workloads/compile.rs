@@ -15,7 +15,8 @@ pub(super) struct Item<'a> {
     pub(super) after: &'a [String],
 }
 
-/// Returns the indices of the dependencies of each item. Reports duplicate names and dependencies that are not declared.
+/// Returns, for each item, the indices of the items that it depends on. Reports duplicate item names and undeclared
+/// dependencies.
 ///
 /// `matches(item, name)` returns whether the dependency `name` refers to `item`. One name can refer to a whole group of
 /// apps.
@@ -187,7 +188,7 @@ pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentVi
         }
         field => format!(
             "values of {field}: {}",
-            count_values(field, candidates(&placement, agents))
+            format_value_counts(field, candidates(&placement, agents))
         ),
     };
     let message = format!(
@@ -253,8 +254,8 @@ fn format_thousandths(thousandths: u64) -> String {
     }
 }
 
-/// Lists the values of a field, each with the number of agents that have this value.
-fn count_values<'a>(field: &str, agents: impl Iterator<Item = &'a AgentView>) -> String {
+/// Formats the values of an agent field for an error hint, each with the number of agents that have the value.
+fn format_value_counts<'a>(field: &str, agents: impl Iterator<Item = &'a AgentView>) -> String {
     let mut counts = BTreeMap::<&str, usize>::new();
     for agent in agents {
         *counts.entry(agent.field(field).unwrap_or("nothing")).or_default() += 1;

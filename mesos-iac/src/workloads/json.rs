@@ -14,7 +14,7 @@ impl Object {
         self
     }
 
-    /// Adds a field if it has a value.
+    /// Sets the field `name` if `value` is `Some`.
     pub(super) fn set_some(&mut self, name: &str, value: Option<impl Into<Json>>) -> &mut Self {
         if let Some(value) = value {
             self.set(name, value);
@@ -22,7 +22,7 @@ impl Object {
         self
     }
 
-    /// Adds a list if it is not empty.
+    /// Sets the field `name` to a list of `items`, unless there are no items.
     pub(super) fn set_list(&mut self, name: &str, items: impl IntoIterator<Item = Json>) -> &mut Self {
         let items: Vec<Json> = items.into_iter().collect();
         if !items.is_empty() {

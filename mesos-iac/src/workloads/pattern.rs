@@ -61,7 +61,8 @@ impl Pattern {
             }),
             Err(regex::Error::CompiledTooBig(_)) => Ok(Self { text, compiled: None }),
             Err(error) => {
-                // Keep only the last line of the message, which has the reason. The other lines repeat the pattern.
+                // Keep only the last line of the error from the crate `regex`. That line gives the reason, and the
+                // earlier lines repeat the pattern.
                 let message = error.to_string();
                 let reason = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
                 Err(PatternError {

@@ -60,7 +60,7 @@ impl FromStr for Schedule {
             }
             _ => return Err(invalid_count()),
         };
-        if !start.is_empty() && !is_time(start) {
+        if !start.is_empty() && !is_date_time(start) {
             return Err(ScheduleError::Start(text.to_owned(), start.to_owned()));
         }
         if !is_period(period) {
@@ -86,7 +86,7 @@ impl fmt::Display for Schedule {
 
 /// Returns whether the text is a valid time in the format `YYYY-MM-DDThh:mm[:ss[.fff]]`, optionally followed by `Z` or
 /// a UTC offset. Rejects dates that do not exist, such as 30 February.
-fn is_time(text: &str) -> bool {
+fn is_date_time(text: &str) -> bool {
     let Some((date, time)) = text.split_once('T') else {
         return false;
     };

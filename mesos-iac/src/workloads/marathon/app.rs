@@ -355,7 +355,7 @@ impl App {
         &self.constraints
     }
 
-    /// Returns the number of ports of the app, which limits the port index of a health check.
+    /// Returns the number of the app's ports. The port index of a health check must be lower than this number.
     pub(super) fn port_count(&self) -> usize {
         match &self.container {
             Some(container) if container.network != super::Network::Host => container.mappings.len(),

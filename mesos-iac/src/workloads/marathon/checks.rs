@@ -20,9 +20,9 @@ const SINGLE_INSTANCE_LABEL: &str = "MARATHON_SINGLE_INSTANCE_APP";
 const RESERVED_NAMES: [&str; 3] = ["restart", "tasks", "versions"];
 
 /// Prefix of the labels that are reserved for mesos-iac.
-const RESERVED_LABELS: &str = "mesos-iac.";
+const RESERVED_LABEL_PREFIX: &str = "mesos-iac.";
 
-/// Maximum of [`App::deploy_within`].
+/// Longest time limit that [`App::deploy_within`] accepts.
 const MAX_DEPLOY_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// App that is being checked, with the problems found so far.
@@ -42,7 +42,7 @@ impl App {
             problems: Problems::new(),
         };
         checker.check_id();
-        checker.check_process();
+        checker.check_command_and_environment();
         checker.check_resources();
         checker.check_ports();
         if let Some(container) = &self.container {
@@ -128,7 +128,7 @@ impl Checker<'_> {
         }
     }
 
-    fn check_process(&mut self) {
+    fn check_command_and_environment(&mut self) {
         let app = self.app;
         if app.cmd.is_some() && !app.args.is_empty() {
             self.report(
@@ -587,7 +587,7 @@ impl Checker<'_> {
                 "set a name, or remove the label",
             );
         }
-        for name in app.labels.keys().filter(|name| name.starts_with(RESERVED_LABELS)) {
+        for name in app.labels.keys().filter(|name| name.starts_with(RESERVED_LABEL_PREFIX)) {
             self.report(
                 format!("the label name `{name}` is reserved for mesos-iac"),
                 "use another name",

@@ -211,8 +211,7 @@ impl Constraint {
         Self::new(field, Operator::Is, Some(value.into()))
     }
 
-    /// Parses a constraint from an app's JSON, such as `["rack", "LIKE", "r[12]"]`. The operator may have upper or lower
-    /// case.
+    /// Parses a constraint from an app's JSON, such as `["rack", "LIKE", "r[12]"]`. The operator is case-insensitive.
     ///
     /// # Errors
     /// All versions of Marathon reject the constraint.
@@ -237,7 +236,7 @@ impl Constraint {
         Ok(constraint)
     }
 
-    /// Validates the constraint for all versions of Marathon.
+    /// Checks the rules for constraints that apply in every version of Marathon.
     ///
     /// # Errors
     /// All versions of Marathon reject the constraint.

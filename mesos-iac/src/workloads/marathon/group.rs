@@ -116,7 +116,7 @@ impl AppGroup {
         problems
     }
 
-    /// Reports invalid IDs and dependencies of this group and its subgroups.
+    /// Reports invalid IDs and invalid dependencies in this group and its subgroups.
     pub(super) fn check(&self, parent: &str, problems: &mut Problems) {
         let id = absolute_id(parent, &self.id);
         let mut report = |message: String, hint: &str| {

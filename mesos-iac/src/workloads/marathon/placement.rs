@@ -3,7 +3,7 @@ use crate::workloads::agent::{AgentView, parse_scalar};
 use crate::workloads::pattern::{Match, Pattern};
 use std::collections::BTreeSet;
 
-/// Agents that satisfy the constraints of an app, and the number of instances that the constraints allow.
+/// Result of checking an app's constraints: the agents that satisfy them, and the number of instances that they allow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Placement {
     /// Hosts whose agents satisfy all constraints.
@@ -142,7 +142,10 @@ fn evaluate(constraint: &Constraint, agent: &AgentView) -> Evaluation {
         (Operator::Cluster, Some(value)) if !value.is_empty() => {
             result(actual == value, format!("{field} is `{actual}`, not `{value}`"))
         }
-        (Operator::Is, Some(value)) => result(is_equal(actual, value), format!("{field} is `{actual}`, not `{value}`")),
+        (Operator::Is, Some(value)) => result(
+            are_values_equal(actual, value),
+            format!("{field} is `{actual}`, not `{value}`"),
+        ),
         (Operator::Like | Operator::Unlike, Some(value)) => {
             let must_match = operator == Operator::Like;
             let verb = if must_match { "does not match" } else { "matches" };
@@ -162,7 +165,7 @@ fn evaluate(constraint: &Constraint, agent: &AgentView) -> Evaluation {
 
 /// Compares values as the operator `IS` does. Numbers are rounded to three decimals, and all other values are compared
 /// as text.
-fn is_equal(actual: &str, value: &str) -> bool {
+fn are_values_equal(actual: &str, value: &str) -> bool {
     match (parse_scalar(actual), parse_scalar(value)) {
         // Round only the constraint's value, because `AgentView` has already rounded the agent's value.
         (Some(actual), Some(value)) => ((value * 1000.0).round_ties_even() - actual * 1000.0).abs() < 0.5,
@@ -174,7 +177,7 @@ fn is_equal(actual: &str, value: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn lab() -> Vec<AgentView> {
+    fn sample_agents() -> Vec<AgentView> {
         let agent = |name: &str, rack: &str, level: &str| {
             AgentView::new(name).attribute("rack", rack).attribute("level", level)
         };
@@ -187,7 +190,7 @@ mod tests {
     }
 
     fn matching_agents(constraint: Constraint) -> Vec<String> {
-        placement(&[constraint], &lab()).fits
+        placement(&[constraint], &sample_agents()).fits
     }
 
     #[test]
@@ -207,7 +210,7 @@ mod tests {
 
     #[test]
     fn instance_limit_depends_on_matching_agents() {
-        let room = |constraints: &[Constraint]| placement(constraints, &lab()).room;
+        let room = |constraints: &[Constraint]| placement(constraints, &sample_agents()).room;
         assert_eq!(room(&[Constraint::unique("rack")]), Some(2));
         assert_eq!(
             room(&[Constraint::max_per("rack", 3), Constraint::unique("hostname")]),
@@ -225,14 +228,14 @@ mod tests {
     #[test]
     fn nearest_agent_violates_the_fewest_constraints() {
         let constraints = [Constraint::cluster("rack", "r2"), Constraint::is("level", "10")];
-        let near = placement(&constraints, &lab()).nearest.unwrap();
+        let near = placement(&constraints, &sample_agents()).nearest.unwrap();
         assert_eq!((near.host.as_str(), near.lacks.len()), ("a-0", 1));
         assert_eq!(near.lacks, ["rack is `r1`, not `r2`"]);
     }
 
     #[test]
     fn accepts_agents_that_cannot_be_checked() {
-        let result = placement(&[Constraint::like("rack", "(?=r1)..")], &lab());
+        let result = placement(&[Constraint::like("rack", "(?=r1)..")], &sample_agents());
         assert_eq!(
             (result.fits.len(), result.not_checked.len(), result.nearest),
             (0, 3, None)
