@@ -25,7 +25,7 @@ use std::path::Path;
 use std::process::{Child, Command, Output};
 use std::time::{Duration, Instant};
 
-/// All HAProxy versions at which the generated file changes, plus a few in between.
+/// HAProxy versions to test: each version that needs a different configuration, plus a few versions in between.
 const VERSIONS: [&str; 8] = ["1.4", "1.5", "1.6", "1.7", "1.8", "2.0", "2.6", "3.0"];
 
 /// Test cases, each with a description, Marathon's task list as text, and the apps with their labels as JSON.
@@ -81,7 +81,8 @@ fn render_without_foreign_ports(config: &BridgeConfig, tasks: &Tasks, names: &Ho
     render(config, tasks, names, &BTreeSet::new())
 }
 
-/// Returns HAProxy's configuration as written by the role. Secrets are replaced by their sources.
+/// Returns the HAProxy configuration that the role writes. The text names the source of each secret instead of its
+/// value.
 fn configuration_text(role: HaProxy) -> String {
     configuration_file(role).text().unwrap()
 }
@@ -232,7 +233,7 @@ fn timeouts_of_the_role_reach_haproxy() {
     assert_accepted("timeouts", &[&main_config, &served]);
 }
 
-/// Stops HAProxy at the end of a test.
+/// A running HAProxy process. It is killed on drop.
 struct HaproxyProcess(Child);
 
 impl Drop for HaproxyProcess {

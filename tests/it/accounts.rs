@@ -16,7 +16,7 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-/// Applies a catalog without failures. Returns the events.
+/// Applies a catalog, asserts that no resource fails or has an unknown result, and returns the events.
 #[track_caller]
 fn apply(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> Vec<Event> {
     let mut events = Vec::new();
@@ -178,7 +178,7 @@ fn rotated_secret_is_a_change_of_the_definition() {
 }
 
 #[test]
-fn stored_secret_digest_depends_on_the_host_key() {
+fn stored_secret_digest_differs_between_hosts() {
     let catalog = catalog(|cx| {
         cx.add(file("/etc/password").content(Secret::from_env("PASSWORD")));
     });

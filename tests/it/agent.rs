@@ -1,4 +1,4 @@
-//! The agent's side of the protocol, over a pair of pipes and with an in-memory machine.
+//! Tests the agent's side of the protocol. The agent runs on an in-memory machine and communicates over pipes.
 
 use mesos_iac::agent::{
     Answer, Frame, GREETING, Hello, Machinery, Mode, PROTOCOL, Refusal, Request, RunOptions, SecretValue, encode,

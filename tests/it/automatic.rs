@@ -1,4 +1,5 @@
-//! Automatic dependencies: each row of their table, exceptions, and the report of dropped dependencies.
+//! Tests automatic dependencies: each row of the table in `compile/edges.md`, the exceptions to these rules, and the
+//! report of dropped dependencies.
 
 use crate::compile::{compile, edges, order};
 use crate::support::{assert_snapshot, repository};

@@ -1,5 +1,5 @@
-//! `apply --confirm` during a rolling update: each host confirms its turn, which is its step of the update, over a new
-//! connection. The agents run on fake machines behind a fake `ssh` program.
+//! Tests `apply --confirm` during a rolling update. A turn is one host's step of the update, and each turn must be
+//! confirmed over a new connection. The agents run on fake machines behind a fake `ssh` program.
 
 use crate::progress::parse_json_lines;
 use crate::support::{Lab, ProgramOutput, write_program};
@@ -80,7 +80,7 @@ impl Drop for ListenerGuard<'_> {
     }
 }
 
-/// Runs `apply --confirm`. The host `locked_out` refuses all connection tests.
+/// Runs `apply --confirm`. If `locked_out` names a host, all connection tests to that host fail.
 fn apply(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> ProgramOutput {
     let listeners = HOSTS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
     let ports = listeners.iter().map(|listener| listener.local_addr().unwrap().port());

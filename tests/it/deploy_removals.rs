@@ -205,10 +205,10 @@ fn removed_checks_and_port_names_are_reset() {
     }
 }
 
-/// If the definition stops setting a number such as the interval, the health check keeps its current value. The number
-/// is not reset, because the defaults depend on the version of Marathon.
+/// If a numeric setting of a health check, such as its interval, is removed from the definition, Marathon keeps the
+/// current value. `deploy` does not reset the setting, because the default depends on the version of Marathon.
 #[test]
-fn health_check_keeps_numbers_that_are_not_set() {
+fn removed_check_interval_keeps_its_value() {
     for version in [V0_8, V1_4, V1_5] {
         let with = |check, mem| app("/web").cmd("./web").mem(mem).health_check(check);
         let before = with(HealthCheck::http("/").interval_seconds(7), 64);

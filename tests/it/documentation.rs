@@ -1,4 +1,5 @@
-//! The pages in `docs/` match the program: its commands, its JSON output, its messages, and the tests that they name.
+//! Tests that the pages in `docs/` match the program's commands, JSON output and messages, and that every test named on
+//! a page exists.
 
 use crate::support::{Lab, repository};
 use serde_json::Value;
@@ -79,8 +80,8 @@ fn field_names(value: &Value) -> impl Iterator<Item = String> {
     value.as_object().into_iter().flat_map(|fields| fields.keys().cloned())
 }
 
-/// Finds outdated test names in the commands of `measurements.md`. Cargo does not report an unknown name: it runs no
-/// tests and succeeds.
+/// Finds outdated test names in the commands of `measurements.md`. Running such a command would not reveal the mistake,
+/// because Cargo succeeds if a name matches no test.
 #[test]
 fn measurements_name_existing_tests() {
     let this = std::env::current_exe().unwrap();
@@ -121,7 +122,7 @@ fn testbed_test_names() -> Vec<String> {
     names
 }
 
-/// Every message quoted in the first column of a table must still occur in the sources.
+/// Every message that `troubleshooting.md` quotes in the first column of a table must still occur in the source code.
 #[test]
 fn troubleshooting_quotes_current_messages() {
     let mut sources = String::new();

@@ -366,7 +366,7 @@ fn files_are_checked_and_changed_in_parallel() {
     assert!(summary.is_success() && summary.changed == 16, "{events:#?}");
 }
 
-/// Role with a file, a directory and a link, which are the kinds that a run changes in parallel.
+/// Role with a file, a directory and a link. These are the resource kinds that a run can change in parallel.
 #[derive(Role, Clone)]
 #[role(name = "engine-parallel-kinds")]
 struct ParallelKinds;

@@ -32,7 +32,7 @@ struct TestPath {
     parent: u8,
     existing: Content,
     desired: Content,
-    /// True if a change of the path reruns a [`Watcher`].
+    /// True if a change to this file, directory or link reruns a [`Watcher`].
     is_watched: bool,
 }
 

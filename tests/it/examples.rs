@@ -149,8 +149,8 @@ fn examples_are_short_and_documented() {
     }
 }
 
-/// Reproduces the upgrade that the published setup describes. Changing the release also updates the paths of programs
-/// that moved.
+/// Reproduces the upgrade that the published setup describes. Changing only the release setting must also update the
+/// paths of the programs that the new release installs elsewhere.
 #[test]
 fn storage_profiles_upgrade_with_one_setting() {
     let changes = |init, host: &str| {
@@ -209,7 +209,8 @@ fn storage_profiles_upgrade_with_one_setting() {
     assert_eq!(changes(Init::Systemd, "local-1"), ["package[mesos]"]);
 }
 
-/// If the host name changed after an agent had started, the masters would treat the agent as a new one.
+/// The host name must be set before the Mesos agent starts. If the name changed afterwards, the masters would treat the
+/// agent as a new agent.
 #[test]
 fn host_names_are_set_before_agents_start() {
     let compiled = photon_agents::cluster().unwrap().compile().unwrap();

@@ -1,5 +1,5 @@
-//! Values that one host passes to another during a run. A supporting host is outside of `--limit` and only provides
-//! values.
+//! Values that one host passes to another during a run. A host outside of `--limit` can still provide values, but is
+//! not changed.
 
 use crate::progress::parse_json_lines;
 use crate::support::{Lab, ProgramOutput, assert_snapshot};

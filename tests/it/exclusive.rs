@@ -14,8 +14,8 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-/// Declares the flag directory of a Mesos master as exclusive. File resources and a command create its entries, and
-/// unmanaged `*.local` files are kept.
+/// Declares the flag directory of a Mesos master as exclusive. Also declares the files and the command that create its
+/// entries. The directory keeps unmanaged `*.local` files.
 fn flags(cx: &mut Cx<'_>) {
     let directory = cx.add(directory("/etc/mesos-master").exclusive().keeping(["*.local"]));
     let quorum = cx.add(file("/etc/mesos-master/quorum").content("2\n"));

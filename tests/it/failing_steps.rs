@@ -205,8 +205,8 @@ impl Step {
     }
 }
 
-/// Injects a failure at each step of this type, one run at a time. Returns the number of steps and the number of
-/// refreshes left pending.
+/// Performs one run for each step of the given type, and makes that step fail. Returns the number of steps and the
+/// number of refreshes left pending.
 fn fail_at_each_step(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (usize, usize) {
     let (undisturbed, mut store) = prepare_host(start);
     let before = step.count(&undisturbed);

@@ -102,7 +102,7 @@ impl FakeMarathon {
         self.state().behavior = behavior;
     }
 
-    /// Returns all requests other than `GET` since the previous call, and clears the log.
+    /// Returns all requests other than `GET` that the server has received since the previous call, and clears the log.
     pub(crate) fn changes(&self) -> Vec<String> {
         let log = std::mem::take(&mut self.state().log);
         log.into_iter().filter(|line| !line.starts_with("GET")).collect()
@@ -383,7 +383,7 @@ fn add_defaults(app: &mut Json, version: (u16, u16)) {
     }
 }
 
-/// Returns the errors in a request body.
+/// Validates a request body as this version of Marathon would, and returns the error messages.
 fn validate_body(body: &Json, version: (u16, u16)) -> Vec<&'static str> {
     let has = |name: &str| body[name].as_array().is_some_and(|items| !items.is_empty());
     let mut errors = Vec::new();
@@ -409,8 +409,7 @@ fn validate_body(body: &Json, version: (u16, u16)) -> Vec<&'static str> {
     errors
 }
 
-/// Replaces the fields of an app by those of an update. As in Marathon, a null in the update leaves an existing field
-/// unchanged.
+/// Copies the fields of `update` into `app`. As in Marathon, a null in the update leaves an existing field unchanged.
 fn merge(app: &mut Json, update: Json) {
     if let Json::Object(fields) = update {
         for (name, value) in fields {

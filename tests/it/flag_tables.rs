@@ -129,7 +129,7 @@ fn sample_values(form: Form) -> &'static [&'static str] {
     }
 }
 
-/// Pairs of flags in which the first flag is valid only together with the second.
+/// Pairs of flags in which the first flag requires the second.
 const DEPENDENT_FLAGS: [(&str, &str); 2] = [
     ("master_contender", "master_detector"),
     ("master_detector", "master_contender"),
@@ -137,7 +137,7 @@ const DEPENDENT_FLAGS: [(&str, &str); 2] = [
 
 /// Sets the flag `name` to a sample value and validates it for a version. Returns the flag's value format, or the
 /// validation error.
-fn check_name<P: Program>(name: &str, version: Version) -> Result<Form, Problem> {
+fn validate_flag_with_samples<P: Program>(name: &str, version: Version) -> Result<Form, Problem> {
     let facts = flags::facts::<P>().find(|facts| {
         let others = [facts.former(), facts.deprecated_name()].into_iter().flatten();
         facts.name() == name || others.map(|(other, _)| other).any(|other| other == name)
@@ -184,8 +184,8 @@ fn flag_tables_match_mesos_sources() {
     for (program, name) in &names {
         for version in &facts.releases {
             let checked = match program.as_str() {
-                "master" => check_name::<Master>(name, *version),
-                _ => check_name::<Agent>(name, *version),
+                "master" => validate_flag_with_samples::<Master>(name, *version),
+                _ => validate_flag_with_samples::<Agent>(name, *version),
             };
             match (facts.meanings.get(&(program.clone(), name.clone(), *version)), checked) {
                 (Some(Meaning::Flag(declared)), Ok(form)) => {

@@ -1,4 +1,4 @@
-//! Validation of flags, and their form in command lines, files and environment variables.
+//! Tests how flags are validated, and how they are written to command lines, files and environment variables.
 
 use mesos_iac::Secret;
 use mesos_iac::model::{Code, Problem};
@@ -10,7 +10,7 @@ use mesos_iac::roles::flags::{
 use mesos_iac::roles::mesos::ZkUrl;
 use std::time::Duration;
 
-/// Returns the problems of these flags, each with its hint.
+/// Validates flags that must be invalid in this version, and returns each error message with its hint.
 fn problems<P: Program>(flags: &Flags<P>, version: &str) -> Vec<String> {
     let rejected = flags.checked(version.parse().unwrap()).unwrap_err();
     let shown = |problem: &Problem| {

@@ -1,4 +1,4 @@
-//! Properties of runs with random dependency graphs, in which some resources fail.
+//! Property tests that apply random dependency graphs in which some resources fail.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};
 use mesos_iac::prelude::*;
@@ -109,7 +109,8 @@ struct StepProperties {
     fails: bool,
     /// True if the step depends on the previous stage. Ignored in graphs without stages.
     is_after_previous_stage: bool,
-    /// True if the step's stage depends on the stage before the previous one. Read only for the first step of a stage.
+    /// True if the step's stage N depends on stage N - 2. This field is ignored unless the step is the first of its
+    /// stage.
     has_stage_dependency: bool,
 }
 
@@ -127,7 +128,7 @@ fn steps_in_stage(number: usize, graph: &[StepProperties]) -> std::ops::Range<us
 }
 
 impl StepProperties {
-    /// Returns the steps that are set in `mask` and numbered below `number`.
+    /// Returns the step numbers below `number` whose bits are set in `mask`.
     fn earlier_steps(mask: u32, number: usize) -> impl Iterator<Item = usize> {
         (0..number).filter(move |other| mask & (1 << (other % 32)) != 0)
     }
@@ -248,7 +249,8 @@ fn compile(graph: &[StepProperties]) -> Catalog {
     cluster.compile().unwrap().hosts.remove(0).catalog
 }
 
-/// Returns a host on which some steps are already done and others are set up to fail.
+/// Returns a host that already has the files of the finished steps. If `has_failures` is set, the host also has the
+/// marker files that make steps fail.
 fn prepare_host(graph: &[StepProperties], has_failures: bool) -> FakeSystem {
     let mut system = FakeSystem::new();
     for (number, properties) in graph.iter().enumerate() {

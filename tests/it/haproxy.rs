@@ -70,7 +70,8 @@ impl TestBridge {
         }
     }
 
-    /// Sets the credentials for a Marathon, and returns the file that contains them.
+    /// Writes credentials to a file, and configures the bridge to use them for the Marathon at `address`. Returns the
+    /// path of the file.
     fn set_credentials(&mut self, address: SocketAddr, name_and_password: &str) -> PathBuf {
         let file = self.path(&format!("credentials-{}", address.port()));
         std::fs::write(&file, name_and_password).unwrap();

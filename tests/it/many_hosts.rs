@@ -4,7 +4,7 @@ use crate::support::Lab;
 use std::net::TcpListener;
 
 #[test]
-fn apply_prints_equal_changes_once() {
+fn apply_groups_hosts_with_the_same_change() {
     let changes = |arguments: &[&str]| {
         let lab = Lab::new("stacki_mesos");
         let ran = lab

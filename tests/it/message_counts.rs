@@ -21,8 +21,8 @@ use std::sync::{Arc, Mutex};
 struct Recorder(Arc<TcpStream>, Arc<Mutex<Vec<u8>>>);
 
 impl Recorder {
-    /// Parses the recorded bytes into messages. Omits the greeting, and the heartbeats, because their number depends on
-    /// timing.
+    /// Parses the recorded bytes into messages. Skips the greeting. Also skips heartbeats, because the number of
+    /// heartbeats depends on timing.
     fn messages<M: DeserializeOwned + PartialEq>(&self, heartbeat: &M) -> Vec<M> {
         let bytes = self.1.lock().unwrap();
         let mut stream = bytes.strip_prefix(GREETING).unwrap_or(&bytes);
@@ -89,8 +89,9 @@ fn type_of(message: &Value) -> String {
     }
 }
 
-/// Runs an agent on a connection. Returns the types of the requests and then of the answers, as lines such as `3 answer
-/// Event ResourceFinished`, where 3 counts consecutive messages.
+/// Runs an agent on a connection. Returns the types of the exchanged messages: first the requests, then the answers.
+/// Consecutive messages of one type share a line that starts with their count, such as
+/// `3 answer Event ResourceFinished`.
 fn record_messages(stream: TcpStream) -> String {
     let stream = Arc::new(stream);
     let [input, output] = [(); 2].map(|()| Recorder(Arc::clone(&stream), Arc::default()));

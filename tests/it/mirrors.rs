@@ -116,7 +116,7 @@ fn mirror_names_each_difference_from_the_lock() {
     lab.run(&["mirror", "verify", "packages"]).expect(0);
 }
 
-/// Returns a lock file of packages that do not exist.
+/// Returns the text of a lock file that lists a made-up package. Each entry of `versions` gives a format and a version.
 fn fake_lock(name: &str, versions: &[(&str, &str)]) -> String {
     let package = |(format, version): &(&str, &str)| {
         let (architecture, relations) = match *format {
@@ -236,7 +236,7 @@ fn sandbox_needs_only_the_lock_file() {
 }
 
 /// Compiles a Mesos master that is installed from `source`. Returns the pinned package version, followed by the names
-/// of any version lints that it triggers. Returns the errors instead if compilation fails.
+/// of the version lints that the cluster triggers. Returns the errors instead if compilation fails.
 fn pinned_version_and_lints(source: Source) -> String {
     let mesos = Mesos::new(Version::new(0, 22, 1), MesosLayout::mesosphere().source(source));
     let zookeeper = host("zk")

@@ -206,8 +206,8 @@ fn prune_removes_nothing_after_a_failure() {
     );
 }
 
-/// If any package on the host is unconfigured, dpkg reports a failure even though the removal succeeded. The orphan
-/// must still count as removed.
+/// If any package on the host is unconfigured, dpkg reports a failure even after it has removed the orphaned package.
+/// The run must still count that package as removed.
 #[test]
 fn removed_package_counts_despite_dpkg_failure() {
     let system = FakeSystem::new().with_command(["true"], 0);
@@ -292,9 +292,9 @@ fn owner_of_remaining_directory_is_kept() {
     assert_eq!((summary.pruned, summary.failed), (5, 0), "{orphans:?}");
 }
 
-/// Applies a catalog with a service and its unit file, and then prunes both. The unit first gets the actions in
-/// `before`, such as a start. The first run creates the unit file if `creates_unit_file` is set; otherwise the file
-/// already exists.
+/// Applies a catalog with a service and its unit file, and then prunes both. The actions in `before`, such as starting
+/// the unit, are performed before the first run. The first run creates the unit file if `creates_unit_file` is set;
+/// otherwise the file already exists.
 ///
 /// Returns the outcome of the service, the state of the unit, and whether the unit file still exists.
 fn apply_and_prune_service(before: &[UnitAction], creates_unit_file: bool) -> (OrphanOutcome, UnitState, bool) {

@@ -43,7 +43,7 @@ fn version_diff(from: Option<&str>, to: &str) -> Diff {
     diff
 }
 
-/// Expects a plan with an unknown result. Returns which aspect of the change is unknown, and the reason.
+/// Returns which aspect of a planned change is unknown, and why. Panics unless `planned` is `Planned::Unknown`.
 fn doubt_and_reason(planned: &Planned) -> (Doubt, String) {
     match planned {
         Planned::Unknown { doubt, because, .. } => (*doubt, because.to_string()),
@@ -74,7 +74,7 @@ fn independent_packages_share_a_transaction() {
 /// dpkg reports a failure if any package on the host is unconfigured. The packages that dpkg did install or remove must
 /// still count as changed.
 #[test]
-fn installed_packages_count_despite_dpkg_failure() {
+fn installs_are_reported_despite_dpkg_failure() {
     let compiled = compile(|cx| {
         cx.add(package("nosuch"));
         cx.add(package("zookeeper"));

@@ -12,7 +12,7 @@ pub(crate) fn run(lab: &Lab, arguments: &str) -> ProgramOutput {
     lab.run(&arguments.split(' ').chain(["--sandbox", "hosts"]).collect::<Vec<_>>())
 }
 
-/// Returns sandboxes to which release 1 of the app was applied, and in which `app-2` is the leader.
+/// Returns a lab whose sandboxes already have release 1 of the app. The host `app-2` is the leader.
 pub(crate) fn installed_lab() -> Lab {
     let lab = Lab::new("coordinated");
     run(&lab, "apply").expect(0);
@@ -178,7 +178,7 @@ fn json_has_events_for_waits_turns_and_drains() {
     assert_snapshot("progress__events", String::from_iter(lines));
 }
 
-/// Runs an update on a pseudo-terminal, and returns everything that the program writes to it.
+/// Runs a rolling update on a pseudo-terminal, and returns everything that the program writes to the terminal.
 fn update_on_terminal(kind: &str, rows: usize, columns: usize) -> String {
     let lab = installed_lab();
     let command = format!("stty rows {rows} cols {columns}; \"$PROGRAM\" apply --set release=2 --sandbox hosts");

@@ -143,7 +143,8 @@ impl Site {
     }
 }
 
-/// Returns the hosts in the order in which they were updated or planned. `|` separates batches, as in `h1|h2 h3`.
+/// Returns the hosts in the order in which the run updated them, or in which the plan would update them. `|` separates
+/// batches, as in `h1|h2 h3`.
 fn batches(run: &FakeRun) -> String {
     let turns = run.events().iter().filter_map(|(host, event)| match event {
         Event::TurnStarted(turn) => Some(((&turn.role, turn.batch), host.as_str())),
@@ -421,7 +422,7 @@ fn peers_are_contacted_only_if_update_is_needed() {
     assert!(site.set_version("2").limit("h1").apply().summary("h2").is_some());
 }
 
-/// Role without a built-in service or health check. Its [`Recipe`] provides all its resources and its rolling update.
+/// Role that has no service or health check of its own. The [`Recipe`] provides the resources and the rolling update.
 #[derive(Role, Clone)]
 #[role(name = "bare")]
 struct MinimalRole(Recipe);
@@ -552,7 +553,7 @@ fn host_with_stopped_service_counts_as_unhealthy() {
 }
 
 #[test]
-fn half_installed_healthy_hosts_update_in_turn() {
+fn partly_installed_hosts_update_one_at_a_time() {
     let recipe = Recipe {
         update: || RollingUpdate::one_at_a_time().health_check(file("/etc/app").content("up")),
         extra: |cx| {
@@ -814,8 +815,8 @@ fn check_rejects_invalid_settings() {
     }
 }
 
-/// Checks the events of consecutive runs: hosts are changed only during their turn, and no more hosts are down or
-/// drained than the limit allows.
+/// Checker for the events of consecutive runs. It asserts that each host changes only during its turn, and that the
+/// number of hosts that are down or drained stays within the limit.
 #[derive(Default)]
 struct Auditor {
     /// Hosts with an unfinished turn, by role.

@@ -1,4 +1,5 @@
-//! The example `server_roles`: the lengths of its roles, and the settings that the tests on hosts do not use.
+//! Tests the example `server_roles`: the line counts of its roles, and the settings that the testbed tests do not
+//! cover.
 
 use crate::examples::server_roles::docker::{Docker, Settings};
 use crate::examples::server_roles::ssh_hardening::{Settings as Ssh, SshHardening};
@@ -7,7 +8,8 @@ use crate::support::repository;
 use mesos_iac::prelude::*;
 use mesos_iac::system::FakeSystem;
 
-/// Each role with its templates, and the lines in the files of its original. `docs/server-roles.md` lists these files.
+/// Name and template files of each role, and the line count of each file of the original from which the role was
+/// ported. `docs/server-roles.md` lists the original files.
 const ROLES: [(&str, &[&str], &[usize]); 5] = [
     ("docker", &[], &[26, 6, 103, 55, 53, 27, 6]),
     (
@@ -28,8 +30,8 @@ fn read(path: &str) -> String {
     std::fs::read_to_string(repository().join(path)).unwrap()
 }
 
-/// Counts the lines of a file of the example that are neither blank nor comments.
-fn length(name: &str, comment: &str) -> usize {
+/// Counts the code lines in a file of the example. Skips blank lines, and lines that start with `comment`.
+fn count_code_lines(name: &str, comment: &str) -> usize {
     let text = read(&format!("examples/server_roles/{name}"));
     let lines = text.lines().map(str::trim);
     lines
@@ -43,8 +45,10 @@ fn roles_are_at_most_half_as_long_as_originals() {
     for (role, templates, files) in ROLES {
         let source = read(&format!("examples/server_roles/{role}.rs"));
         assert_eq!(source.matches(".j2\"").count(), templates.len(), "templates of {role}");
-        let templates = templates.iter().map(|name| length(&format!("templates/{name}"), "#"));
-        let lines = length(&format!("{role}.rs"), "//") + templates.sum::<usize>();
+        let templates = templates
+            .iter()
+            .map(|name| count_code_lines(&format!("templates/{name}"), "#"));
+        let lines = count_code_lines(&format!("{role}.rs"), "//") + templates.sum::<usize>();
         let original: usize = files.iter().sum();
         assert!(
             2 * lines <= original,

@@ -559,8 +559,8 @@ fn invalid_steps_are_rejected() {
     }
 }
 
-/// Builder methods are spelled `timeout`, except for the already released `time_out` of commands. The test searches
-/// `docs/resources.md`, which lists the methods of all builders.
+/// A builder method that sets a time limit must be named `timeout`. Only commands keep the name `time_out`, because
+/// that name is already released. The test searches `docs/resources.md`, which lists the methods of all builders.
 #[test]
 fn only_commands_have_a_method_named_time_out() {
     let page = include_str!("../../docs/resources.md");

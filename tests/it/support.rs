@@ -64,7 +64,7 @@ impl Lab {
         self.run_with(arguments, |_| {})
     }
 
-    /// Like [`Lab::run`], but lets the test change the command first, such as its environment.
+    /// Like [`Lab::run`], but first passes the command to `change`, which can set environment variables, for example.
     pub(crate) fn run_with(&self, arguments: &[&str], change: impl FnOnce(&mut Command)) -> ProgramOutput {
         let lab = self.directory.path().to_str().expect("the path is not UTF-8");
         let mut command = Command::new(&self.program);
@@ -119,7 +119,7 @@ pub(crate) fn write_program(path: &Path, content: &[u8]) {
 /// Returns whether this machine has `systemd-analyze`.
 ///
 /// # Panics
-/// If it is missing in CI, where no test may be skipped.
+/// If `systemd-analyze` is missing in CI, where no test may be skipped.
 pub(crate) fn has_systemd_analyze() -> bool {
     let is_installed = Path::new("/usr/bin/systemd-analyze").exists();
     assert!(
@@ -201,7 +201,8 @@ pub(crate) fn assert_snapshot(name: &str, text: impl std::fmt::Display) {
     settings().bind(|| insta::assert_snapshot!(name, text.to_string()));
 }
 
-/// Returns the settings that store all snapshots in `snapshots/`, without the module in their names.
+/// Returns `insta` settings that store all snapshots in `snapshots/`, and that omit the module name from the file
+/// names.
 pub(crate) fn settings() -> insta::Settings {
     let mut settings = insta::Settings::clone_current();
     settings.set_snapshot_path(repository().join("snapshots"));

@@ -171,7 +171,7 @@ impl TestHost {
         }
     }
 
-    /// Changes a file by hand.
+    /// Overwrites `/srv/NAME` on the host, to simulate a manual edit.
     fn edit(&self, name: &str) {
         let file = path(&format!("/srv/{name}"));
         self.system.write_file(&file, &FileWrite::new(b"edited")).unwrap();
@@ -232,9 +232,9 @@ impl TestHost {
         self.run(|event, _| is_change_of_cause(event))
     }
 
-    /// Simulates a run that is killed after it refreshed the target, but before it recorded the refresh. Kills the run
-    /// at the first event for which `ends` returns true. Then resets the journal to its content at the time when
-    /// `refreshes` returned true.
+    /// Simulates a run that is killed after it refreshed the target, but before it recorded the refresh. Saves a copy
+    /// of the journal at the event that matches `refreshes`, kills the run at the first event that matches `ends`, and
+    /// then restores the copy.
     fn run_killed_after_refresh(&self, refreshes: impl Fn(&Event) -> bool, ends: impl Fn(&Event) -> bool) -> String {
         let journal = self.state.path().join("journal");
         let mut content = None;
@@ -383,7 +383,7 @@ fn run_row(row: &str, relation: RefreshKind) -> (String, String) {
     (first, host.run_to_the_end())
 }
 
-/// Returns the cells of each row.
+/// Parses the Markdown table in `TABLE`, and returns the cells of each row below the header.
 fn table_rows() -> Vec<[&'static str; 3]> {
     let lines = TABLE.lines().filter(|line| line.starts_with('|')).skip(2);
     let cells = |line: &'static str| {

@@ -76,7 +76,8 @@ fn run(state: &Path, system: &FakeSystem) -> Vec<Event> {
     events
 }
 
-/// Returns the state that a revert restores. Packages are not part of it.
+/// Describes the parts of the host's state that a revert must restore. Omits packages, because a revert does not
+/// restore them.
 fn revertible_state(system: &FakeSystem) -> String {
     let paths = [
         "/etc/ssh/sshd_config",
@@ -238,7 +239,8 @@ fn next_run_reverts_an_unconfirmed_run() {
     assert_eq!(UndoLog::of(directory.path()).armed().unwrap(), None);
 }
 
-/// If flushing fails, the restored files may not have reached the disk, so the undo log must be kept.
+/// If a revert cannot flush the restored files to disk, it must keep the undo log, because a crash could still lose the
+/// restored content.
 #[test]
 fn undo_log_is_kept_if_the_disk_is_not_flushed() {
     let directory = tempfile::tempdir().unwrap();

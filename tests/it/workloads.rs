@@ -73,7 +73,7 @@ fn invalid_json_constraints_are_rejected() {
     assert_snapshot("workloads__constraints", all.join("\n") + "\n");
 }
 
-/// Returns an app with all settings that every version supports.
+/// Returns an app that uses the settings common to all versions of Marathon.
 fn app_for_all_versions() -> App {
     app("/web")
         .cmd("./serve --port $PORT0")

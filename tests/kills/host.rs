@@ -19,7 +19,7 @@ pub(crate) struct Host(TempDir);
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub(crate) call: &'static str,
-    /// Position of the call among the calls with the same name.
+    /// Position of this call among the run's calls of the same system call, such as 3 for the third `write`.
     pub(crate) nth: usize,
     /// True if the call writes a daemon's state file, which is how a restart is simulated.
     pub(crate) is_restart: bool,
@@ -131,7 +131,7 @@ impl Host {
         files
     }
 
-    /// Returns all files, without the content of state files.
+    /// Returns the mode and content of all files. The content of the files in `.state` is left empty.
     pub(crate) fn snapshot(&self) -> Files {
         let mut files = self.files();
         for (path, (_, content)) in &mut files {
@@ -163,7 +163,8 @@ impl Host {
         fs::read_to_string(self.0.path().join(format!("etc/daemon-{daemon}/{number}.conf"))).ok()
     }
 
-    /// Asserts that a killed run has left no partial files, and no secrets in files that others can read.
+    /// Asserts that a killed run has left no partially written files, and no secrets in files that other users can
+    /// read.
     pub(crate) fn assert_no_damage(&self, editions: &[Edition], when: &str) {
         for daemon in 0..DAEMONS {
             for number in 0..FILES {

@@ -15,7 +15,7 @@ use std::str::FromStr;
 /// Text that must appear only in files with restricted permissions.
 pub(crate) const SECRET: &str = "open sesame";
 
-/// Number of daemons, and number of files for each of them.
+/// Number of daemons, and number of files per daemon.
 pub(crate) const DAEMONS: usize = 6;
 pub(crate) const FILES: usize = 7;
 
@@ -39,7 +39,7 @@ impl FromStr for Edition {
 }
 
 impl Edition {
-    /// Returns the content of a file.
+    /// Returns the content that this edition declares for the file `number` of a daemon.
     pub(crate) fn content(self, daemon: usize, number: usize) -> String {
         let edition = if number.is_multiple_of(2) { self.label() } else { "1" };
         let secret = if number == 0 { SECRET } else { "" };
@@ -55,8 +55,8 @@ impl Edition {
     }
 }
 
-/// Ensures that a daemon is running. The simulated daemon reads its files when it starts, and writes their digest to
-/// `/run/NAME`.
+/// Resource that keeps a simulated daemon running. The daemon reads its files when it starts, and writes their digest
+/// to `/run/NAME`.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "kills.daemon", key = name)]
 pub(crate) struct Daemon {
@@ -81,7 +81,7 @@ impl Daemon {
     }
 }
 
-/// Returns the text that a daemon writes after reading these files.
+/// Returns the digest that a daemon writes to `/run/NAME` after reading files with these contents.
 pub(crate) fn digest_of(contents: impl Iterator<Item = String>) -> String {
     let mut digest = Sha256::new();
     contents.for_each(|content| digest.update(content));
@@ -121,7 +121,7 @@ impl Converge for Daemon {
 
 impl Restart for Daemon {}
 
-/// Declares a [`Daemon`].
+/// Declaration of a [`Daemon`] resource.
 struct DaemonBuilder(Daemon);
 
 impl Declare for DaemonBuilder {

@@ -25,8 +25,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// System calls that change or sync the disk. `open` is omitted, because a kill at the first write has the same effect:
-/// an empty file.
+/// System calls that change or sync the disk. `open` is not listed, because a kill right after `open` would leave an
+/// empty file, and a kill at the first write already tests that case.
 pub(crate) const CALLS: [&str; 18] = [
     "write",
     "pwrite64",
@@ -107,7 +107,7 @@ fn kill_at_each_step(start: &Host, edition: Edition) -> Totals {
     })
 }
 
-/// Calls `count` in parallel with each index and item, and sums the results.
+/// Calls `count` with the index and value of each item, on several threads, and sums the results.
 fn sum_in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + Sync) -> Totals {
     let totals = Mutex::new(Totals::default());
     let next = AtomicUsize::new(0);
@@ -127,7 +127,7 @@ fn sum_in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + S
     totals.into_inner().unwrap()
 }
 
-/// Sampling interval for the kill points of the second run: only every `STRIDE`th step is tested.
+/// Distance between the steps at which the second of two consecutive runs is killed. Steps in between are skipped.
 const STRIDE: usize = 32;
 
 /// Kills two runs in a row. The first run applies the second edition, and is killed at each step of its restart phase.

@@ -25,7 +25,7 @@ impl Home {
         self.0.path().join(".ssh").join(name)
     }
 
-    /// Writes a file in `.ssh`. `HERE` in the text is replaced by this directory.
+    /// Writes a file in `.ssh`. `HERE` in the text is replaced by the path of `.ssh`.
     fn write(&self, name: &str, text: &str) {
         fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
         fs::write(self.path(name), text.replace("HERE/", self.path("").to_str().unwrap())).unwrap();

@@ -36,7 +36,8 @@ fn target_at(address: SocketAddr) -> Target {
     }
 }
 
-/// Returns the error from connecting to `address`. Asserts that a concurrent connection still succeeds.
+/// Returns the error from connecting to `address`. Also asserts that a concurrent connection to a working server
+/// succeeds.
 fn connection_error(method: Method, address: SocketAddr) -> TransportError {
     let sshd = Sshd::start();
     on_ssh_thread(async || {

@@ -6,7 +6,7 @@ use mesos_iac::transport::{HostKeyError, Method, SshOptions, Target, TransportEr
 
 use crate::sshd::{METHODS, Sshd, on_ssh_thread, try_connect};
 
-/// Returns the result of a connection in one or two words.
+/// Returns a short label for the result of a connection attempt, such as `accepted` or `revoked`.
 fn describe_outcome(outcome: Result<(), TransportError>) -> &'static str {
     match outcome {
         Ok(()) => "accepted",

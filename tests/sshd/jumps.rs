@@ -45,7 +45,7 @@ async fn echo(route: &Route, input: &[u8]) -> Result<(), TransportError> {
 }
 
 #[test]
-fn chain_carries_data_both_ways_and_closes() {
+fn jump_chain_carries_data_both_ways_and_closes() {
     let (outer, inner, web) = (
         start_trusted_server(""),
         start_trusted_server(""),
@@ -166,7 +166,7 @@ fn queued_hosts_share_a_jump_host_timeout() {
 }
 
 #[test]
-fn agent_and_key_alias_come_from_the_file() {
+fn ssh_config_sets_agent_and_host_key_alias() {
     let sshd = Sshd::start();
     let agent = Agent::start(&sshd.path(""));
     agent.add(&sshd.path("id_ed25519"));

@@ -89,7 +89,7 @@ impl Sshd {
         fs::read_to_string(self.path("log")).unwrap_or_default()
     }
 
-    /// Returns the server as a target, without known host keys.
+    /// Returns a `Target` that connects to this server and pins no host key.
     pub(crate) fn target(&self) -> Target {
         Target {
             host: "testhost".to_owned(),
@@ -122,7 +122,7 @@ impl Sshd {
         self.host_key(kind).fingerprint()
     }
 
-    /// Adds a host key to the known hosts.
+    /// Adds the server's host key of this type to the client's `known_hosts` file.
     pub(crate) fn trust(&self, kind: &str) {
         append(&self.path("known_hosts"), &self.target(), &self.host_key(kind)).unwrap();
     }

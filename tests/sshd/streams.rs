@@ -25,7 +25,7 @@ fn random_bytes(length: usize, seed: u64) -> Vec<u8> {
         .collect()
 }
 
-/// Sends `data` through `cat` and compares the output, which is read at the same time.
+/// Sends `data` to a remote `cat` while reading its output, and asserts that the output equals `data`.
 async fn assert_echoed_intact(session: &Session, data: &[u8]) {
     let Channel {
         mut stdin,

@@ -48,12 +48,12 @@ impl<'b> Host<'b> {
         }
     }
 
-    /// Returns the program for one definition, limited to this host.
+    /// Returns the cluster program, set up to use the definition named `case` on this host only.
     pub(crate) fn program(&self, case: &str) -> Program<'b> {
         self.program_for_all(case).limit(&[self.name])
     }
 
-    /// Returns the program for one definition, without `--limit`, so that it runs on all hosts.
+    /// Returns the cluster program, set up to use the definition named `case` on all hosts of the area.
     pub(crate) fn program_for_all(&self, case: &str) -> Program<'b> {
         self.program
             .clone()

@@ -13,7 +13,7 @@ pub(crate) type Test = (&'static str, fn(&Host<'_>));
 /// A test that was selected to run, with its full name `AREA::TEST`.
 type SelectedTest = (String, fn(&Host<'_>));
 
-/// Tests that run one after the other on the same hosts.
+/// A group of tests that run one after the other on the same hosts.
 #[derive(Clone)]
 pub(crate) struct Area {
     pub(crate) name: &'static str,
@@ -33,14 +33,15 @@ impl Area {
         }
     }
 
-    /// Excludes the area by default. It then runs only with `--all`, or if an argument starts with its name.
+    /// Makes the area run only on request: with `--all`, or if a command-line argument starts with the area's name.
     #[allow(dead_code, reason = "not every suite has such areas")]
     pub(crate) const fn on_request(mut self) -> Self {
         self.runs_by_default = false;
         self
     }
 
-    /// Returns the tests whose full names contain one of the words, or all tests if there are no words.
+    /// Returns the tests whose full names contain one of the words, or all tests if there are no words. Returns no
+    /// tests if the area runs only on request and was not requested.
     fn select(&self, words: &[String], all_areas: bool) -> Vec<SelectedTest> {
         if !(self.runs_by_default || all_areas || words.iter().any(|word| word.starts_with(self.name))) {
             return Vec::new();

@@ -13,7 +13,7 @@ pub(crate) fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Returns the name in `NAME` or `NAME:SYSTEM`.
+/// Returns the `NAME` part of a host that is given as `NAME` or `NAME:SYSTEM`.
 pub(crate) fn host_name(host: &str) -> &str {
     host.split_once(':').map_or(host, |(name, _)| name)
 }
@@ -223,8 +223,8 @@ impl Bed {
         child.wait_with_output().unwrap()
     }
 
-    /// Returns a command that runs a program in the network of the hosts, with an environment that does not depend on
-    /// this machine.
+    /// Returns a command that runs a program in the network of the test hosts. The program does not inherit the
+    /// environment variables of this process.
     pub(crate) fn controller(&self, program: &Path) -> Command {
         // Restore the default handling of SIGINT. If the suite runs in the background, its children would otherwise
         // ignore Ctrl-C.

@@ -17,10 +17,10 @@ use std::time::{Duration, Instant};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Number of measurements of the unchanged `apply` and of the baseline.
+/// Number of times that the baseline and an `apply` without changes are each measured.
 const ROUNDS: usize = 15;
 
-/// Number of measurements of each command of `ratio`.
+/// Number of times that the subcommand `ratio` measures each of its two commands.
 const RATIO_ROUNDS: usize = 9;
 
 const USAGE: &str = "fleet: start this benchmark with tests/testbed/bench.sh, which creates the hosts
@@ -124,8 +124,8 @@ fn compare(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Runs the two commands in `commands`, separated by `--`, in turn. Prints the durations of the second command relative
-/// to the first.
+/// Splits `commands` at `--` into two commands, and runs them alternately. Prints the durations of the second command
+/// relative to the first.
 fn print_ratio(label: &str, commands: &[&str]) -> Result<()> {
     let commands: Vec<&[&str]> = commands.split(|word| *word == "--").collect();
     let [baseline, command] = commands[..] else {

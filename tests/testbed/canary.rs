@@ -19,7 +19,8 @@ const VALUES: [&str; 3] = [
 /// `grep` pattern that matches all secret values, but nothing else on a host.
 const MARKER: &str = "canary-[efcs]";
 
-/// Prints processes whose arguments or environment contain a secret, and temporary files that others can read.
+/// Script that prints every secret in the arguments or environment of a process, and every temporary file that other
+/// users can read.
 const CHECK_PROCESSES: &str = r"for process in /proc/[0-9]*; do
     tr '\0' '\n' <$process/cmdline 2>/dev/null | grep -e 'canary-[efcs]' | grep -v grep
     tr '\0' '\n' <$process/environ 2>/dev/null | grep -e 'canary-[efcs]'
@@ -29,7 +30,8 @@ for temp in /etc/canary/.*.mesos-iac~; do
 done
 true";
 
-/// Prints core dumps, and every place other than the intended file that contains a secret after a run.
+/// Script that lists core dumps, and every log line or file that contains a secret. It skips the one file to which the
+/// definition writes the secrets.
 const FIND_LEAKS: &str = "journalctl --quiet --no-pager 2>/dev/null | grep -e 'canary-[efcs]'
 grep -rl -e 'canary-[efcs]' /var /run /tmp /root /home /opt /usr/local /etc --exclude-dir=journal | grep -vx /etc/canary/all
 find / -xdev -type f '(' -name core -o -name 'core.[0-9]*' ')' -size +0
@@ -122,7 +124,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
     )
 }
 
-/// Enables core dumps in login sessions, as an operator might.
+/// Script that enables core dumps in login sessions, as an operator might.
 const ENABLE_CORE_DUMPS: &str =
     "printf '%s\\n' '* soft core unlimited' 'root soft core unlimited' >/etc/security/limits.d/canary.conf";
 

@@ -114,7 +114,7 @@ impl Comparison<'_> {
     }
 
     /// Compares the refreshes (restarts and reloads) of the run with the plan, and returns their number. Each refresh
-    /// that the plan marks as certain must have happened. Refreshes that the plan holds back or omits must not have
+    /// that the plan marks as certain must have happened. Refreshes that the plan postpones or omits must not have
     /// happened.
     #[track_caller]
     fn check_refreshes(&self, plan: &Value) -> usize {

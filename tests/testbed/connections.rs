@@ -8,12 +8,12 @@ use std::path::Path;
 
 const PROCESSES: usize = 10;
 
-/// Number of times that the test repeats. One round is not enough: if one process in five crashes, a round has a 10 %
-/// chance of missing the bug.
+/// Number of times that the test repeats. One round is not enough: even if a bug crashes one process in five, there is
+/// a 10 % chance that no process of a round crashes.
 const ROUNDS: usize = 5;
 
 /// Starts [`PROCESSES`] programs at the same time, each of which connects to all hosts, and returns how many fail.
-fn count_crashes(suite: &Suite, program: &Path) -> usize {
+fn count_failed_programs(suite: &Suite, program: &Path) -> usize {
     // Use a long timeout, because a hundred concurrent key exchanges are slow on a small machine.
     let lab = suite
         .lab_program(program)
@@ -34,7 +34,11 @@ pub(crate) fn concurrent_first_connections_do_not_crash(suite: &Suite) -> String
             is_static
         );
     }
-    let repeat = |program| (0..ROUNDS).map(|_| count_crashes(suite, program)).sum::<usize>();
+    let repeat = |program| {
+        (0..ROUNDS)
+            .map(|_| count_failed_programs(suite, program))
+            .sum::<usize>()
+    };
     let static_crashes = repeat(&suite.builds.static_lab);
     let dynamic_crashes = repeat(&suite.builds.lab);
     assert_eq!((static_crashes, dynamic_crashes), (0, 0));

@@ -185,7 +185,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
 
 const ANSIBLE_HOSTS: [&str; 5] = ["master-1", "master-2", "master-3", "slave-1", "slave-2"];
 
-/// Turns off Docker's packet forwarding, which is not permitted inside a container.
+/// Script that turns off Docker's packet forwarding, which is not permitted inside a container.
 const DOCKER_IN_A_CONTAINER: &str = "mkdir -p /etc/docker && \
      echo '{\"ip-forward\": false, \"iptables\": false, \"bridge\": \"none\"}' >/etc/docker/daemon.json";
 
@@ -527,7 +527,7 @@ pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
 
 const SHOP_HOSTS: [&str; 4] = ["lb", "app-1", "app-2", "db"];
 
-/// Creates two versions of the app: an HTTP server that prints its version.
+/// Script that creates packages for two versions of the app. The app is an HTTP server that answers with its version.
 const CREATE_SHOP_PACKAGES: &str = r#"for version in 1.4.0 1.5.0; do
     tree=packages/shop-app_$version
     mkdir -p $tree/DEBIAN $tree/usr/bin $tree/lib/systemd/system
@@ -547,7 +547,7 @@ END
     chmod 0755 $tree/usr/bin/shop-app
 done"#;
 
-/// Runs SQL from an app server, with the settings that systemd passes to the app.
+/// Runs an SQL query from the host `app-1`, with the database settings in the environment of the running app.
 fn query_as_app(stage: &Stage<'_>, sql: &str) -> String {
     let environment = "xargs -0 -a /proc/$(systemctl show -P MainPID shop-app)/environ";
     let psql = r#"sh -c 'exec env "$@" psql -Atc "$0"'"#;

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 /// First argument that makes this program simulate Marathon or its tasks instead of running the suite.
 pub(crate) const SIMULATE: &str = "--simulate";
 
-/// Address of the suite in the network of the hosts.
+/// IP address at which the test hosts reach this test program.
 const SUITE_ADDRESS: &str = "198.18.0.1";
 
 /// Ports of the simulated tasks.

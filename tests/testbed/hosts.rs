@@ -5,8 +5,9 @@ use crate::suite::{STACKI, Suite};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Prints the state of a host: arguments of its daemons, configuration files and units. Simulated daemons write their
-/// arguments at each start to a file that a reboot deletes, so a missing file means that the daemon has not started.
+/// Script that prints a host's configuration files, the states of its units, and the arguments of its daemons. Each
+/// simulated daemon writes its arguments to a file when it starts. A reboot deletes that file, so a missing file means
+/// that the daemon has not started since the last boot.
 const PRINT_STATE: &str = r#"
 for file in /run/mesos-fixture/*.argv /etc/mesos/zk /etc/mesos-master/cluster /etc/mesos-master/ip /etc/mesos-slave/ip \
     /etc/zookeeper/conf/myid /usr/sbin/policy-rc.d /usr/sbin/*.mesos-iac*; do

@@ -7,7 +7,7 @@ use crate::suite::{LAB, Suite};
 use std::path::Path;
 use std::time::Duration;
 
-/// Creates two versions of a package with conffiles. Two of the conffiles are in a directory of their own.
+/// Script that creates two versions of a package with conffiles. Two of the conffiles are in a directory of their own.
 const CREATE_PACKAGES: &str = r"for version in 1.0 1.1; do
     tree=packages/own-flags_$version
     mkdir -p $tree/DEBIAN $tree/etc/own-flags
@@ -31,7 +31,7 @@ fn kinds_program<'s>(suite: &'s Suite, file: &Path, host: &str, key: &str) -> Pr
         .limit(&[host])
 }
 
-/// Prints errors that systemd and apt report for the generated files.
+/// Script that prints the errors that systemd and apt report for the generated files.
 const CHECK_FILES: &str = "
 systemd-analyze verify --man=no /etc/systemd/system/own-flags.service /etc/systemd/system/own-job.service \
     /etc/systemd/system/own-job.timer 2>&1 | grep own-

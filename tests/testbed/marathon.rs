@@ -14,7 +14,7 @@ pub(crate) struct Answers {
     /// Body of `GET /v2/apps` as JSON, without tasks. If it contains `"version":"0.7"`, the server lists tasks only as
     /// text. Otherwise the server rejects requests for text, as Marathon 1.10 and later do.
     pub(crate) apps: String,
-    /// Address for `GET /v2/leader`. `None` answers 404.
+    /// Leader address that `GET /v2/leader` returns. With `None`, the server answers 404.
     pub(crate) leader: Option<String>,
     /// Required `Authorization` header. A missing header results in 401, and a wrong one in 403.
     pub(crate) authorization: Option<String>,
@@ -80,7 +80,8 @@ fn is_marathon_0_7(apps: &str) -> bool {
 /// A service port of an app, with the host and port of each of its tasks.
 type Service<'a> = (u16, Vec<(&'a str, u16)>);
 
-/// Builds the JSON response that embeds the tasks in their apps. Returns `tasks` unchanged if it is not a task list.
+/// Builds the JSON response that embeds the tasks in their apps. If `tasks` is not a valid task list, returns that text
+/// unchanged.
 fn embed_tasks_in_apps(apps: &str, tasks: &str) -> String {
     let mut services: BTreeMap<String, Vec<Service<'_>>> = BTreeMap::new();
     for line in tasks.lines() {

@@ -44,7 +44,7 @@ pub(crate) fn assert_turns(report: &Report, expected: &[(&str, &[&str])]) {
     assert_eq!(report.turn_events(), events);
 }
 
-/// Adds a flag to a daemon, so that the next run removes the flag and restarts the daemon.
+/// Writes an unmanaged flag file for a daemon, so that the next run removes the flag and restarts the daemon.
 fn add_stray_flag(stage: &Stage<'_>, host: &str, daemon: &str) {
     stage.on(host, &format!("echo 1 >/etc/{daemon}/logbufsecs"));
 }
@@ -55,7 +55,8 @@ fn take_agent_events(stage: &Stage<'_>, host: &str) -> String {
     events.lines().collect::<Vec<_>>().join(", ")
 }
 
-/// Changes ZooKeeper, the masters and the agents in one run. The second agent is upgraded from Mesos 1.8.
+/// Checks a rolling update that changes ZooKeeper, the masters and the agents in one run. The run also upgrades the
+/// second agent from Mesos 1.8.
 pub(crate) fn assert_cluster_rolls(stage: &Stage<'_>, masters: [&'static str; 3], agents: [&str; 2]) {
     stage.on(agents[1], "dpkg -i /srv/apt/mesos_1.8.1-1_*.deb");
     eventually("the start of the old agent", ELECTION, || {

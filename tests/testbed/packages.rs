@@ -3,7 +3,7 @@
 use crate::bed::Bed;
 use std::process::Command;
 
-/// Builds a package from each directory in `packages`, and a signed repository of all of them.
+/// Script that builds a package from each directory in `packages`, and then a signed repository of these packages.
 const BUILD: &str = r#"set -e
 mkdir -p gnupg repository
 chmod 0700 gnupg
@@ -36,7 +36,8 @@ pub(crate) struct PackageRepository {
 }
 
 impl PackageRepository {
-    /// Builds a repository. The shell script creates a directory in `packages` for each package, with `DEBIAN/control`.
+    /// Builds a repository from the packages that `script` prepares. For each package, the shell script must create a
+    /// directory in `packages` that contains `DEBIAN/control`.
     pub(crate) fn build(script: &str) -> Self {
         let place = tempfile::tempdir().unwrap();
         let output = Command::new("sh")
@@ -52,7 +53,7 @@ impl PackageRepository {
         }
     }
 
-    /// Copies the repository to a directory on a host, replacing an earlier one.
+    /// Copies the repository to a directory on a host, replacing the previous content of that directory.
     pub(crate) fn copy_to(&self, bed: &Bed, host: &str, directory: &str) {
         bed.put(host, "/run/repository.tar", "0600", &self.archive);
         let lists = directory.replace('/', "_");

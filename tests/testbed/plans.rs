@@ -142,7 +142,7 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
     )
 }
 
-/// Creates a repository on the host with a version of `tree` that is newer than all others.
+/// Script that creates a repository with a newer version of the package `tree` than any other repository offers.
 const NEWER_TREE: &str = "set -e
 mkdir -p /srv/newer/tree/DEBIAN
 printf 'Package: tree\nVersion: 99-newer\nArchitecture: all\nMaintainer: nobody <nobody@example.org>\nDescription: a newer one\n' \
@@ -157,7 +157,7 @@ echo 'deb [trusted=yes] file:/srv/newer ./' >/etc/apt/sources.list.d/newer.list
 apt-get -qq update >/dev/null 2>&1
 apt-cache policy tree | grep -q 'Candidate: 99-newer'";
 
-/// Makes a host match the definition without mesos-iac.
+/// Script that puts a host into the declared state without using mesos-iac.
 const PREPARE_HOST: &str = "set -e
 apt-get -qq install tree >/dev/null
 id plain >/dev/null 2>&1 || useradd --system --shell /usr/sbin/nologin plain
@@ -171,7 +171,8 @@ printf '[Unit]\nDescription=plain, edition 1\nStartLimitIntervalSec=0\n\n[Servic
 systemctl daemon-reload
 systemctl enable --quiet --now plain.service";
 
-/// Lists all files with their times, except uploaded agents and files that change through logging and logins.
+/// Script that lists all files with their sizes, change times, modes and owners. It skips uploaded agents, and the
+/// directories that logging and logins write to.
 const LIST_FILES: &str = "find / -xdev '(' -path /var/lib/mesos-iac/agents -o -path /var/log -o -path /root -o -path /tmp ')' -prune \
     -o -type f -printf '%p %s %C@ %m %u\n' | sort";
 

@@ -55,7 +55,7 @@ impl<'s> Stage<'s> {
             .with_executable(&self.suite.builds.examples[example]);
     }
 
-    /// Returns the test host that runs a host of the example.
+    /// Returns the name of the test host to which the example's host `host` is mapped.
     pub(crate) fn test_host(&self, host: &str) -> &'static str {
         let place = self.hosts.iter().position(|name| *name == host);
         STAGE[place.unwrap_or_else(|| panic!("the example has no host {host}"))]
@@ -102,7 +102,8 @@ impl<'s> Stage<'s> {
         self.on(host, &format!("systemctl is-active {unit} || true")) == "active\n"
     }
 
-    /// Sends a four-letter command, such as `srvr`, to a ZooKeeper server, from another host, and returns the answer.
+    /// Sends a four-letter command, such as `srvr`, to the ZooKeeper server on `host`, and returns the answer. The
+    /// command is sent from the example's last host.
     pub(crate) fn query_zookeeper(&self, host: &str, word: &str) -> String {
         let question = format!(
             "exec 3<>/dev/tcp/{}/{} && printf {word} >&3 && timeout 5 cat <&3",

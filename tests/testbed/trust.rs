@@ -28,7 +28,7 @@ impl<'s> SshdLog<'s> {
         }
     }
 
-    /// Returns the number of connections and of login attempts.
+    /// Returns the number of connections and the number of login attempts that the log has recorded since `start`.
     fn count_connections_and_logins(&self) -> (usize, usize) {
         let script = format!(
             "journalctl --sync; journalctl --identifier sshd --output cat --after-cursor '{}'",

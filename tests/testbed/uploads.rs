@@ -17,8 +17,8 @@ fn remove_agents(suite: &Suite, host: &str) {
     );
 }
 
-/// Asserts that a directory contains this number of agents and nothing else, and that each matches the digest in its
-/// name.
+/// Asserts that a directory contains exactly `count` files, and that each file is an agent whose content matches the
+/// digest in its name.
 #[track_caller]
 fn assert_agents(suite: &Suite, host: &str, directory: &str, count: usize) {
     let script =

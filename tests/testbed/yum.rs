@@ -3,7 +3,7 @@
 use crate::program::Program;
 use crate::suite::{STAGE, Suite};
 
-/// Creates a repository with a signed and an unsigned package, and prints the public key.
+/// Script that creates a repository with a signed and an unsigned package, and prints the public key.
 const CREATE_REPOSITORY: &str = r#"set -e
 rm -rf /srv/yum /run/rpm
 mkdir -p /srv/yum /run/rpm/gnupg
@@ -34,7 +34,7 @@ cp RPMS/noarch/*.rpm /srv/yum
 createrepo_c --quiet /srv/yum
 gpg --armor --export"#;
 
-/// Returns a `dnf` command that uses only this repository, prints its errors, and always succeeds.
+/// Returns a `dnf` command that uses only the repository `own`, prints its errors, and always succeeds.
 fn dnf_command(words: &str) -> String {
     format!("LC_ALL=C dnf --assumeyes --releasever 1 --repo own {words} 2>&1 || true")
 }

@@ -42,7 +42,7 @@ fn plan_last_resource(catalog: &Catalog, system: &dyn ReadSystem) -> Planned {
         .planned
 }
 
-fn tls(cx: &mut Cx<'_>) {
+fn declare_tls_files(cx: &mut Cx<'_>) {
     cx.add(
         certificate("/etc/b.crt")
             .request("/etc/b.csr")
@@ -56,8 +56,8 @@ fn tls(cx: &mut Cx<'_>) {
 }
 
 #[test]
-fn certificates_follow_their_inputs() {
-    let order = order(&compile(tls));
+fn certificates_are_ordered_after_their_inputs() {
+    let order = order(&compile(declare_tls_files));
     assert_eq!(order[..2], ["package[openssl]", "private-key[/etc/a.key]"]);
     let position = |id: &str| order.iter().position(|found| found == id).unwrap();
     for input in ["certificate[/etc/a.crt]", "certificate-request[/etc/b.csr]"] {
@@ -68,7 +68,7 @@ fn certificates_follow_their_inputs() {
 #[test]
 fn simulated_hosts_do_not_fail() {
     let catalog = catalog(|cx| {
-        tls(cx);
+        declare_tls_files(cx);
         cx.add(file("/etc/tool"));
         cx.add(acl("/etc/tool", "user:root:r"));
         cx.add(file_capabilities("/etc/tool").permitted(["net_raw"]));
@@ -171,7 +171,7 @@ fn assert_plan_fails(catalog: &Catalog, system: &dyn ReadSystem, expected: &str)
 }
 
 #[test]
-fn assembled_file_is_not_exposed_or_emptied() {
+fn assembly_rejects_missing_or_private_fragments() {
     let system = host_with(&[("/all", "old\n"), ("/d/a.conf", "secret\n")]);
     let assembled = || assembled_file("/all").from("/d");
     assert_plan_fails(
@@ -202,7 +202,7 @@ fn certificates_do_not_replace_other_data() {
 }
 
 #[test]
-fn lookups_wait_for_their_objects() {
+fn lookups_see_objects_created_in_the_same_run() {
     let system = host_with(&[("/d/b.c", ""), ("/d/.h.c", ""), ("/d/bxc", "")]).with_package("jq", "1.6-2");
     let catalog = catalog(|cx| {
         let (paths, uid) = (

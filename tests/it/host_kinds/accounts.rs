@@ -64,7 +64,7 @@ fn invalid_input_is_rejected() {
 }
 
 #[test]
-fn exact_sets_keep_entries_of_other_roles() {
+fn exact_lists_keep_separately_declared_entries() {
     fn recipe(cx: &mut Cx<'_>) {
         cx.add(group_member("docker", "anna"));
         cx.add(authorized_key("anna", BERT));
@@ -180,7 +180,7 @@ fn blank_key_is_rejected_but_empty_list_is_not() {
 }
 
 #[test]
-fn pruning_restores_key_with_a_new_id() {
+fn key_survives_pruning_if_its_id_changes() {
     let (system, mut store) = (FakeSystem::new(), Store::in_memory());
     apply(&system, &mut store, |cx| {
         cx.add(anna());
@@ -194,7 +194,7 @@ fn pruning_restores_key_with_a_new_id() {
 }
 
 #[test]
-fn key_without_a_home_suggests_create_home() {
+fn missing_home_error_suggests_create_home() {
     let compiled = compile(|cx| {
         cx.add(user("anna").home("/srv/missing/anna"));
         cx.add(authorized_key("anna", ANNA));

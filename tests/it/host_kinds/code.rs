@@ -1,4 +1,4 @@
-//! Tests without hosts: Git checkouts and packages of Python and npm.
+//! Tests without hosts: Git checkouts, Python packages and npm packages.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;
@@ -18,7 +18,8 @@ pub(super) fn assert_rejected(resource: impl Declare + Clone + Send + Sync + 'st
     error
 }
 
-/// Asserts that no resource fails on a fake host, and that a sandbox plans all of them as unknown.
+/// Asserts that no resource of the recipe fails on a fake host, and that a plan in a sandbox reports every resource as
+/// unknown.
 #[track_caller]
 pub(super) fn assert_simulated(recipe: fn(&mut Cx<'_>)) {
     let host = compile(recipe).hosts.remove(0);
@@ -74,7 +75,7 @@ fn spellings_of_a_python_package_conflict() {
 }
 
 #[test]
-fn requirements_follow_their_checkout() {
+fn pip_requirements_are_ordered_after_checkout() {
     let compiled = compile(|cx| {
         cx.add(
             pip_package("app")

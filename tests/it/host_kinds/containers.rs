@@ -36,7 +36,7 @@ fn other_invalid_objects_are_rejected() {
 }
 
 #[test]
-fn container_follows_objects_that_it_uses() {
+fn container_is_ordered_after_objects_it_uses() {
     let compiled = compile(|cx| {
         cx.add(
             container("web")
@@ -63,7 +63,7 @@ fn container_follows_objects_that_it_uses() {
 }
 
 #[test]
-fn published_ports_conflict() {
+fn two_containers_cannot_publish_the_same_port() {
     let error = compile_errors(|cx| {
         cx.add(container("one").image("nginx").publish("80:80"));
         cx.add(container("two").image("nginx").publish("80:8080"));

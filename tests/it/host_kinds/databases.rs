@@ -26,7 +26,7 @@ fn mysql(cx: &mut Cx<'_>) {
 }
 
 #[test]
-fn resources_follow_their_server_and_each_other() {
+fn database_resources_are_ordered_automatically() {
     assert_eq!(
         order(&compile(postgres)),
         [

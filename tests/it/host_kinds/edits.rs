@@ -65,7 +65,8 @@ impl Machine {
         plan(catalog, &PlanningSystem(&self.system), self.store.ledger())
     }
 
-    /// Returns the planned lines of all changes and the reasons of all failures.
+    /// Plans a catalog. Returns the diff lines of each change, and a description of each failed, skipped or unknown
+    /// result.
     fn planned(&self, catalog: &Catalog) -> Vec<String> {
         let lines = |planned: Planned| match planned {
             Planned::NoChange => Vec::new(),
@@ -251,7 +252,7 @@ fn replacement_changes_all_matches() {
 }
 
 #[test]
-fn endless_replacement_changes_nothing() {
+fn non_idempotent_replacement_is_rejected() {
     assert_rejected!("every run would change": replacement(PATH, "quiet").with("quiet splash"));
     let endless = catalog![replacement(PATH, "^(a.*)$").with(r"\1b")];
     let mut machine = Machine::new("a\n");
@@ -261,7 +262,7 @@ fn endless_replacement_changes_nothing() {
 }
 
 #[test]
-fn hosts_entry_moves_names_within_a_family() {
+fn hosts_entry_keeps_one_address_per_ip_version() {
     let db = catalog![hosts_entry("db").address("10.0.0.9").aliases(["sql"])];
     for (before, after) in [
         ("::1 db\n# 10.0.0.9 db\n", "::1 db\n# 10.0.0.9 db\n10.0.0.9 db sql\n"),
@@ -383,7 +384,7 @@ fn plan_shows_each_edit_after_earlier_ones() {
 }
 
 #[test]
-fn plan_waits_for_the_package_of_the_file() {
+fn edit_is_unknown_until_package_provides_file() {
     let edits = catalog![
         line("/etc/shop/shop.conf").content("a"),
         line("/etc/shop/shop.conf").content("b"),
@@ -416,7 +417,7 @@ fn missing_file_is_unknown_on_simulated_hosts() {
 }
 
 #[test]
-fn readers_of_a_file_follow_its_edits() {
+fn readers_of_a_file_are_ordered_after_its_edits() {
     let compiled = compile(|cx| {
         cx.add(service("shop").running());
         cx.add(line("/etc/default/shop").content("a"));
@@ -523,7 +524,7 @@ fn check_rejects_invalid_edits() {
 }
 
 #[test]
-fn absent_edit_hides_unknown_lines() {
+fn plan_hides_content_of_removed_lines() {
     let planned = Machine::new("password=former\n").planned(catalog![line(PATH).matching("^password").absent()]);
     assert_eq!(planned.len(), 1);
     assert!(!planned[0].contains("former"), "{planned:?}");
@@ -539,7 +540,7 @@ fn secret_in_a_new_public_file_is_rejected() {
 }
 
 #[test]
-fn continued_setting_is_not_changed() {
+fn multiline_ini_setting_is_not_changed() {
     let setting = || ini_setting(PATH, "", "a");
     for (text, number) in [("a=1 \\\nb=2\n", 1), ("a=1\n  more\n", 1), ("a=2\na=1 \\\n  more\n", 2)] {
         for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {

@@ -9,7 +9,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
 use mesos_iac::system::{FakeSystem, Sandbox};
 
-fn all_firewalls(cx: &mut Cx<'_>) {
+fn declare_all_firewalls(cx: &mut Cx<'_>) {
     cx.add(ufw().enabled());
     cx.add(ufw_rule().allow().port("22/tcp"));
     cx.add(firewalld_rule().port("80/tcp").zone("web"));
@@ -62,8 +62,8 @@ fn contradicting_resources_conflict() {
 }
 
 #[test]
-fn rules_precede_enabling_and_follow_their_zone() {
-    let order = order(&compile(all_firewalls));
+fn rules_come_after_zone_and_before_enabling() {
+    let order = order(&compile(declare_all_firewalls));
     let position = |prefix: &str| order.iter().position(|id| id.starts_with(prefix)).unwrap();
     assert!(position("ufw-rule[") < position("ufw["), "{order:?}");
     assert!(position("firewalld-zone[") < position("firewalld-rule["), "{order:?}");
@@ -91,7 +91,7 @@ fn default_zone_switches_after_its_rules() {
 #[test]
 fn only_firewall_packages_are_irreversible() {
     let compiled = compile(|cx| {
-        all_firewalls(cx);
+        declare_all_firewalls(cx);
         for name in ["ufw", "firewalld", "nftables"] {
             cx.add(package(name));
         }
@@ -113,7 +113,7 @@ fn only_firewall_packages_are_irreversible() {
 
 #[test]
 fn simulated_hosts_do_not_fail() {
-    let catalog = &compile(all_firewalls).hosts[0].catalog;
+    let catalog = &compile(declare_all_firewalls).hosts[0].catalog;
     let directory = tempfile::tempdir().unwrap();
     let sandbox = Sandbox::open(directory.path(), catalog, true).unwrap();
     for system in [&sandbox as &dyn System, &FakeSystem::new()] {

@@ -61,7 +61,8 @@ fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
     lines
 }
 
-/// Starts a server that sends each response once. Returns its URL and the requests that it receives.
+/// Starts an HTTP server that answers one request with each of the responses, in order. Returns the server's URL, and a
+/// channel with the requests that the server receives.
 fn serve(responses: &[(u16, &str)]) -> (String, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/a", listener.local_addr().unwrap());
@@ -118,7 +119,7 @@ fn invalid_declarations_are_rejected() {
 }
 
 #[test]
-fn change_sends_secrets_unaltered() {
+fn request_sends_secrets_unaltered() {
     let (url, requests) = serve(&[(404, ""), (201, ""), (200, "")]);
     let change = put(&url).header("X-Token", token()).basic_auth("u", token());
     let change = change.json(Content::text("@x\n").and(Content::secret(token().source().clone())));
@@ -194,7 +195,7 @@ fn prune_keeps_path_owned_by_another_kind() {
 }
 
 #[test]
-fn plan_sends_only_the_guard() {
+fn plan_sends_only_the_guard_request() {
     let (url, requests) = serve(&[(404, ""), (200, "")]);
     let plan = plan(
         &catalog_with(put(&url)),
@@ -234,7 +235,7 @@ fn until_option_repeats_checks_and_guards() {
 }
 
 #[test]
-fn rerun_follows_a_change() {
+fn request_is_rerun_after_its_trigger_changes() {
     let (url, requests) = serve(&[(200, "")]);
     let catalog = catalog(move |cx| {
         let changed = cx.add(command(["true"]).on_every_apply());

@@ -187,7 +187,7 @@ impl Declares for Authority {
 }
 
 #[test]
-fn certificate_must_be_alone_and_public() {
+fn ca_certificate_rejects_bundles_and_keys() {
     for (pem, expected) in [
         (AUTHORITY.repeat(2), "declare each certificate separately"),
         (
@@ -368,7 +368,7 @@ fn failed_resize_turns_swap_on_again() {
 }
 
 #[test]
-fn percent_volume_with_options_is_not_extended() {
+fn mirror_sized_in_percent_is_not_extended() {
     let planned = |recipe| {
         let lvm = |command, columns| {
             let words = format!("lvm {command} --noheadings --nosuffix --units=b --separator=| -o {columns}");

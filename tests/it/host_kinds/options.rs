@@ -1,4 +1,5 @@
-//! Tests without hosts: the effect of single options, and the absence of passwords from the arguments of programs.
+//! Tests without hosts. They check the effect of individual resource options, and that no password is passed to a
+//! program as an argument.
 
 use super::accounts::Declaration;
 use crate::compile::compile;
@@ -82,8 +83,8 @@ fn postgres_password_is_not_an_argument() {
 #[test]
 fn mysql_password_is_not_an_argument() {
     for plugin in ["mysql_native_password", "caching_sha2_password"] {
-        // The fake server always gives the same answer. The test changes the login account, because only that account
-        // is not read again after a change.
+        // Change the password of the account that the client logs in with. Any other account would be read again after
+        // the change, and the fake server would still give its old answer.
         let rows = format!("login\tshop@localhost\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");
         let system = host_with_secret("hunter2").with_output(MARIADB.split(' '), rows);
         let mut commands = apply(&system, |cx| _ = cx.add(mysql_user("shop").password(&secret())));

@@ -102,7 +102,7 @@ fn order_is_independent_of_declaration_order() {
 }
 
 #[test]
-fn latest_upgrades_once_on_a_fake_host() {
+fn latest_option_upgrades_once_on_a_fake_host() {
     let compiled = compile(|cx| {
         cx.add(package("app").latest());
     });
@@ -116,7 +116,7 @@ fn latest_upgrades_once_on_a_fake_host() {
 }
 
 #[test]
-fn latest_is_unknown_until_lists_are_updated() {
+fn latest_version_is_unknown_until_list_update() {
     let system = FakeSystem::new()
         .with_package("app", "1")
         .with_candidate("app", "1", &[]);
@@ -140,7 +140,7 @@ fn file_is_unknown_before_its_diversion() {
 }
 
 #[test]
-fn diversion_of_a_package_is_not_removed() {
+fn diversion_owned_by_a_package_is_not_removed() {
     let recipe = |cx: &mut Cx<'_>| {
         cx.add(dpkg_divert("/bin/sh").absent());
     };

@@ -91,7 +91,7 @@ fn apply(system: &FakeSystem, recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'stat
 }
 
 #[test]
-fn more_resources_start_no_more_programs() {
+fn program_calls_do_not_grow_with_resource_count() {
     let expected = ["mariadb", "mariadb", "mariadb", "psql", "psql", "python3"];
     for count in [1, MAX_OBJECTS] {
         let system = fake_host();
@@ -121,7 +121,7 @@ fn count_python_queries(resource: impl Declare + Clone + Send + Sync + 'static) 
 }
 
 #[test]
-fn changes_commands_and_waits_discard_answers() {
+fn changes_commands_and_waits_clear_the_cache() {
     assert_eq!(count_python_queries(file("/same").content("text")), 1);
     assert_eq!(count_python_queries(file("/same").content("other")), 2);
     assert_eq!(count_python_queries(package("hello")), 2);
@@ -132,7 +132,7 @@ fn changes_commands_and_waits_discard_answers() {
 }
 
 #[test]
-fn shared_answer_is_unknown_after_planned_change() {
+fn cached_output_is_unknown_after_planned_change() {
     let compiled = compile(|cx| {
         cx.add(postgres_user("u0"));
         let change = cx.add(file("/new").content("text"));

@@ -297,7 +297,7 @@ fn only_the_newest_backups_are_kept() {
 }
 
 #[test]
-fn catalog_covers_local_content() {
+fn catalog_changes_with_local_directory_content() {
     let source = tempfile::tempdir().unwrap();
     let at = |name: &str| source.path().join(name);
     let json = || catalog(synchronize_from(source.path())).to_canonical_json().unwrap();
@@ -428,7 +428,7 @@ fn pruning_keeps_files_that_a_tree_shared() {
 }
 
 #[test]
-fn pruning_respects_a_later_only_if_missing() {
+fn pruning_keeps_paths_made_only_if_missing() {
     let system = host_with(&[("/srv/a/x", "x")]);
     let first = catalog(recipe!(copy("/srv/b").from("/srv/a"), file("/srv/c").content("c")));
     let second = catalog(recipe!(
@@ -440,7 +440,7 @@ fn pruning_respects_a_later_only_if_missing() {
 }
 
 #[test]
-fn exclusive_copy_keeps_paths_of_others() {
+fn exclusive_copy_keeps_paths_of_other_resources() {
     let system = host_with(&[
         ("/srv/a/x", ""),
         ("/srv/b/d/made", ""),

@@ -43,8 +43,8 @@ struct ExpectedProgram {
 }
 
 impl ExpectedProgram {
-    /// Asserts that the conversion generated exactly this program, that it contains no passwords, and that the program
-    /// passes `check`. Returns the compiled cluster.
+    /// Asserts that the conversion generated exactly this program, that the conversion result contains no passwords,
+    /// and that the program passes the `check` command. Returns the compiled cluster.
     fn check(&self, conversion: &Conversion) -> Compiled {
         if std::env::var("INSTA_UPDATE").as_deref() == Ok("always") && conversion.program != read(self.path) {
             fs::write(repository().join("tests/imported").join(self.path), &conversion.program).unwrap();

@@ -38,7 +38,7 @@ fn cluster_with_layout(layout: MesosLayout) -> ClusterBuilder {
     Cluster::new("lab").hosts(host("a").addr("10.0.0.2").role(mesos.agent()))
 }
 
-/// Returns an agent with a pinned package.
+/// Returns a role that sets up a Mesos agent by hand, with the `mesos` package pinned to this version.
 fn pinned_agent(version: &'static str) -> ByHand {
     by_hand()
         .pinned("mesos", version)

@@ -7,7 +7,7 @@ use mesos_iac::roles::lints;
 const VALID_CONFIG: &str = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/var/lib/zookeeper\nclientPort=2181\n\
                     autopurge.snapRetainCount=3\nautopurge.purgeInterval=24\nadmin.enableServer=false\n";
 
-/// Returns a ZooKeeper server with an ID and additional lines in its zoo.cfg.
+/// Returns a role for the ZooKeeper server with this ID. `more` is appended to the server's `zoo.cfg`.
 fn server(id: &str, more: &str) -> ByHand {
     by_hand()
         .file("/etc/zookeeper/conf/zoo.cfg", format!("{VALID_CONFIG}{more}"))
@@ -33,13 +33,13 @@ fn ensemble_with_ids(ids: &[&str], lines: &str) -> ClusterBuilder {
     lab(NAMES.into_iter().zip(ids).map(|(name, id)| (name, server(id, lines))))
 }
 
-/// Returns a standalone server.
+/// Returns a cluster with a single ZooKeeper server whose `zoo.cfg` contains `config`.
 fn standalone_server(config: &str) -> ClusterBuilder {
     one(by_hand().file("/etc/zookeeper/conf/zoo.cfg", config))
 }
 
-/// Returns a host with a Mesos master, which requests ZooKeeper sessions of 10 seconds, and a ZooKeeper server with
-/// this `tickTime` line.
+/// Returns a cluster whose only host runs a Mesos master and a ZooKeeper server. `tick` is the `tickTime` line of the
+/// server's configuration. The master requests a session timeout of 10 seconds.
 fn server_with_mesos_master(tick: &str) -> ClusterBuilder {
     let master = by_hand().file(
         "/etc/zookeeper/conf/zoo.cfg",

@@ -225,7 +225,7 @@ fn flag_and_its_old_name_are_duplicates() {
     assert!(super::finds(&cluster, &lints::FLAG_GIVEN_TWICE));
 }
 
-/// The master accepts `authenticate_http` as a deprecated name. The agent never had this flag.
+/// The Mesos master accepts `authenticate_http` as a deprecated flag name, but the Mesos agent never had this flag.
 #[test]
 fn deprecated_names_depend_on_the_daemon() {
     let master = one(by_hand()
@@ -283,7 +283,8 @@ fn port_file_conflicts_with_package_default() {
     ));
 }
 
-/// Marathon expects milliseconds without a unit, but Mesos requires a unit.
+/// Mesos durations have a unit, as in `5mins`, but Marathon expects a plain number of milliseconds. If a Marathon flag
+/// has a unit, the hint must show the value in milliseconds.
 #[test]
 fn time_unit_is_converted_in_marathon_hint() {
     for (value, milliseconds) in [

@@ -16,7 +16,7 @@ fn findings_text(cluster: Result<Cluster>) -> String {
     lines.join("\n")
 }
 
-/// Covers three masters with ZooKeeper and two agents in all layouts.
+/// Checks the same cluster in each Mesos layout. The cluster has two agents, and three masters that also run ZooKeeper.
 #[test]
 fn mesos_and_zookeeper_roles_pass_all_lints() {
     for (version, layout) in [
@@ -121,8 +121,8 @@ fn different_package_versions_are_reported() {
     );
 }
 
-/// `.pinned(…)` has no effect if the software is not installed from packages, so the lint reports it. A pin that a
-/// later `.source(…)` replaces is not reported.
+/// A lint must report `.pinned(…)` if the software is not installed from packages, because the pin then has no effect.
+/// The lint must ignore a pin that a later `.source(…)` call replaces.
 #[test]
 fn pins_without_packages_are_reported() {
     let mesos = Mesos::new(

@@ -29,7 +29,7 @@ fn agent(zk: &str) -> ByHand {
 
 const ZK: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos";
 
-/// Returns a master and an agent, each with additional files.
+/// Returns a cluster with a Mesos master and a Mesos agent. Each host also gets the given files.
 fn master_and_agent(
     master_files: impl IntoIterator<Item = (&'static str, &'static str)>,
     agent_files: impl IntoIterator<Item = (&'static str, &'static str)>,
@@ -371,7 +371,8 @@ mod passwords {
         );
     }
 
-    /// If Marathon has no ZooKeeper address, its start script uses the one in `/etc/mesos/zk`.
+    /// If no ZooKeeper address is configured for an old Marathon, its start script passes the address from
+    /// `/etc/mesos/zk` on the command line, including the password.
     #[test]
     fn old_marathon_exposes_zk_password_of_mesos() {
         let of = |version| {

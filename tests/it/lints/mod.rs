@@ -32,8 +32,8 @@ struct BuiltCase {
     good: Cluster,
 }
 
-/// Returns a cluster that imports a version from an inventory. The cluster is already built, because an import cannot
-/// be applied to a builder.
+/// Returns a cluster that imports a version from an inventory. Unlike the other helpers, this function returns a built
+/// cluster, because an import cannot be applied to a builder.
 fn with_imported_version(version: &str) -> Cluster {
     let inventory = ansible::ini("hosts", &format!("a\n[all:vars]\nversion={version}")).unwrap();
     let mapping = inventory
@@ -266,7 +266,7 @@ fn allowed_finding_is_listed_with_its_reason() {
 }
 
 #[test]
-fn allowance_applies_only_to_its_own_host() {
+fn lint_allowed_on_one_host_still_checks_others() {
     let role = by_hand().file("/etc/motd", "hello\r\n");
     let cluster = Cluster::new("lab")
         .role(role)

@@ -9,7 +9,7 @@ use mesos_iac::roles::{Version, lints};
 use mesos_iac::workloads::AgentView;
 use mesos_iac::workloads::marathon::{App, Port, app};
 
-/// Role that exposes the endpoints of a Marathon and of two agents with the default ports.
+/// Role that exposes a Marathon API and two Mesos agents. Each agent offers the default port range.
 #[derive(Role, Clone)]
 #[role(name = "two-agents")]
 struct TwoAgents;
@@ -46,7 +46,7 @@ fn marathon() -> ByHand {
         .package("openjdk-8-jre-headless")
 }
 
-/// Returns a cluster whose Marathon needs port 9000, behind a ufw firewall that opens only `ports`.
+/// Returns a cluster in which Marathon needs port 9000, and ufw on Marathon's host opens only `ports`.
 fn behind_ufw(ports: &'static str) -> ClusterBuilder {
     behind_firewall(move |cx| {
         cx.add(ufw().enabled());
@@ -69,7 +69,7 @@ fn behind_firewall(firewall: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Cl
     lab([("b", by_hand())]).hosts(host("a").role(role).role(Test { recipe }))
 }
 
-/// Returns a cluster of two hosts, one of which has Marathon and this file.
+/// Returns a cluster of two hosts. The first host has Marathon, and the file `path` with this content.
 fn with_marathon(path: &'static str, content: &str) -> ClusterBuilder {
     lab([("a", marathon().file(path, content)), ("b", by_hand())])
 }

@@ -23,7 +23,8 @@ fn marathon(version: &'static str) -> ByHand {
         .file("/etc/default/marathon", "MARATHON_HTTP_PORT=8081\n")
 }
 
-/// Returns a host with Docker options in `other_args`, which only Docker on Enterprise Linux 6 reads.
+/// Returns a cluster whose host sets Docker options in the variable `other_args`. Docker reads that variable only on
+/// Enterprise Linux 6.
 fn cluster_with_docker_other_args(os: Os) -> ClusterBuilder {
     let role = by_hand().file("/etc/sysconfig/docker", "other_args='--log-driver journald'\n");
     Cluster::new("lab").hosts(host("a").addr("198.18.0.1").os(os).role(role))

@@ -1,4 +1,4 @@
-//! Lints for secrets, passwords, the API of Docker and firewalls.
+//! Lints for secrets, passwords, firewalls and Docker's API.
 
 use super::{Case, by_hand, one, with_files};
 use mesos_iac::lint;
@@ -122,7 +122,7 @@ pub(super) fn cases() -> Vec<Case> {
     ]
 }
 
-/// Returns a host with a script that sets up its firewall.
+/// Returns a cluster whose only host has a firewall script with these lines.
 fn cluster_with_firewall_script(lines: &str) -> ClusterBuilder {
     one(by_hand().file_of_mode("/usr/local/sbin/rules", "0755", &format!("#!/bin/sh\n{lines}")))
 }

@@ -160,8 +160,8 @@ fn identity_includes_default_role_and_work_dir() {
     assert_eq!(apply(&system, moved()), [""; 0]);
 }
 
-/// Disks can only be described in JSON, so the role writes all resources to one flag file instead of one file per
-/// resource. The identity check must be able to read that file.
+/// Mesos accepts disk resources with a source only in JSON, so the role writes all resources to one flag file instead
+/// of one file per resource. The identity check must be able to read that file.
 #[test]
 fn agent_with_disks_stays_unchanged() {
     let version = Version::new(1, 11, 0);

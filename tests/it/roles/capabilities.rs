@@ -1,4 +1,5 @@
-//! Every row of the table in `capabilities.md` names existing files and tests, or states what is not supported.
+//! Tests that every row of the table in `capabilities.md` either names existing files and tests, or states what is not
+//! supported.
 
 use crate::support::repository;
 use std::collections::BTreeSet;
@@ -11,7 +12,7 @@ const ROW_COUNTS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 /// Numbers of the table rows whose features are not supported.
 const UNSUPPORTED: [&str; 0] = [];
 
-/// Rows for partly supported features. Each row names the missing part.
+/// Numbers of the table rows whose features are only partly supported. Each of these rows must name the missing part.
 const PARTLY_SUPPORTED: [&str; 0] = [];
 
 /// Prefix with which a table cell introduces an unsupported feature.

@@ -131,8 +131,8 @@ fn frameworks_use_tls_if_mesos_does() {
     assert!(errors.contains("unsupported TLS in Mesos 0.22.1"), "{errors}");
 }
 
-/// TLS is configured through a file of environment variables, which the System V init scripts of these packages may not
-/// read.
+/// The roles must reject TLS with System V init scripts. TLS is configured through a file of environment variables, and
+/// the packaged init scripts may not read that file.
 #[test]
 fn tls_is_rejected_if_scripts_ignore_variables() {
     let (with_tls, plain) = (mesos().tls(tls()), mesos());

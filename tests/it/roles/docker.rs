@@ -19,7 +19,8 @@ fn single_host_cluster(docker: Docker) -> ClusterBuilder {
     Cluster::new("lab").hosts(host("a").role(docker))
 }
 
-/// Reads `/etc/default/docker` as the init scripts do: a shell sources the file and splits `$DOCKER_OPTS` into words.
+/// The test reads `/etc/default/docker` in the same way as the init scripts: a shell sources the file and splits
+/// `$DOCKER_OPTS` into words.
 #[test]
 fn old_engine_gets_options_on_its_command_line() {
     let cluster = single_host_cluster(docker_with_options(Version::new(1, 8, 1)))

@@ -19,7 +19,7 @@ fn marathon_host(address: &str, secret: &str) -> Hosts {
         .role(marathon.credentials(Secret::from_env(secret)))
 }
 
-/// Returns the configuration of the bridge on the host `proxy`, and its credential files with their modes.
+/// Returns the bridge's configuration on the host `proxy`, and the bridge's credential files with their modes.
 fn bridge_files(cluster: ClusterBuilder) -> (BridgeConfig, Vec<String>) {
     let compiled = cluster.build().unwrap().compile().unwrap();
     let catalog = &compiled.host("proxy").unwrap().catalog;
@@ -120,7 +120,7 @@ fn marathon_host_without_ip_address_is_rejected() {
     assert_eq!(bridge_files(cluster).0.credentials.len(), 1);
 }
 
-/// Role that declares other credentials for the Marathon on `m1`.
+/// Role that exposes the Marathon API of the host `m1` a second time, with conflicting credentials.
 #[derive(Role, Clone)]
 #[role(name = "other-credentials")]
 struct OtherCredentials;
@@ -137,8 +137,8 @@ impl Declares for OtherCredentials {
     }
 }
 
-/// If Marathon's host has no address, only that error is reported. HAProxy and the app must not add errors that merely
-/// follow from it.
+/// If Marathon's host has no address, only that error is reported. HAProxy and the app also need the address, but must
+/// not report follow-up errors.
 #[test]
 fn missing_marathon_address_hides_other_errors() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere())

@@ -37,7 +37,8 @@ fn only_marathon_can_read_its_secret() {
     }
 }
 
-/// The secret must have the form `name:password`, because Marathon would reject every login if the name were missing.
+/// The secret with the API credentials must have the form `name:password`, because Marathon would reject every login if
+/// the name were missing.
 #[test]
 fn api_credentials_require_name_and_password() {
     let login = Secret::from_env("LOGIN");

@@ -21,7 +21,7 @@ struct Site {
     /// Rack of the host.
     #[attr(default = "r1".to_owned())]
     rack: String,
-    /// Has flash disks.
+    /// True if the host has flash disks.
     #[attr(default = false)]
     flash: bool,
 }
@@ -48,7 +48,7 @@ fn cluster(mesos: &Mesos) -> ClusterBuilder {
         .hosts(hosts("a[1-2]").appliance("agent").addrs(["198.18.0.11", "198.18.0.12"]))
 }
 
-/// Returns all files of a host with their paths, except those of ZooKeeper.
+/// Returns the path and content of each managed file of a host as one text. Omits ZooKeeper's files.
 fn files(cluster: &Cluster, host: &str) -> String {
     let compiled = cluster.compile().expect("the cluster compiles");
     let host = compiled.host(host).expect("the host exists");
@@ -150,7 +150,8 @@ fn host_with_one_role_disables_the_other_daemon() {
     }
 }
 
-/// The role must stop and start a changed job, because `initctl restart` would keep using the old job file.
+/// If an Upstart job file changes, the role must stop the job and start it again, because `initctl restart` would keep
+/// using the old job file.
 #[test]
 fn changed_upstart_job_is_stopped_and_started() {
     let mesos = Mesos::new(V0_22, MesosLayout::mesosphere().init(Init::Upstart));
@@ -374,8 +375,8 @@ fn zero_or_conflicting_ports_are_rejected() {
     }
 }
 
-/// The log directory and the prefix are written to scripts, systemd units and Upstart jobs without quotes, so they must
-/// not contain characters that a shell interprets.
+/// The log directory and the installation prefix are written to scripts, systemd units and Upstart jobs without quotes,
+/// so they must not contain characters that a shell interprets.
 #[test]
 fn paths_with_shell_characters_are_rejected() {
     for path in [

@@ -15,7 +15,7 @@ use std::process::Command;
 
 const UNIT_DIRECTORY: &str = "/etc/systemd/system/";
 
-/// Returns clusters that cover all units and scripts of the roles.
+/// Returns clusters that together contain every systemd unit and script that the roles can generate.
 fn clusters() -> Vec<Cluster> {
     let versions = [Version::new(0, 23, 0), Version::new(1, 11, 0)];
     let layouts = [
@@ -53,7 +53,8 @@ fn clusters() -> Vec<Cluster> {
     clusters
 }
 
-/// Returns the files of all hosts below these directories, without duplicates.
+/// Returns the path and content of each managed file below these directories. Identical files of several hosts appear
+/// once.
 fn managed_files(cluster: &Cluster, below: &[&str]) -> BTreeSet<(String, String)> {
     let compiled = cluster.compile().expect("the cluster compiles");
     let files = compiled.hosts.iter().flat_map(|host| host.catalog.all::<File>());

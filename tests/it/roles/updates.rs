@@ -32,7 +32,7 @@ fn definition(edition: u32, agent: fn(MesosAgent) -> MesosAgent) -> ClusterBuild
         .hosts(group("z", 3, 3).set_each(ZooKeeperHost::ID, [1, 2, 3]).role(zookeeper))
 }
 
-/// Returns fake hosts that run edition 1, while the definition already has edition 2.
+/// Returns a fake cluster whose hosts run edition 1, while the definition already has edition 2.
 fn outdated_cluster() -> FakeCluster {
     let cluster = |edition| {
         definition(edition, |agent| agent.max_unavailable(MaxUnavailable::Percent(50)))
@@ -195,7 +195,7 @@ fn listen() -> (TcpListener, u16) {
     (listener, port)
 }
 
-/// Returns the settings of a Mesos whose masters are not part of the definition.
+/// Returns the settings of a Mesos cluster whose masters are not part of the definition.
 fn mesos_with_external_masters() -> Mesos {
     let zookeeper = "zk://10.0.3.1:2181/mesos".parse().unwrap();
     Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).zookeeper(zookeeper)
@@ -303,7 +303,8 @@ fn master_outside_the_quorum_fails_health_check() {
     }
 }
 
-/// Applies the first of two definitions, then updates to the second. Returns the batches of that update.
+/// Applies the first definition to fake hosts, and then the second. Returns the hosts in the order in which the second
+/// run updated them, each as `HOST:BATCH`.
 fn batches_of_update(editions: [Hosts; 2]) -> String {
     let [old, new] = editions.map(|hosts| Cluster::new("updates").hosts(hosts).build().unwrap());
     let mut fake = FakeCluster::new(&old).unwrap();

@@ -58,7 +58,8 @@ fn all_settings_are_written_to_their_files() {
     );
 }
 
-/// zoo.cfg is a Java properties file, so ZooKeeper would misread these values.
+/// `zoo.cfg` is a Java properties file, so the role must reject names and values with characters that are special in
+/// that format, such as a line break or a trailing backslash.
 #[test]
 fn values_that_would_break_zoo_cfg_are_rejected() {
     for role in [
@@ -223,8 +224,8 @@ fn set_each_requires_one_value_per_host() {
     );
 }
 
-/// Without ZooKeeper IDs, Mesos and Marathon cannot find any ZooKeeper server either. Only the missing IDs must be
-/// reported.
+/// If the ZooKeeper servers have no IDs, Mesos and Marathon cannot find any server. The compiler must report only the
+/// missing IDs, not these follow-up errors.
 #[test]
 fn missing_ids_hide_errors_that_follow_from_them() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());

@@ -18,8 +18,8 @@ impl Endpoint for ExposedValue {}
 #[role(name = "value-peer")]
 struct Peer {
     sources: &'static [&'static str],
-    /// File to expose instead of `/in`. It is read with `.early()`, so its value does not wait for the role's
-    /// resources.
+    /// File to expose instead of `/in`. The file is observed with `.early()`, so the host reads it without waiting for
+    /// the role's resources.
     early: Option<&'static str>,
     is_secret: bool,
 }

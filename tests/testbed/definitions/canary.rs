@@ -1,9 +1,11 @@
-//! A cluster with a secret from each source. The suite checks that the values do not leak.
+//! A cluster with three secrets: from an environment variable, a file and a command. The suite checks that the values
+//! do not leak.
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
 
-/// Secrets from each source. `leaks` adds a command that prints them and fails.
+/// One secret from each kind of source. If `leaks` is set, the role adds a command that prints the secrets and then
+/// fails.
 #[derive(Attributes)]
 #[attributes(prefix = "canary")]
 struct Canary {

@@ -15,7 +15,7 @@ const RESOURCES: usize = 1000;
 /// A number of resources, and the function that declares the resource with a given index.
 type Series = (usize, fn(&mut Cx<'_>, usize));
 
-/// The name of a group, its multiplier when it is measured alone, and its resources.
+/// A group of resources: its name, the number of copies to declare when the group is benchmarked alone, and its series.
 type Group = (&'static str, usize, &'static [Series]);
 
 macro_rules! series {
@@ -26,7 +26,8 @@ macro_rules! series {
     };
 }
 
-/// The groups of the mix. A series with the count 1 is never multiplied.
+/// The groups that make up the workload `mix`. If a group is benchmarked alone, its series are multiplied, except for
+/// those that consist of a single resource.
 const MIX: &[Group] = &[
     ("edits", 4, EDITS),
     ("accounts", 5, ACCOUNTS),
@@ -131,7 +132,7 @@ fn edited(index: usize) -> String {
     format!("/etc/bench/edited-{}", index / 10)
 }
 
-/// Returns a well-formed key that differs for each index, and that has no private key.
+/// Returns a well-formed SSH public key that differs for each index. No matching private key exists.
 fn public_key(index: usize) -> String {
     format!("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ7{index:04} key-{index}")
 }
@@ -141,7 +142,7 @@ fn postgres_reader(index: usize) -> mesos_iac::PostgresPrivilegesBuilder {
     postgres_privileges(format!("user{}", database * 5 + 1 + index % 4), format!("db{database}"))
 }
 
-/// Declares the workload with this name.
+/// Role that declares the resources of the workload `name`.
 #[derive(Role, Clone)]
 #[role(name = "workload")]
 struct Selected {

@@ -21,7 +21,7 @@ struct Kinds {
     archive: String,
 }
 
-/// A flag directory like that of `mesos-init-wrapper`: each file is a flag for the service.
+/// Role with a service that reads its flags from a directory with one file per flag, as `mesos-init-wrapper` does.
 #[derive(Role, Clone)]
 #[role(name = "flags")]
 struct Flags;
@@ -54,7 +54,7 @@ impl Declares for Flags {
     }
 }
 
-/// An application in an archive that is downloaded over HTTP.
+/// Role that downloads an application's archive over HTTP and unpacks it.
 #[derive(Role, Clone)]
 #[role(name = "artifacts")]
 struct Artifacts;

@@ -21,7 +21,7 @@ struct Lab {
     pause: u32,
 }
 
-/// Writes a greeting. If `lab.pause` is set, it then sleeps and writes a second file.
+/// Role that writes a greeting file. If `lab.pause` is set, the role then sleeps and writes a second file.
 #[derive(Role, Clone)]
 #[role(name = "greeter")]
 struct Greeter;

@@ -8,7 +8,7 @@ use mesos_iac::machines::{Heat, Kickstart, Machine, MachineSpec, Network, NoClou
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
 
-/// Writes the addresses of all hosts to a file.
+/// Role that writes the addresses of all hosts to a file.
 #[derive(Role, Clone)]
 #[role(name = "peers")]
 struct Peers;

@@ -42,7 +42,7 @@ impl Dice {
     }
 }
 
-/// Returns a unit file that supports reloading.
+/// Returns the unit file of a service that can be reloaded.
 fn unit(name: &str, edition: u64) -> String {
     format!(
         "[Unit]\nDescription={name}, edition {edition}\nStartLimitIntervalSec=0\n\n[Service]\nExecStart=/bin/sleep infinity\n\
@@ -89,8 +89,9 @@ fn declare_fixed_catalog(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Declares a random catalog: packages with units, conffiles, users and dependencies; accounts; nested files and
-/// directories; services of packages and of files; commands with different guards.
+/// Declares a random mix of packages, accounts, nested files and directories, services, and commands with different
+/// guards. The packages install units, conffiles, users and dependencies. The unit of each service comes from a package
+/// or from a declared file.
 fn declare_random_catalog(cx: &mut Cx<'_>, dice: &mut Dice) {
     cx.add(directory("/etc/plans"));
     declare_random_packages(cx, dice);
@@ -156,7 +157,7 @@ fn declare_random_packages(cx: &mut Cx<'_>, dice: &mut Dice) {
     }
 }
 
-/// Declares accounts and returns candidate file owners, one of which does not exist.
+/// Declares random accounts, and returns the user names from which file owners are chosen. One name belongs to no user.
 fn declare_random_accounts(cx: &mut Cx<'_>, dice: &mut Dice) -> Vec<&'static str> {
     let mut owners = vec!["root", "daemon", "root", "plan-nobody"];
     for (name, uid) in [("plan-a", 4001), ("plan-b", 4002)] {

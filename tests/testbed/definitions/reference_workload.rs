@@ -35,7 +35,7 @@ struct Flag {
     lines: Vec<u32>,
 }
 
-/// A slave with fifty flags.
+/// Role that imitates a Mesos slave with fifty flag files.
 #[derive(Role, Clone)]
 #[role(name = "slave")]
 struct Slave;

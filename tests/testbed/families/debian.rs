@@ -130,7 +130,8 @@ fn start_daemon(host: &Host<'_>, name: &str) -> String {
     format!("systemctl show --property MainPID {name}")
 }
 
-/// Starts unattended-upgrades with an upgrade that waits for `/run/continue`, and then restarts its service.
+/// Script that makes unattended-upgrades upgrade the package `patched`. The package's `postinst` script waits until
+/// `/run/continue` exists, and then restarts `patched.service`.
 const UNATTENDED_UPGRADE: &str = r#"set -e
 apt-get -qq --no-install-recommends install unattended-upgrades
 mkdir -p /srv/updates/tree/DEBIAN
@@ -209,7 +210,7 @@ fn lockout_by_ssh_socket_is_reverted(host: &Host<'_>) {
     assert_reverted(host, "moved_socket", 2201);
 }
 
-/// Applies a definition that moves SSH to another port, and verifies that the host reverts it.
+/// Applies a definition that moves SSH to another port, and verifies that the host reverts the change.
 fn assert_reverted(host: &Host<'_>, case: &str, port: u16) {
     host.program(case).run(&["apply", "--confirm", "5s"], 5);
     wait_for(host, "test ! -e /var/lib/mesos-iac/undo/armed.json");
@@ -219,7 +220,8 @@ fn assert_reverted(host: &Host<'_>, case: &str, port: u16) {
     assert!(!host.succeeds(&port_check_script(port)));
 }
 
-/// Derives the port of `ssh.socket` from the configuration of `sshd`, like the generator of Ubuntu 24.04.
+/// A systemd generator that derives the port of `ssh.socket` from the configuration of `sshd`, like the generator of
+/// Ubuntu 24.04.
 const FAKE_GENERATOR: &str = r#"#!/bin/sh
 port=$(sed -n 's/^Port //p' /etc/ssh/sshd_config.d/*.conf)
 test -n "$port" || exit 0

@@ -1,4 +1,5 @@
-//! Tests on hosts that lack system calls and options, as CentOS 7 does, or that refuse to start the agent.
+//! Tests on hosts that lack newer system calls and command-line options, as CentOS 7 does, or that refuse to start the
+//! agent.
 
 use crate::Test;
 use crate::host::Host;

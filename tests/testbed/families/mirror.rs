@@ -42,7 +42,7 @@ struct Packages<'h> {
 }
 
 impl<'h> Packages<'h> {
-    /// Copies the matching rpm packages of a host to an empty directory.
+    /// Copies the rpm files that match `pattern` from a test host to an empty directory on this machine.
     fn copy(host: &'h Host<'h>, name: &str, pattern: &str) -> Self {
         let path = host.bed.path(&format!("{}-{name}", host.name));
         fs::remove_dir_all(&path).ok();

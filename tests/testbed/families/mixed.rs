@@ -27,7 +27,7 @@ for version in 2.4.57 2.4.62; do
 done
 echo 'deb [trusted=yes] file:/srv/own ./' >/etc/apt/sources.list.d/own.list"#;
 
-/// Adds a line to `/run/starts` at each start of the web server.
+/// Script that configures the web server to append a line to `/run/starts` each time it starts.
 const COUNT_STARTS: &str = r#"for unit in apache2-like httpd-like; do
     mkdir /etc/systemd/system/$unit.service.d
     printf '[Service]\nExecStartPre=/bin/sh -c "echo >>/run/starts"\n' >/etc/systemd/system/$unit.service.d/count.conf

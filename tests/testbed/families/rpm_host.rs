@@ -46,7 +46,7 @@ impl<'b> Host<'b> {
         comparison.applied
     }
 
-    /// Like [`Self::compare_plan_with_apply`], for resources that must succeed.
+    /// Like [`Self::compare_plan_with_apply`], but also asserts that no resource fails.
     #[track_caller]
     pub(crate) fn converge(&self, resources: &str) -> Report {
         let report = self.compare_plan_with_apply(resources, 0, &mut Totals::default());
@@ -56,14 +56,14 @@ impl<'b> Host<'b> {
         report
     }
 
-    /// Verifies that both `plan` and `apply` fail with these texts.
+    /// Verifies that both `plan` and `apply` fail, and that the output of each contains all `texts`.
     #[track_caller]
     pub(crate) fn assert_rejected(&self, resources: &str, texts: &[&str]) {
         self.assert_command_fails("plan", resources, texts);
         self.assert_command_fails("apply", resources, texts);
     }
 
-    /// Verifies that a command fails with these texts, and changes no package.
+    /// Verifies that a command fails, that its output contains all `texts`, and that it changes no package.
     #[track_caller]
     pub(crate) fn assert_command_fails(&self, command: &str, resources: &str, texts: &[&str]) {
         let before = self.installed_packages();
@@ -85,7 +85,7 @@ impl<'b> Host<'b> {
         ));
     }
 
-    /// Returns the installed versions of a package, without releases.
+    /// Returns the installed versions of a package, separated by spaces and without their rpm release numbers.
     pub(crate) fn version(&self, name: &str) -> String {
         self.sh(&format!(
             "if rpm -q --quiet {name}; then rpm -q --qf '%{{VERSION}} ' {name}; fi"

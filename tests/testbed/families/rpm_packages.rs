@@ -106,7 +106,8 @@ fn record_tool_calls(host: &Host<'_>, action: impl FnOnce()) -> String {
     host.sh("cd /usr/local/bin; rm rpm dnf dnf5 zypper; cat /run/calls")
 }
 
-/// Applies a definition that pins every installed package, so nothing changes. Returns the package tool calls.
+/// Applies a definition that pins every installed package, so nothing changes. Returns one line for each call of rpm,
+/// dnf or zypper during that run.
 fn calls_of_unchanged_run(host: &Host<'_>) -> String {
     host.reset_packages_to("");
     let all = host.sh("rpm -qa --qf '%{NAME}=%{EVR}\\n' | grep -v gpg-pubkey");
@@ -148,7 +149,7 @@ fn unknown_package_or_version_is_explained(host: &Host<'_>) {
     assert_eq!(host.version("mod-like"), "1.0");
 }
 
-/// Puts version 2 of `locked-like` into a module stream that is not enabled.
+/// Script that puts version 2 of `locked-like` into a module stream that is not enabled.
 const CREATE_DISABLED_MODULE: &str = r#"mkdir /srv/modular; cd /srv/modular; cp /srv/rpm/locked-like-2* .
 cat >modules.yaml <<END
 document: modulemd
@@ -270,7 +271,7 @@ fn assert_upgrade_does_not_restart(host: &Host<'_>) {
     );
 }
 
-/// Simulates an old systemd by changing only its version in rpm's database.
+/// The test simulates an old systemd by changing only the version that rpm's database records for systemd.
 fn old_systemd_is_hidden_from_rpm_scripts(host: &Host<'_>) {
     build_empty_package(host, "systemd", "219", "Provides: /usr/bin/systemctl");
     host.sh("rpm -U --justdb --oldpackage --nodeps --nosignature /tmp/RPMS/noarch/systemd-*");

@@ -16,7 +16,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("missing_matchpathcon_is_reported", missing_matchpathcon_is_reported),
 ];
 
-/// Installs the SELinux tools and file contexts, but no loadable policy. Fakes `/sys/fs/selinux`.
+/// Script that installs the SELinux tools and file contexts, but no loadable policy. It also fakes `/sys/fs/selinux`.
 const PREPARE: &str = r"set -e
 test ! -e /run/fake-fs || exit 0
 apt-get -qq --no-install-recommends install selinux-utils attr bzip2 curl
@@ -78,7 +78,7 @@ fn new_paths_get_labels_of_policy(host: &Host<'_>) {
     );
 }
 
-/// Creates an archive with too many files for a single `matchpathcon` call, and serves the archive once.
+/// Script that creates an archive with too many files for a single `matchpathcon` call, and serves the archive once.
 const SERVE_ARCHIVE: &str = r#"set -e
 mkdir -p /tmp/tree/bin /tmp/tree/lib
 cd /tmp/tree

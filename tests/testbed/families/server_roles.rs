@@ -65,7 +65,8 @@ fn five_services_work(debian: &Host<'_>) {
     hosts.iter().for_each(check_changes);
 }
 
-/// Prepares both hosts, and returns the example with their addresses and the mirror on the Rocky host.
+/// Prepares both hosts. Returns the example program, configured with the addresses of the hosts and of the mirror that
+/// the Rocky host serves.
 fn prepare<'b>(debian: &Host<'b>, rocky: &Host<'b>) -> Program<'b> {
     let bed = debian.bed;
     let mut inputs = Vec::new();
@@ -97,7 +98,7 @@ fn converge(program: &Program<'_>) {
     program.run(&["apply", "--detailed-exitcode"], 0);
 }
 
-/// Runs a command in a new session of OpenSSH.
+/// Logs in to the host as `user` with the `ssh` program, and runs a command.
 fn ssh(host: &Host<'_>, user: &str, command: &str) -> Output {
     let bed = host.bed;
     let known_hosts = format!("-oUserKnownHostsFile={}", bed.known_hosts().display());
@@ -108,7 +109,7 @@ fn ssh(host: &Host<'_>, user: &str, command: &str) -> Output {
 }
 
 #[track_caller]
-fn as_deploy(host: &Host<'_>, command: &str) -> String {
+fn run_as_deploy_user(host: &Host<'_>, command: &str) -> String {
     let output = ssh(host, "deploy", command);
     assert!(output.status.success(), "{}: {output:?}", host.name);
     String::from_utf8(output.stdout).unwrap()
@@ -128,7 +129,10 @@ fn assert_has_lines(text: &str, expected: &[&str]) {
 }
 
 fn check_docker(host: &Host<'_>) {
-    assert_eq!(as_deploy(host, "docker info -f '{{.LoggingDriver}}'"), "local\n");
+    assert_eq!(
+        run_as_deploy_user(host, "docker info -f '{{.LoggingDriver}}'"),
+        "local\n"
+    );
     assert!(!host.succeeds("runuser -u nosudo docker ps"));
 }
 
@@ -142,8 +146,8 @@ fn check_postgresql(host: &Host<'_>, port: u16) {
         "PGPASSWORD=wrong {psql} 2>&1 | grep 'password authentication failed'"
     ));
     let reader = format!("psql -p {port} -At shop -c");
-    assert_eq!(as_deploy(host, &format!("{reader} 'TABLE t{port}'")), "1\n");
-    as_deploy(
+    assert_eq!(run_as_deploy_user(host, &format!("{reader} 'TABLE t{port}'")), "1\n");
+    run_as_deploy_user(
         host,
         &format!("{reader} 'DELETE FROM t{port}' 2>&1 | grep 'permission denied'"),
     );
@@ -167,8 +171,11 @@ fn check_ssh(host: &Host<'_>) {
         "disableforwarding yes",
         ciphers,
     ];
-    assert_has_lines(&as_deploy(host, "sudo sshd -T"), &server);
-    assert_has_lines(&as_deploy(host, "ssh -G example"), &["hashknownhosts yes", ciphers]);
+    assert_has_lines(&run_as_deploy_user(host, "sudo sshd -T"), &server);
+    assert_has_lines(
+        &run_as_deploy_user(host, "ssh -G example"),
+        &["hashknownhosts yes", ciphers],
+    );
     assert_cannot_log_in(host, "root");
     assert!(ssh(host, "nosudo", "true").status.success());
 }
@@ -199,5 +206,5 @@ fn check_changes(host: &Host<'_>) {
         "revokedkeys /etc/ssh/revoked_keys",
         "trustedusercakeys /etc/ssh/trusted_user_ca_keys",
     ];
-    assert_has_lines(&as_deploy(host, "sudo sshd -T -C user=nosudo"), &expected);
+    assert_has_lines(&run_as_deploy_user(host, "sudo sshd -T -C user=nosudo"), &expected);
 }

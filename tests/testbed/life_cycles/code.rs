@@ -33,7 +33,7 @@ const INSTALL: &str = "apt-get install -y -qq --no-install-recommends";
 /// Runs a script as the owner of the repositories. In the script, `commit TEXT` writes TEXT to the file `version` and
 /// commits it.
 #[track_caller]
-fn as_owner(host: &Host<'_>, script: &str) -> String {
+fn run_as_owner(host: &Host<'_>, script: &str) -> String {
     host.sh(&format!(
         "runuser -u nosudo -- sh -e <<'END'
 export GIT_AUTHOR_NAME=a GIT_COMMITTER_NAME=a EMAIL=a@example.org
@@ -49,7 +49,7 @@ fn create_origin(host: &Host<'_>) {
     host.sh(&format!(
         "{INSTALL} git && rm -rf /srv/origin /srv/shop && install -d -o nosudo /srv/origin"
     ));
-    as_owner(
+    run_as_owner(
         host,
         "git init -qb main shop; cd shop; commit one; git tag -am v1 v1; commit two; commit three",
     );
@@ -65,13 +65,13 @@ fn checkout_follows_branch(host: &Host<'_>) {
         pruning: Pruning::Keeps("a checkout may contain local changes and data"),
     }
     .verify(host);
-    as_owner(host, "cd shop; git reset -q --hard HEAD~; commit forced");
+    run_as_owner(host, "cd shop; git reset -q --hard HEAD~; commit forced");
     host.assert_converged("clone-only");
     host.apply("branch");
     host.sh("grep -x forced /srv/shop/version");
     host.apply("tag");
     host.sh("grep -x one /srv/shop/version");
-    let commit = as_owner(host, "git -C shop rev-parse HEAD~");
+    let commit = run_as_owner(host, "git -C shop rev-parse HEAD~");
     let program = host.program("commit").variable("COMMIT", commit.trim());
     program.run(&["apply", "--detailed-exitcode"], 2);
     host.sh("grep -x two /srv/shop/version");
@@ -86,11 +86,11 @@ fn checkout_keeps_local_changes(host: &Host<'_>) {
     host.assert_apply_fails("branch", "the directory has other content");
     host.sh("rm -r /srv/shop");
     host.apply("branch");
-    as_owner(host, "echo edited >/srv/shop/version; cd shop; touch new; commit four");
+    run_as_owner(host, "echo edited >/srv/shop/version; cd shop; touch new; commit four");
     host.assert_plan_fails("branch", "version has local changes");
-    as_owner(host, "cd /srv/shop; commit local");
+    run_as_owner(host, "cd /srv/shop; commit local");
     host.assert_apply_fails("branch", "exists only on this host");
-    as_owner(
+    run_as_owner(
         host,
         "cd /srv/shop; git reset -q --hard HEAD~; echo mine | tee new untracked",
     );
@@ -116,7 +116,7 @@ fn checkout_logs_in_with_secrets(host: &Host<'_>) {
     host.sh(&format!(
         "cat >/srv/server.pl <<'END'\n{HTTP_SERVER}\nEND\nsystemd-run -q perl /srv/server.pl"
     ));
-    as_owner(
+    run_as_owner(
         host,
         "git -C shop update-server-info; git init -qb main parent; cd parent
          git -c protocol.file.allow=always submodule -q add ../shop; commit parent",
@@ -135,7 +135,7 @@ fn checkout_logs_in_with_secrets(host: &Host<'_>) {
     let program = host.program("key").variable("KEY", key.trim_end());
     program.run(&["apply"], 0);
     host.sh("grep -x three /srv/key/shop/version");
-    as_owner(
+    run_as_owner(
         host,
         "cd shop; commit four; cd ../parent; git -C shop pull -q; commit next",
     );
@@ -183,7 +183,7 @@ fn installs_into_virtualenv(host: &Host<'_>) {
     host.assert_apply_fails("requirements", "No matching distribution found for unknown-package");
 }
 
-/// Script that builds two versions of an npm package, and a registry that serves the second version.
+/// Script that builds two versions of an npm package, and sets up a registry that serves the second version.
 const BUILD_TARBALLS: &str = r#"set -e; mkdir /tmp/package; cd /tmp
 for version in 1.0.0 2.0.0; do
     echo '{"name":"@lab/demo","version":"'$version'","bin":{"demo":"demo"}}' >package/package.json

@@ -56,7 +56,7 @@ fn install_docker(host: &Host<'_>, more: &str) {
     ));
 }
 
-/// Writes a new image to `/srv/web.tar`, and leaves the images of the engine as they were.
+/// Builds a new container image and saves it to `/srv/web.tar`. Afterwards the engine has the same images as before.
 fn build_image(host: &Host<'_>, engine: &str) {
     host.sh(&format!(
         "set -e; mkdir -p /tmp/image/bin; cd /tmp/image; date +%N >stamp; cp /bin/busybox bin

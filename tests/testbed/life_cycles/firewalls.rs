@@ -29,7 +29,8 @@ const FIREWALLD: &[Test] = &[
     ("default_zone_follows_its_rules", default_zone_follows_its_rules),
 ];
 
-/// firewalld needs `/etc/protocols` from `netbase`, but does not depend on that package.
+/// Packages to install for firewalld. `netbase` is listed because firewalld needs its file `/etc/protocols`, but does
+/// not depend on that package.
 const FIREWALLD_PACKAGES: &str = "firewalld netbase";
 
 fn install(host: &Host<'_>, package: &str) {
@@ -38,8 +39,8 @@ fn install(host: &Host<'_>, package: &str) {
     ));
 }
 
-/// Applies a definition that blocks new SSH connections. The script `state` must print the same text after the revert as
-/// before the run.
+/// Applies a definition that blocks new SSH connections, and asserts that the host reverts the run. The script `state`
+/// must print the same text after the revert as before the run.
 #[track_caller]
 pub(crate) fn assert_lockout_is_reverted(host: &Host<'_>, case: &str, state: &str) {
     let before = host.sh(state);

@@ -2,7 +2,7 @@
 
 use crate::host::Host;
 
-/// A definition, and the shell scripts that verify and disturb its result.
+/// A life cycle test: a definition, a script that verifies the declared state, and a script that simulates drift.
 pub(crate) struct LifeCycle<'a> {
     /// Name of the definition.
     pub(crate) case: &'a str,
@@ -15,14 +15,14 @@ pub(crate) struct LifeCycle<'a> {
 
 /// The result of `apply --prune` after the resources were removed from the definition.
 pub(crate) enum Pruning<'a> {
-    /// The resources are undone, which this script verifies.
+    /// Pruning undoes the changes of the resources. The field is a script that verifies the result.
     Undoes(&'a str),
-    /// The declared state stays, and the output gives a reason that contains this text.
+    /// Pruning leaves the host unchanged. The field is a part of the reason that the output must give.
     Keeps(&'a str),
 }
 
 impl LifeCycle<'_> {
-    /// Plans, applies, repairs and prunes the definition.
+    /// Plans and applies the definition, causes drift, plans and applies again, and finally prunes the resources.
     #[track_caller]
     pub(crate) fn verify(&self, host: &Host<'_>) {
         self.plan_and_apply(host);

@@ -186,8 +186,8 @@ fn kernel_module_life_cycle(host: &Host<'_>) {
     .verify(host);
 }
 
-/// Attaches two image files of the host as `/dev/first` and `/dev/second`. LVM writes its metadata, but activates nothing,
-/// because the device mapper belongs to the shared kernel.
+/// Script that attaches two image files as the loop devices `/dev/first` and `/dev/second`. It configures LVM to write
+/// metadata without activating volumes, because test hosts share the kernel's device mapper with this machine.
 const PREPARE_LVM: &str = r"set -e
 apt-get -qq --no-install-recommends install lvm2 xfsprogs
 echo 'global { activation = 0 } devices { obtain_device_list_from_udev = 0 }' >/etc/lvm/lvmlocal.conf
@@ -247,7 +247,7 @@ fn lvm_life_cycle(host: &Host<'_>) {
     assert_eq!(host.sh(sizes), "48.00m 48.00m\n");
 }
 
-/// Installs the tools and a small policy. The kernel loads no policy.
+/// Script that installs the SELinux tools and a small policy, without loading the policy into the kernel.
 const PREPARE_SELINUX: &str = r"set -e
 apt-get -qq --no-install-recommends install policycoreutils-python-utils >/dev/null
 mkdir -p /var/lib/selinux/default /etc/selinux/default/policy

@@ -49,7 +49,7 @@ publish() (
 "#;
 
 /// Removes the test packages and the ledger, resets the repository, and runs a script.
-fn start_with(host: &Host<'_>, script: &str) {
+fn reset_and_run(host: &Host<'_>, script: &str) {
     host.sh(&format!(
         "{TOOLS}
         dpkg --purge --force-all app web local asks library extra web-extra rival >/dev/null 2>&1
@@ -72,7 +72,7 @@ fn has_packages_script(packages: &str) -> String {
 }
 
 fn latest_version_life_cycle(host: &Host<'_>) {
-    start_with(host, "");
+    reset_and_run(host, "");
     let plan = host.program("latest").run(&["plan"], 0);
     plan.assert_output_contains("web-extra 1");
     LifeCycle {
@@ -90,7 +90,7 @@ fn latest_version_life_cycle(host: &Host<'_>) {
 }
 
 fn hold_life_cycle(host: &Host<'_>) {
-    start_with(host, "");
+    reset_and_run(host, "");
     LifeCycle {
         case: "held-1",
         is_applied: &has_packages_script("hi app 1"),
@@ -107,7 +107,7 @@ fn hold_life_cycle(host: &Host<'_>) {
 }
 
 fn package_file_life_cycle(host: &Host<'_>) {
-    start_with(host, "");
+    reset_and_run(host, "");
     host.assert_plan_fails("wrong-file", "it contains local 1; expected other");
     host.program("file")
         .run(&["plan"], 0)
@@ -133,7 +133,7 @@ fn package_file_life_cycle(host: &Host<'_>) {
 }
 
 fn upgrade_life_cycle(host: &Host<'_>) {
-    start_with(
+    reset_and_run(
         host,
         "dpkg -i /srv/own/app_2.deb /srv/own/web_1.deb /srv/own/extra_1.deb; deb app 3 ''; publish",
     );
@@ -175,7 +175,7 @@ fn diversion_life_cycle(host: &Host<'_>) {
 }
 
 fn debconf_life_cycle(host: &Host<'_>) {
-    start_with(host, "");
+    reset_and_run(host, "");
     LifeCycle {
         case: "answers",
         is_applied: "test \"$(printf 'get later/%s\\n' on some password | debconf-communicate | paste -sd/)\" = '0 true/0 a, b/0 hunter2 #x'",
@@ -209,8 +209,9 @@ fn alternative_life_cycle(host: &Host<'_>) {
     .verify(host);
 }
 
-/// Removes the test packages, their locks and the ledger, and installs the files with these prefixes.
-fn start_with_rpms(host: &Host<'_>, files: &str) {
+/// Removes the test packages, their version locks and the ledger. Then installs the rpm files whose names start with
+/// one of the words in `files`.
+fn reset_and_install_rpms(host: &Host<'_>, files: &str) {
     host.sh(&format!(
         "rpm -qa | grep -- -like | xargs -r rpm -e --nodeps --noscripts
          rm -rf /var/lib/mesos-iac /etc/zypp/locks; if [ -d /etc/dnf/plugins ]; then : >/etc/dnf/plugins/versionlock.list; fi
@@ -223,7 +224,7 @@ fn has_rpm_script(name: &str, version: &str) -> String {
 }
 
 fn rpm_latest_version_life_cycle(host: &Host<'_>) {
-    start_with_rpms(host, "epoch-like-2.0");
+    reset_and_install_rpms(host, "epoch-like-2.0");
     host.program("rpm-latest")
         .run(&["plan"], 0)
         .assert_output_contains("2:1.5")
@@ -238,7 +239,7 @@ fn rpm_latest_version_life_cycle(host: &Host<'_>) {
 
 fn rpm_hold_life_cycle(host: &Host<'_>) {
     let is_locked = "grep -qs locked-like /etc/zypp/locks /etc/dnf/plugins/versionlock.list";
-    start_with_rpms(host, "");
+    reset_and_install_rpms(host, "");
     host.apply("rpm-held-1");
     host.sh(&format!("{} && {is_locked}", has_rpm_script("locked-like", "1.0")));
     host.apply("rpm-held-2");
@@ -248,7 +249,7 @@ fn rpm_hold_life_cycle(host: &Host<'_>) {
 }
 
 fn rpm_file_life_cycle(host: &Host<'_>) {
-    start_with_rpms(host, "");
+    reset_and_install_rpms(host, "");
     host.sh("cp /srv/rpm/library-like-1.0* /srv/library.rpm");
     LifeCycle {
         case: "rpm-file",
@@ -260,7 +261,7 @@ fn rpm_file_life_cycle(host: &Host<'_>) {
 }
 
 fn rpm_upgrade_life_cycle(host: &Host<'_>) {
-    start_with_rpms(host, "locked-like-1.0 library-like-1.0");
+    reset_and_install_rpms(host, "locked-like-1.0 library-like-1.0");
     if host.succeeds("command -v zypper") {
         host.assert_apply_fails("rpm-upgrade", "would change locked-like, which must keep its version");
         host.apply("rpm-upgrade-held");

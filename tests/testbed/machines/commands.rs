@@ -5,7 +5,7 @@ use crate::support::{assert_snapshot, repository, write_program};
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
 
-/// Returns the commands with their outputs and exit codes.
+/// Runs the commands, and returns a transcript with the output and exit code of each command.
 fn transcript(project: &Project, commands: &[&str]) -> String {
     let run = |command: &&str| {
         let ran = project.sh(command);
@@ -144,7 +144,7 @@ fn lost_records_are_rejected() {
     );
 }
 
-/// Stops the server when the test ends.
+/// Process of a fake OpenStack Heat server. It is killed on drop.
 struct FakeHeat(Child);
 
 impl Drop for FakeHeat {

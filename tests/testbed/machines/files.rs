@@ -3,7 +3,8 @@
 use crate::project::{Project, tool};
 use crate::support::{assert_snapshot, repository};
 
-/// Writes the files of a provider, and creates the link `out` to their directory.
+/// Returns a project in which `launch --write-only` has written the files for a provider. The link `out` points to the
+/// directory of these files.
 fn project_with_files(provider: &str, image: &str) -> Project {
     let project = Project::new();
     let options = format!("--inputs $TESTS/sizes.toml --set machine.provider={provider} --set machine.image={image}");

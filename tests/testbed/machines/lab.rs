@@ -3,7 +3,8 @@
 use crate::project::Project;
 use crate::support::repository;
 
-/// Prints the mounts, network namespaces, cgroups, processes and files of the lab and of `launch`.
+/// Script that prints what the lab and `launch` have left behind: mounts, network namespaces, cgroups, processes or
+/// files.
 const LIST_LEFTOVERS: &str = r#"name=mesos-iac-$(printf %s "$MESOS_IAC_LAB_DIR/cluster-fleet" | sha256sum | cut -c 1-8)
 if grep -q "$MESOS_IAC_LAB_DIR" /proc/self/mounts; then echo mounts; fi
 if ls /run/netns | grep -q "$name"; then echo namespaces; fi
@@ -11,7 +12,7 @@ if find /sys/fs/cgroup -maxdepth 2 -name "$name" | grep -q .; then echo cgroups;
 if pgrep --full "$MESOS_IAC_LAB_DIR" >/dev/null; then echo processes; fi
 if find "$MESOS_IAC_LAB_DIR" .machines -mindepth 1 -maxdepth 1 | grep -q .; then echo files; fi"#;
 
-/// A project with its own lab, which is also removed after a failure.
+/// A project with its own lab. The lab is removed on drop, even if the test fails.
 struct LabProject {
     project: Project,
     _home: tempfile::TempDir,
@@ -63,7 +64,7 @@ fn terraform_launches_and_terminates_five_hosts() {
     assert_eq!(project.sh(LIST_LEFTOVERS).expect(0).stdout, "");
 }
 
-/// Follows the steps of a new user: the lab builds its image, and hosts download packages through its proxy.
+/// Follows the steps of a new user: the lab builds its image, and the hosts download packages through the lab's proxy.
 #[test]
 fn directory_example_converges_in_a_new_lab() {
     let LabProject { project, .. } = &mut LabProject::new("node");

@@ -15,7 +15,7 @@ pub(crate) fn tool(path: &str) -> PathBuf {
     directory.join(path)
 }
 
-/// A temporary working and home directory with an SSH key.
+/// A temporary directory that serves as the user's working directory and home directory. It contains an SSH key.
 pub(crate) struct Project {
     directory: TempDir,
     /// Command prefix that selects the network namespace. The default is offline, so no tool can reach a cloud.

@@ -46,8 +46,8 @@ fn program_for_both_peers<'b>(host: &Host<'b>, case: &str) -> Program<'b> {
     host.program_for_all(case).limit(&["peer-*"])
 }
 
-/// Starts a run, and returns when `consumer` waits for the token of `producer`.
-fn start_waiting(producer: &Host<'_>, consumer: &Host<'_>, words: &[&str]) -> Running {
+/// Starts a run, and blocks until `consumer` is waiting for the token of `producer`.
+fn start_run_that_awaits_token(producer: &Host<'_>, consumer: &Host<'_>, words: &[&str]) -> Running {
     producer.sh("touch /run/gate");
     let running = program_for_both_peers(producer, "gated").start(words);
     eventually("the consumer waits", TIME_LIMIT, || {
@@ -116,7 +116,7 @@ fn limited_plan_only_reads_the_other_host(host: &Host<'_>) {
 
 fn dying_host_skips_only_its_consumers(host: &Host<'_>) {
     let [first, second] = prepare_peers(host);
-    let running = start_waiting(&first, &second, &["apply"]);
+    let running = start_run_that_awaits_token(&first, &second, &["apply"]);
     first.sh("kill -9 $(cat /run/agent); rm /run/gate");
     running
         .wait()
@@ -127,7 +127,7 @@ fn dying_host_skips_only_its_consumers(host: &Host<'_>) {
 
 fn interrupt_ends_the_wait_for_a_value(host: &Host<'_>) {
     let [first, second] = prepare_peers(host);
-    let running = start_waiting(&first, &second, &["apply"]);
+    let running = start_run_that_awaits_token(&first, &second, &["apply"]);
     running.interrupt();
     await_agent_exit(&second);
     first.sh("rm /run/gate");
@@ -137,7 +137,7 @@ fn interrupt_ends_the_wait_for_a_value(host: &Host<'_>) {
 
 fn fail_fast_stops_the_other_host(host: &Host<'_>) {
     let [first, second] = prepare_peers(host);
-    let running = start_waiting(&first, &second, &["apply", "--fail-fast", "--format=json"]);
+    let running = start_run_that_awaits_token(&first, &second, &["apply", "--fail-fast", "--format=json"]);
     first.sh("kill -9 $(cat /run/agent); rm /run/gate");
     let report = running.wait().expect(5).report();
     // Expect `NotReached`, which shows that `--fail-fast` stopped the host. Without the option, the file that needs the

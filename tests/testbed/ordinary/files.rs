@@ -82,7 +82,7 @@ pub(crate) const TESTS: &[Test] = &[
     }),
 ];
 
-/// Creates `/srv/app.tar`, always with the same bytes.
+/// Creates the archive `/srv/app.tar`. Every call produces identical bytes.
 fn make_archive(host: &Host<'_>) {
     host.sh(
         "mkdir -p /srv/app/bin; cd /srv/app; printf '#!/bin/sh\\n' >bin/app; chmod 755 bin/app bin

@@ -216,7 +216,7 @@ fn doas_replaces_sudo(host: &Host<'_>) {
     denied.expect(5).assert_output_contains("permit nopass NAME");
 }
 
-/// Tests `ProxyJump` with the host as its own jump host: the second connection goes to its loopback address.
+/// Tests `ProxyJump` with a host that is its own jump host: the second hop connects to the host's loopback address.
 fn ssh_config_leads_through_a_jump_host(host: &Host<'_>) {
     let home = create_key_directory(host, "home");
     create_key_directory(host, "home/.ssh");

@@ -40,7 +40,8 @@ struct Site<'b> {
 }
 
 impl<'b> Site<'b> {
-    /// Returns the site. Installs release 1 first, unless an earlier test left all apps working.
+    /// Creates a `Site` for the balancer and its app hosts. Installs release 1, unless an earlier test left all apps
+    /// working.
     fn new(balancer: &Host<'b>) -> Self {
         enter_network(balancer);
         let site = Self {
@@ -130,7 +131,8 @@ impl<'b> Site<'b> {
         stream
     }
 
-    /// Runs `work` under constant requests, which must all succeed. At most `limit` apps may be unavailable at once.
+    /// Runs `work` while a client sends requests continuously. All requests must succeed. At most `limit` apps may be
+    /// unavailable at once.
     fn run_under_load(&self, limit: usize, work: impl FnOnce()) {
         let (mut open, mut requests) = (VecDeque::new(), 0);
         // Keep a request open on each app, so that restarting an app without draining it makes a request fail.
@@ -284,8 +286,8 @@ impl ReleaseSeries<'_> {
             .with(["--set", self.setting])
     }
 
-    /// Starts `apply`, and sends SIGKILL after `delay`. Unless `is_early`, the delay begins when an app leaves or rejoins
-    /// the service. Returns whether the signal ended the run.
+    /// Starts `apply`, and sends SIGKILL after `delay`. The delay begins immediately if `is_early` is set, and
+    /// otherwise when an app becomes unavailable or available. Returns whether the signal ended the run.
     fn apply_and_kill_after(&mut self, delay: Duration, is_early: bool) -> bool {
         let before = self.site.unavailable_apps();
         let mut running = self.program().start(&["apply", "--format", "json"]);

@@ -12,8 +12,8 @@ use std::time::Duration;
 /// Time limit for every wait in these tests. It is so long that only a failing test reaches it.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(120);
 
-/// Builds an example and returns its program. The example's hosts in `names` get the addresses of the test hosts, in
-/// order.
+/// Builds an example and returns its program. `names` lists the example's hosts: the first gets the address of the
+/// first test host, and so on.
 pub(crate) fn example<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Program<'b> {
     let table = |(name, host): (_, Host<'_>)| format!("[host.{name}]\naddress = \"{}\"\n", host.bed.address(host.name));
     let inputs: String = names.iter().zip(host.all()).map(table).collect();

@@ -16,7 +16,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("migration_runs_once_before_apps", migration_runs_once_before_apps),
 ];
 
-/// Returns the hosts after removing the stored state of the previous example.
+/// Removes the state that the previous example has stored on the hosts, and returns all hosts of the area.
 fn unmanaged_hosts<'b>(host: &Host<'b>) -> Vec<Host<'b>> {
     for host in host.all() {
         host.sh("rm -rf /var/lib/mesos-iac");

@@ -34,7 +34,7 @@ fn declare_listed_resources(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Declares a web server for hosts of all families.
+/// Declares a web server in a way that works on every Linux family.
 #[expect(clippy::unnecessary_wraps, reason = "every case returns a result")]
 fn declare_web_server(cx: &mut Cx<'_>, version: &str) -> Result<()> {
     let server = cx.add(

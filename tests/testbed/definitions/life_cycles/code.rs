@@ -1,4 +1,4 @@
-//! Definitions: Git checkouts and packages of Python and npm.
+//! Definitions: Git checkouts, Python packages and npm packages.
 
 use super::Case;
 use mesos_iac::prelude::*;

@@ -5,7 +5,8 @@ use mesos_iac::prelude::*;
 
 const SSHD_CONFIG: &str = "/etc/ssh/sshd_config";
 const VERIFY_SSHD: [&str; 4] = ["/usr/sbin/sshd", "-t", "-f", "{}"];
-/// Rejects the size `huge`, with a message that does not occur in the command line.
+/// Validation command that rejects a file with the size `huge`. The command assembles its error message at run time, so
+/// a test that finds the message has not merely matched the command line.
 const VERIFY_SIZE: [&str; 3] = [
     "awk",
     r#"/huge/ { print "invalid size", $NF >"/dev/stderr"; exit 1 }"#,

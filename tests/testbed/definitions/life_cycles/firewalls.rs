@@ -3,7 +3,7 @@
 use super::Case;
 use mesos_iac::prelude::*;
 
-/// Returns rules that accept new connections to these TCP ports only.
+/// Returns nftables rules that accept new connections to these TCP ports only.
 fn rules_accepting(ports: &str) -> String {
     format!(
         "set recent {{ type ipv4_addr; flags dynamic; timeout 1h; }}

@@ -42,7 +42,7 @@ struct Selection {
     case: String,
 }
 
-/// Declares the selected case.
+/// Role that declares the resources of the selected test case.
 #[derive(Role, Clone)]
 #[role(name = "case")]
 struct SelectedCase;

@@ -3,7 +3,7 @@
 use super::Case;
 use mesos_iac::prelude::*;
 
-/// Returns a value that the test passes to this program.
+/// Returns the value that the test passes to this program in the environment variable `TREES_VALUE`.
 fn value_from_test() -> String {
     std::env::var("TREES_VALUE").unwrap_or_default()
 }
