@@ -1,7 +1,6 @@
 //! The lines of an edited file, and the patterns that select them.
 
-use crate::model::{Diff, Error, Result, Shown};
-use crate::words::line_changes;
+use crate::model::{Diff, Error, Result, Shown, line_changes};
 use memchr::memmem::Finder;
 use regex::bytes::{Captures, Regex, RegexBuilder};
 use regex_syntax::hir::{Hir, HirKind};

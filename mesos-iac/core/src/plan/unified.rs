@@ -1,5 +1,5 @@
-use crate::model::{Change, Diff, Shown};
-use crate::words::{line_changes, visible};
+use crate::model::{Change, Diff, Shown, line_changes};
+use crate::words::visible;
 use similar::group_diff_ops;
 use similar::udiff::UnifiedHunkHeader;
 
