@@ -1,5 +1,5 @@
 use std::num::NonZeroUsize;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::ops::Range;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -11,6 +11,31 @@ const MIN_ITEMS: usize = 8;
 /// starting threads costs more time than it saves.
 const TIME_ALONE: Duration = Duration::from_millis(5);
 
+/// The indices of the unprocessed items, as one range per worker.
+///
+/// Workers stay far apart, because neighbouring resources often wait for the answer of the same program.
+struct Shares(Vec<Range<usize>>);
+
+impl Shares {
+    /// Gives all items to the first worker.
+    fn new(workers: usize, items: usize) -> Self {
+        let mut shares = vec![0..0; workers];
+        shares[0] = 0..items;
+        Self(shares)
+    }
+
+    /// Returns the next index for a worker. A worker without items takes the second half of the largest share.
+    fn next(&mut self, worker: usize) -> Option<usize> {
+        if self.0[worker].is_empty() {
+            let largest = self.0.iter_mut().max_by_key(|share| share.len())?;
+            let half = largest.start + largest.len() / 2..largest.end;
+            largest.end = half.start;
+            self.0[worker] = half;
+        }
+        self.0[worker].next()
+    }
+}
+
 /// Applies `work` to each item on up to `workers` threads. Returns the results in the order of the items.
 pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
     let workers = workers.get().min(items.len() / (MIN_ITEMS / 2)).max(1);
@@ -19,28 +44,28 @@ pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: 
     }
     let slots: Vec<Mutex<(Option<T>, Option<R>)>> =
         items.into_iter().map(|item| Mutex::new((Some(item), None))).collect();
-    let next = AtomicUsize::new(0);
-    let process_next = || {
-        let slot = slots.get(next.fetch_add(1, Ordering::Relaxed))?;
-        // Locking never blocks, because the counter gives each slot to only one thread.
-        let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
+    let shares = Mutex::new(Shares::new(workers, slots.len()));
+    let process_next = |worker| {
+        let index = shares.lock().unwrap_or_else(PoisonError::into_inner).next(worker)?;
+        // Locking never blocks, because only one worker gets each index.
+        let mut slot = slots[index].lock().unwrap_or_else(PoisonError::into_inner);
         slot.1 = slot.0.take().map(&work);
         Some(())
     };
-    let process_all = || while process_next().is_some() {};
+    let process_all = |worker| while process_next(worker).is_some() {};
     std::thread::scope(|scope| {
         let (working, finished) = channel::<()>();
         // Let a separate thread wait for `TIME_ALONE` and then start the other workers. The calling thread cannot watch
         // the time, because a single item may block it for long.
         scope.spawn(move || {
             if finished.recv_timeout(TIME_ALONE) == Err(RecvTimeoutError::Timeout) {
-                for _ in 2..workers {
-                    scope.spawn(process_all);
+                for worker in 2..workers {
+                    scope.spawn(move || process_all(worker));
                 }
-                process_all();
+                process_all(1);
             }
         });
-        process_all();
+        process_all(0);
         drop(working);
     });
     let results = slots
@@ -61,6 +86,14 @@ mod tests {
             });
             assert_eq!(doubled, (0..count).map(|item| item * 2).collect::<Vec<_>>());
         }
+    }
+
+    #[test]
+    fn idle_worker_takes_half_of_the_largest_share() {
+        let mut shares = Shares::new(2, 6);
+        let indices = [0, 1, 1, 1, 1, 0, 0, 1].map(|worker| shares.next(worker));
+        assert_eq!(indices[..6], [0, 3, 4, 5, 2, 1].map(Some));
+        assert_eq!(indices[6..], [None, None]);
     }
 
     #[test]
