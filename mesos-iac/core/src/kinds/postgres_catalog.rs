@@ -81,14 +81,16 @@ impl Postgres {
                 select("database", &database, "pg_database"),
                 select_privileges(DATABASES, &['d']),
             ];
-            self.client(Self::ADMIN)?.query(system, &queries.join(";"))
+            let sql = format!("{}\n{}", Self::PRINT_CONNECTION, queries.join(";"));
+            self.client(Self::ADMIN)?.query(system, &sql)
         })
     }
 
     /// Returns the extensions and schemas of a database and the privileges on its objects, or `None` if the database
     /// does not exist.
     pub(super) fn database_rows(self, system: &dyn ReadSystem, database: &str) -> Result<Option<Arc<Rows>>> {
-        if !self.server_rows(system)?.has(&["database", database]) {
+        let server = self.server_rows(system)?;
+        if !server.has(&["database", database]) {
             return Ok(None);
         }
         let rows = system.ask_once(&format!("PostgreSQL {:?} {database}", self.port), || {
@@ -105,7 +107,7 @@ impl Postgres {
                 "pg_namespace n",
             );
             let privileges = select_privileges(DATABASE_OBJECTS, &['n', 'r', 's']);
-            self.client(database)?
+            self.direct_client(system, &server, database)?
                 .query(system, &format!("{extensions}; {schemas}; {privileges}"))
         });
         rows.map(Some)

@@ -124,13 +124,35 @@ impl Postgres {
     /// Name of the superuser, and also of the database in which server-wide statements run.
     pub(super) const ADMIN: &str = "postgres";
 
+    /// A command of psql that prints a row with the tag `client`, the version of psql, and the host and port of the server.
+    pub(super) const PRINT_CONNECTION: &str = r"\echo 'client\t':VERSION_NUM'\t':HOST'\t':PORT";
+
     pub(super) fn client(self, database: &str) -> Result<Client> {
+        Self::psql("psql", self.port.map(|port| format!("--port={port}")), database)
+    }
+
+    /// Returns a client for the server that printed `rows`, which contain the row of [`Self::PRINT_CONNECTION`].
+    ///
+    /// On Debian, `psql` is a slow Perl script that selects the program and the server. This client skips the script.
+    pub(super) fn direct_client(self, system: &dyn ReadSystem, rows: &Rows, database: &str) -> Result<Client> {
+        if let Some([version, host, port]) = rows.first(&["client"])
+            && let Ok(version) = version.parse::<u32>()
+            && host.starts_with('/')
+            && let program = format!("/usr/lib/postgresql/{}/bin/psql", version / 10_000)
+            && system.has_program(&program)?
+        {
+            return Self::psql(&program, [format!("--host={host}"), format!("--port={port}")], database);
+        }
+        self.client(database)
+    }
+
+    fn psql(program: &str, options: impl IntoIterator<Item = String>, database: &str) -> Result<Client> {
         // Pass the name as a quoted `dbname` value, because psql would interpret a plain name with `=` as connection
         // settings.
         let database = database.replace('\\', "\\\\").replace('\'', "\\'");
         let mut words = vec![format!("--dbname=dbname='{database}' client_encoding=UTF8")];
-        words.extend(self.port.map(|port| format!("--port={port}")));
-        let fixed = ["psql", "-XqAtw", "-F\t", "-vON_ERROR_STOP=1", "-vVERBOSITY=terse"];
+        words.extend(options);
+        let fixed = [program, "-XqAtw", "-F\t", "-vON_ERROR_STOP=1", "-vVERBOSITY=terse"];
         Ok(Client {
             server: "PostgreSQL",
             invocation: invoke(fixed.map(str::to_owned).into_iter().chain(words))?.user(Self::ADMIN),
