@@ -235,6 +235,25 @@ fn until_option_repeats_checks_and_guards() {
 }
 
 #[test]
+fn plain_and_other_requests_get_equal_results() {
+    for (response, result) in [
+        ((200, "UP"), "NoChange"),
+        ((200, "DOWN"), "got status 200 without the text"),
+        ((302, "moved"), "got status 302: moved"),
+    ] {
+        let (url, requests) = serve(&[response, response]);
+        let plain = http_request(url).containing("UP");
+        for (request, client) in [(plain.clone(), "mesos-iac"), (plain.header("A", "b"), "curl")] {
+            let lines = apply(&catalog_with(request), &local_system("hunter"));
+            assert!(lines[0].ends_with(result), "{client}: {lines:?}");
+            let sent = requests.try_recv().unwrap();
+            let headers = [format!("User-Agent: {client}"), "Accept: */*".to_owned()];
+            assert!(headers.iter().all(|header| sent.contains(header)), "{sent}");
+        }
+    }
+}
+
+#[test]
 fn request_is_rerun_after_its_trigger_changes() {
     let (url, requests) = serve(&[(200, "")]);
     let catalog = catalog(move |cx| {

@@ -1,15 +1,15 @@
 //! HTTP requests through the host's `curl`. Headers, passwords and bodies never appear on the command line of `curl`.
 
 use crate::model::{
-    Content, Effect, Effects, Ended, Error, Invocation, Output, PROXY_FILE, PrivateData, ReadSystem, Result, System,
-    SystemError, invoke, parse_proxies,
+    Content, Effect, Effects, Ended, Error, HttpQuestion, Invocation, Output, PROXY_FILE, PrivateData, ReadSystem,
+    Result, System, SystemError, invoke, parse_proxies,
 };
 use crate::words::{AbsPath, HumanDuration, visible};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 /// Maximum number of bytes in which the response to a read-only request is searched for the expected text.
@@ -169,9 +169,36 @@ impl Request {
 
     /// Sends a request that changes nothing.
     pub(super) fn ask(&self, system: &dyn ReadSystem) -> Result<Answer> {
-        let (invocation, data) = self.prepare_command(system)?;
-        let output = system.capture_with(&invocation, &data, MAX_CHECKED_BYTES)?;
-        self.evaluate(&output, MAX_CHECKED_BYTES, system)
+        require_network(&self.url, system)?;
+        match self.to_local_question().and_then(|local| system.http_get_once(&local)) {
+            Some(Ok(response)) => self.compare(response.status, &String::from_utf8_lossy(&response.body), system),
+            Some(Err(SystemError::Http { why, .. })) => Ok(Answer::Missing(format!("no response: {why}"))),
+            Some(Err(error)) => Err(error.into()),
+            None => {
+                let (invocation, data) = self.prepare_command(system)?;
+                let output = system.capture_with(&invocation, &data, MAX_CHECKED_BYTES)?;
+                self.evaluate(&output, MAX_CHECKED_BYTES, system)
+            }
+        }
+    }
+
+    /// Converts a plain `GET` request to a loopback address for the built-in client, which is much faster than starting
+    /// `curl`. Returns `None` for any other request.
+    fn to_local_question(&self) -> Option<HttpQuestion> {
+        let server = host_and_port(&self.url);
+        let target = self.url.strip_prefix("http://")?.strip_prefix(server)?;
+        let address: SocketAddr = server.parse().ok()?;
+        // `curl` would encode other characters, and remove fragments and segments such as `..`.
+        let is_literal =
+            target.starts_with('/') && target.is_ascii() && !target.contains('#') && !target.contains("/.");
+        let has_options =
+            !self.headers.is_empty() || self.body.is_some() || self.login.is_some() || self.follows_redirects;
+        (self.method == "GET" && address.ip().is_loopback() && is_literal && !has_options).then(|| HttpQuestion {
+            address,
+            target: target.to_owned(),
+            credentials: None,
+            time_out: self.timeout.0,
+        })
     }
 
     /// Sends a request that changes the server. Fails unless the response is the expected one.
@@ -255,8 +282,22 @@ impl Request {
         let Some((body, Ok(status))) = parts.map(|(body, status)| (body, status.parse::<u16>())) else {
             return Err(self.failure("no status from curl"));
         };
+        match self.compare(status, body, system)? {
+            Answer::Unexpected { .. } if self.expects_status(status) && output.stdout.len() >= limit => {
+                Err(self.failure(&format!("a response that is too large to search: over {limit} bytes")))
+            }
+            answer => Ok(answer),
+        }
+    }
+
+    fn expects_status(&self, status: u16) -> bool {
+        self.statuses.contains(&status) || self.statuses.is_empty() && (200..300).contains(&status)
+    }
+
+    /// Compares a response with the expected one.
+    fn compare(&self, status: u16, body: &str, system: &dyn ReadSystem) -> Result<Answer> {
         let is_success = (200..300).contains(&status);
-        if !(self.statuses.contains(&status) || self.statuses.is_empty() && is_success) {
+        if !self.expects_status(status) {
             // Do not quote the body of a successful response, because it may be confidential.
             let quoted = match is_success {
                 true => String::new(),
@@ -270,9 +311,6 @@ impl Request {
         }
         if self.text.as_ref().is_none_or(|text| body.contains(text)) {
             return Ok(Answer::Expected);
-        }
-        if output.stdout.len() >= limit {
-            return Err(self.failure(&format!("a response that is too large to search: over {limit} bytes")));
         }
         Ok(Answer::Unexpected {
             description: format!("status {status} without the text"),

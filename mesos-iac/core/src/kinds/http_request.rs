@@ -100,6 +100,9 @@ pub struct HttpRequestBuilder {
 /// addresses. Declare the package `curl`, which is then installed first. Headers, the password and the body may contain
 /// secrets, and never appear in the process list. The URL does appear there. Sandboxes and fake hosts report an unknown
 /// result.
+///
+/// A `GET` request to a loopback IP address with a port, such as `http://127.0.0.1:8080/health`, is faster if it has no
+/// headers, login or redirects. It is sent without starting `curl`, and its response may have up to 32 MiB.
 pub fn http_request(url: impl Into<String>) -> HttpRequestBuilder {
     HttpRequestBuilder {
         name: None,

@@ -39,9 +39,9 @@ pub(crate) trait Layer: Send + Sync {
         Ok(path.clone())
     }
 
-    /// Notifies the layer of a package query whose answer depends on the repositories, on a package file or on other
-    /// packages. The default does nothing.
-    fn notice_package_query(&self) {}
+    /// Notifies the layer of a query whose answer any change on the host may affect, such as an HTTP request or a
+    /// question about available packages. The default does nothing.
+    fn notice_volatile_query(&self) {}
 
     /// Returns the cache for [`ReadSystem::shared_answers`]. The default is the cache of the underlying system.
     fn answer_cache(&self, runs_commands: bool) -> Option<&SharedAnswers> {
@@ -132,7 +132,7 @@ impl<L: Layer> ReadSystem for L {
     }
 
     fn foresee_package_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
-        self.notice_package_query();
+        self.notice_volatile_query();
         self.below().foresee_package_maintenance(maintenance)
     }
 
@@ -145,12 +145,12 @@ impl<L: Layer> ReadSystem for L {
     }
 
     fn newer_package_version(&self, name: &str) -> Result<Option<String>> {
-        self.notice_package_query();
+        self.notice_volatile_query();
         self.below().newer_package_version(name)
     }
 
     fn package_in_file(&self, file: &AbsPath) -> Result<Option<PackageRequest>> {
-        self.notice_package_query();
+        self.notice_volatile_query();
         self.below().package_in_file(&self.content_path(file)?)
     }
 
@@ -181,6 +181,11 @@ impl<L: Layer> ReadSystem for L {
 
     fn http_get(&self, question: &HttpQuestion) -> Result<HttpAnswer> {
         self.below().http_get(question)
+    }
+
+    fn http_get_once(&self, question: &HttpQuestion) -> Option<Result<HttpAnswer>> {
+        self.notice_volatile_query();
+        self.below().http_get_once(question)
     }
 
     fn socket_request(&self, request: &SocketRequest) -> Result<Vec<u8>> {

@@ -426,6 +426,14 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
+    /// Sends a `GET` request that accepts any media type, and returns a redirect instead of following it. Returns `None`
+    /// if this system has no HTTP client of its own.
+    #[doc(hidden)]
+    fn http_get_once(&self, question: &HttpQuestion) -> Option<Result<HttpAnswer>> {
+        let _ = question;
+        None
+    }
+
     /// Connects to a TCP port or Unix socket from the host, sends a message, and reads the reply until the service closes
     /// the connection. Checks must send only messages that change nothing.
     ///

@@ -64,6 +64,28 @@ pub(in crate::system) fn ask(
     Err(fail(format!("redirected more than {MAX_REDIRECTS} times")))
 }
 
+/// Sends a `GET` request that accepts any media type, without following redirects.
+pub(super) fn get_once(question: &HttpQuestion) -> Result<HttpAnswer, SystemError> {
+    let request = Request {
+        address: question.address,
+        host: &question.address.to_string(),
+        method: "GET",
+        target: &question.target,
+        accept: "*/*",
+        credentials: question.credentials.as_ref(),
+        body: None,
+        max_body: MOST_HTTP_BYTES,
+    };
+    match send(&request, &Deadline::after(question.time_out)) {
+        Ok(Response { status, body, .. }) => Ok(HttpAnswer { status, body }),
+        Err(why) => Err(SystemError::Http {
+            address: question.address,
+            target: question.target.clone(),
+            why,
+        }),
+    }
+}
+
 /// The server and path of a request.
 struct Location {
     address: SocketAddr,

@@ -372,6 +372,11 @@ impl ReadSystem for LocalSystem {
         http::ask(question, "GET", None)
     }
 
+    fn http_get_once(&self, question: &HttpQuestion) -> Option<Result<HttpAnswer>> {
+        let is_running = self.require_running(&format!("connect to {}", question.address));
+        Some(is_running.and_then(|()| http::get_once(question)))
+    }
+
     fn probe(&self, probe: &Probe) -> Result<bool> {
         let output = self.execute(&probe.invocation, &PrivateData::default())?;
         match output.ended {
