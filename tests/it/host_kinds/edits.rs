@@ -581,8 +581,7 @@ fn broken_markers_are_reported_by_line() {
 #[test]
 fn edit_of_a_dangling_link_names_the_link() {
     let mut machine = Machine::new("");
-    // Call `with_real_http` only so that the host no longer counts as simulated, because a missing file is not an error
-    // on a simulated host.
+    // Simulated hosts tolerate missing files. `with_real_http` makes the fake host count as a real one.
     machine.system = machine.system.with_real_http();
     machine.system.write_symlink(&path("/etc/link"), "/etc/gone").unwrap();
     let planned = machine.planned(catalog![line("/etc/link").content("a")]);

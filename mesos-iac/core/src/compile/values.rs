@@ -15,7 +15,7 @@ use std::collections::{BTreeSet, HashMap};
 pub(super) struct KnownValues(HashMap<String, ValueRef>);
 
 impl KnownValues {
-    /// Adds the values that the drafts of a host observe.
+    /// Adds the observed values that are declared for a host.
     pub(super) fn extend<'d>(&mut self, host: &HostName, drafts: impl IntoIterator<Item = &'d Draft>) {
         for draft in drafts {
             let resource: &dyn Any = &*draft.parts.resource;

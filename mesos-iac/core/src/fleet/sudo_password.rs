@@ -114,8 +114,10 @@ impl SudoPassword {
     }
 }
 
-/// Reads standard error into `output` until the next [`Response`]. If `sudo` prompts, removes the prompt from `output`.
-/// If the script starts, removes its marker and all earlier output.
+/// Reads standard error until `sudo` asks for the password, the script starts, or the stream ends.
+///
+/// Collects error messages in `output`, without the password prompt. Messages from before the start of the script are
+/// discarded when it starts.
 async fn read_response(channel: &mut Channel, output: &mut Vec<u8>, timeout: Duration) -> Result<Response, HostError> {
     let mut chunk = [0; 1024];
     loop {

@@ -163,7 +163,7 @@ impl Converge for RecursivePermissions {
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let mut completed = self.clone();
         completed.options.declared = paths.declared_below(&self.path);
-        completed.options.kept = paths.permissions_below(&self.path);
+        completed.options.kept = paths.recursive_permission_paths_below(&self.path);
         Some(Box::new(completed))
     }
 

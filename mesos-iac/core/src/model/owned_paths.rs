@@ -59,7 +59,7 @@ impl OwnedPaths {
 
     /// Returns the subdirectories of `directory`, at any depth, whose permissions a resource sets recursively. The
     /// paths are relative to `directory`.
-    pub(crate) fn permissions_below(&self, directory: &AbsPath) -> BTreeSet<String> {
+    pub(crate) fn recursive_permission_paths_below(&self, directory: &AbsPath) -> BTreeSet<String> {
         relative_paths_below(&self.permissions, directory)
     }
 

@@ -111,8 +111,8 @@ impl<'c> Forecast<'c> {
     }
 }
 
-/// Groups the packages that would change into transactions. The map key is the position of the transaction in the run.
-/// That position equals the length of the longest chain of package changes that the transaction's packages depend on.
+/// Groups the packages that would change into transactions. The keys give the order of the transactions. Each
+/// package joins the first transaction that comes after all package changes that it depends on.
 fn group_into_transactions<'c>(
     catalog: &'c Catalog,
     system: &dyn ReadSystem,

@@ -6,8 +6,8 @@ use crate::words::AbsPath;
 
 /// Returns whether the resource with the effects `first` provides something that `then` reads or writes.
 pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
-    // If `then` is a command (its `writes` are empty), it also needs the paths that it provides, because its check
-    // tests whether these paths exist. The checks of other resources do not test provided paths.
+    // A command with `.creates(path)` is skipped if the path exists, so the command depends on whatever creates that
+    // path. Commands are the resources without `writes`.
     let created = then.provides.iter().filter(|_| then.writes.is_empty());
     let needed: Vec<&Effect> = then.writes.iter().chain(&then.reads).chain(created).collect();
     first.provides.iter().any(|provided| {
