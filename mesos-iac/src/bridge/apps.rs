@@ -2,7 +2,7 @@
 
 use super::config::Routing;
 use super::haproxy::MAX_HOST_NAMES;
-use super::labels::{HostNames, is_host_name};
+use super::labels::{HostNames, enables_port, is_host_name};
 use super::not_served::NotServed;
 use super::options::Options;
 use super::tasks::{Tasks, add_service};
@@ -197,10 +197,7 @@ impl App {
     }
 
     fn is_enabled(&self, index: usize) -> bool {
-        self.label(&format!("HAPROXY_{index}_ENABLED")).is_none_or(|value| {
-            let value = value.trim().to_ascii_lowercase();
-            matches!(value.as_str(), "true" | "t" | "yes" | "y" | "1")
-        })
+        self.label(&format!("HAPROXY_{index}_ENABLED")).is_none_or(enables_port)
     }
 
     fn is_in_groups(&self, index: usize, options: &Options) -> bool {

@@ -15,6 +15,12 @@ pub fn parse_labels(json: &str) -> Result<(HostNames, NotServed), String> {
     Ok(Apps::parse(json)?.host_names())
 }
 
+/// Returns whether the value of a label `HAPROXY_<n>_ENABLED` lets HAProxy serve the port.
+pub(crate) fn enables_port(value: &str) -> bool {
+    let value = value.trim().to_ascii_lowercase();
+    matches!(value.as_str(), "true" | "t" | "yes" | "y" | "1")
+}
+
 /// Returns whether `name` is a valid host name. Host names are copied into HAProxy's configuration, so this check also
 /// prevents a label from injecting settings.
 pub(super) fn is_host_name(name: &str) -> bool {

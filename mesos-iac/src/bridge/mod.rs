@@ -22,7 +22,7 @@
 //! | label | effect |
 //! |---|---|
 //! | `HAPROXY_<n>_VHOST` | host names of the service port `<n>`, with [`Routing::HostNames`] |
-//! | `HAPROXY_<n>_ENABLED` | `false` excludes the service port `<n>` |
+//! | `HAPROXY_<n>_ENABLED` | any value other than `true`, `t`, `yes`, `y` or `1` excludes the service port `<n>` |
 //! | `HAPROXY_GROUP`, `HAPROXY_<n>_GROUP` | groups of the app or service port; used only if the role selects groups |
 //!
 //! # Apps that are not served
@@ -60,6 +60,8 @@ mod version;
 pub use config::{BRIDGE_FORMAT, BridgeConfig, Routing};
 pub use error::BridgeError;
 pub use haproxy::{Rendered, own_host_name, render};
+#[cfg(feature = "roles")]
+pub(crate) use labels::enables_port;
 pub use labels::{HostNames, parse_labels};
 pub use not_served::{NotServed, Skipped};
 #[cfg(feature = "roles")]

@@ -2,7 +2,7 @@
 
 use super::finding;
 use super::read::commands::{CommandRunner, commands};
-use crate::bridge::{BridgeConfig, HostNames, Routing, own_host_name, parse_labels};
+use crate::bridge::{BridgeConfig, HostNames, Routing, enables_port, own_host_name, parse_labels};
 use crate::lint::{Finding, LintCx, LintHost};
 use crate::lint_rule;
 use crate::model::DeployedWorkload;
@@ -114,8 +114,7 @@ impl<'c> App<'c> {
     fn new(workload: &'c DeployedWorkload) -> Self {
         let mut ports = service_ports(&workload.json);
         for (index, port) in ports.iter_mut().enumerate() {
-            let label = &workload.json["labels"][format!("HAPROXY_{index}_ENABLED")];
-            if label.as_str().is_some_and(|value| value.eq_ignore_ascii_case("false")) {
+            if !is_enabled(&workload.json, index) {
                 *port = None;
             }
         }
@@ -125,6 +124,12 @@ impl<'c> App<'c> {
             ports,
         }
     }
+}
+
+/// Returns whether the labels of an app let HAProxy serve the service port with this index.
+fn is_enabled(app: &Value, index: usize) -> bool {
+    let label = &app["labels"][format!("HAPROXY_{index}_ENABLED")];
+    label.as_str().is_none_or(enables_port)
 }
 
 fn service_ports(app: &Value) -> Vec<Option<u16>> {
@@ -183,7 +188,7 @@ fn check_host_names(cx: &LintCx<'_>, apps: &[App<'_>], labels: &HostNames, domai
     let mut names_by_label: BTreeMap<&str, Vec<&App<'_>>> = BTreeMap::new();
     for app in apps {
         let labels = labels.get(&app.joined_path);
-        for index in 0..app.ports.len() {
+        for index in (0..app.ports.len()).filter(|index| is_enabled(&app.workload.json, *index)) {
             match labels.and_then(|labels| labels.get(&index)) {
                 Some(names) => {
                     for name in names {
