@@ -1,5 +1,6 @@
 //! Resources that were removed from the definition: how they are listed, pruned and forgotten.
 
+use crate::compile::compile;
 use crate::support::{Lab, ProgramOutput, assert_snapshot};
 use mesos_iac::converge::{ConvergeOptions, Event, OrphanOutcome, Summary, converge};
 use mesos_iac::prelude::*;
@@ -375,4 +376,33 @@ fn prune_keeps_a_service_that_already_existed() {
             ("active", "enabled")
         );
     }
+}
+
+/// Returns the catalog of a role with the declarations of `recipe`.
+fn catalog_of(recipe: fn(&mut Cx<'_>)) -> Catalog {
+    compile(recipe).hosts.remove(0).catalog
+}
+
+#[test]
+fn failed_first_change_leaves_no_orphan() {
+    let declared = catalog_of(|cx| _ = cx.add(file("/etc/a").content("own\n")));
+    for system in [FakeSystem::new(), FakeSystem::new().with_file(&path("/etc/a"), "old\n")] {
+        let (system, mut store) = (system.failing_at(1), Store::in_memory());
+        assert_eq!(run(&declared, &system, &mut store, false).1.failed, 1);
+        let system = system.with_file(&path("/etc/a"), "foreign\n");
+        assert_eq!(run(&catalog_of(|_| {}), &system, &mut store, true).0, []);
+        assert_eq!(system.text("/etc/a").as_deref(), Some("foreign\n"));
+    }
+}
+
+#[test]
+fn partly_applied_service_is_still_pruned() {
+    let declared = catalog_of(|cx| _ = cx.add(service("tenant").enabled().running()));
+    let (system, mut store) = (FakeSystem::new().failing_at(2), Store::in_memory());
+    assert_eq!(run(&declared, &system, &mut store, false).1.failed, 1);
+    // The second run fails without changing anything.
+    let system = system.failing_at(1);
+    assert_eq!(run(&declared, &system, &mut store, false).1.failed, 1);
+    let (orphans, summary) = run(&catalog_of(|_| {}), &system, &mut store, true);
+    assert_eq!(summary.pruned, 1, "{orphans:?}");
 }

@@ -1,8 +1,10 @@
 //! Determines whether a resource was created by a run or existed before.
 
-use super::executor::{Change, Run};
+use super::executor::{Change, Run, check};
 use crate::kinds::{CopiedPath, File, HttpRequest, Package};
-use crate::model::{Diff, Entry, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result};
+use crate::model::{
+    Check, Diff, Entry, Error, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result, SystemError,
+};
 use crate::plan::call_kind;
 
 impl<'c> Run<'c, '_> {
@@ -59,6 +61,47 @@ impl<'c> Run<'c, '_> {
             place,
             inverse: None,
         }]);
+    }
+
+    /// Stops managing a resource that has never converged, if its failed change left nothing on the host. Otherwise the
+    /// resource could become an orphan, and pruning could remove an object that another program has created since.
+    pub(super) fn forget_if_untouched(&mut self, change: &Change<'c>, result: &Result<()>) {
+        // An unknowable result is not a failure.
+        let has_failed = !matches!(result, Ok(()) | Err(Error::System(SystemError::Unknowable { .. })));
+        if has_failed && matches!(self.is_untouched(change), Ok(true)) {
+            let id = change.entry.id.clone();
+            self.record(vec![LedgerRecord::Forgotten { id }]);
+        }
+    }
+
+    /// Returns whether a resource has never converged, and neither this change nor an earlier one left a trace.
+    fn is_untouched(&self, change: &Change<'c>) -> Result<bool> {
+        let (entry, system) = (change.entry, self.system);
+        let owned = self.store.ledger().owned.get(&entry.id);
+        let Some(owned) = owned.filter(|owned| owned.desired.is_none() && owned.ownership != Ownership::Transient)
+        else {
+            return Ok(false);
+        };
+        // An earlier run may have applied a part of the resource. Pruning must still remove that part.
+        if let Some(inverse) = &owned.inverse {
+            let inverse = inverse.resource().map_err(Error::message)?;
+            if call_kind("check", || inverse.behavior().check(system))? != Check::NoChange {
+                return Ok(false);
+            }
+        }
+        let checked = check(entry, system, &self.context(entry), false).result?;
+        if !matches!(&checked, Check::Change(diff) if *diff == change.diff) {
+            return Ok(false);
+        }
+        // The next run determines the ownership again, and must get the same result.
+        let is_provider_created = self.is_provider_created(entry);
+        let creates = call_kind("check", || {
+            entry
+                .resource
+                .behavior()
+                .creates(system, &change.diff, is_provider_created)
+        })?;
+        Ok(ownership(entry, creates) == owned.ownership)
     }
 
     /// Returns the journal record for a change that is about to be made.

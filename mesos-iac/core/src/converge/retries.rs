@@ -41,6 +41,7 @@ impl<'c> Run<'c, '_> {
             result = apply_remaining(self.system, change.entry, &context, &self.options.versions);
             change.elapsed += started.elapsed();
         }
+        self.forget_if_untouched(change, &result);
         result
     }
 
@@ -65,6 +66,9 @@ impl<'c> Run<'c, '_> {
             }
             let failed = failed.into_iter().map(|(change, _)| change).collect();
             results = self.transact_once(failed);
+        }
+        for (change, result) in &finished {
+            self.forget_if_untouched(change, result);
         }
         finished
     }
