@@ -119,3 +119,14 @@ fn explain_suggests_rust_if_for_missing_resource() {
     let nowhere = explain("files", "service[nowhere]").stderr;
     assert!(nowhere.contains("check the role for a Rust `if`"), "{nowhere}");
 }
+
+#[test]
+fn explain_of_a_path_shows_its_edits() {
+    let lab = Lab::new("server_roles");
+    let path = "/var/lib/pgsql/data/postgresql.conf";
+    let explained = lab.run(&["explain", "rocky", path]).expect(0).stdout;
+    assert!(explained.starts_with(&format!("edit[{path}: ")), "{explained}");
+    assert!(explained.contains("] is on rocky"), "{explained}");
+    lab.run(&["explain", "rocky", "/var/lib/pgsql/data/postgresql"])
+        .expect(1);
+}
