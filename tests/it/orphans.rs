@@ -406,3 +406,54 @@ fn partly_applied_service_is_still_pruned() {
     let (orphans, summary) = run(&catalog_of(|_| {}), &system, &mut store, true);
     assert_eq!(summary.pruned, 1, "{orphans:?}");
 }
+
+/// Applies `before`, and then applies `after` with `--prune`. Asserts that the only orphan has a successor.
+#[track_caller]
+fn assert_taken_over(system: &FakeSystem, before: fn(&mut Cx<'_>), after: fn(&mut Cx<'_>)) {
+    let mut store = Store::in_memory();
+    assert_eq!(run(&catalog_of(before), system, &mut store, false).1.changed, 1);
+    let (orphans, _) = run(&catalog_of(after), system, &mut store, true);
+    let is_taken_over = matches!(orphans.as_slice(), [(_, OrphanOutcome::Released(why))] if why.ends_with(" now"));
+    assert!(is_taken_over, "{orphans:?}");
+}
+
+#[test]
+fn prune_keeps_a_file_with_managed_ssh_keys() {
+    const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
+    const KEYS: &str = "/srv/anna/.ssh/authorized_keys";
+    let system = FakeSystem::new().with_file(&path("/srv/anna/.ssh/config"), "");
+    let account = catalog_of(|cx| _ = cx.add(user("anna").home("/srv/anna")));
+    run(&account, &system, &mut Store::in_memory(), false);
+    assert_taken_over(
+        &system,
+        |cx| _ = cx.add(file(KEYS).content(format!("{KEY}\n"))),
+        |cx| _ = cx.add(authorized_keys("anna", [KEY])),
+    );
+    assert_eq!(system.text(KEYS), Some(format!("{KEY}\n")));
+}
+
+#[test]
+fn prune_keeps_what_is_managed_through_a_link() {
+    let linked = || {
+        let system = FakeSystem::new().with_file(&path("/srv/real/old"), "");
+        system.write_symlink(&path("/srv/alias"), "/srv/real").unwrap();
+        system.write_symlink(&path("/srv/to-new"), "/srv/real/new").unwrap();
+        system.write_symlink(&path("/srv/to-old"), "/srv/real/old").unwrap();
+        system
+    };
+    assert_taken_over(
+        &linked(),
+        |cx| _ = cx.add(file("/srv/real/new").content("a\n")),
+        |cx| _ = cx.add(file("/srv/alias/new").content("a\n")),
+    );
+    assert_taken_over(
+        &linked(),
+        |cx| _ = cx.add(file("/srv/real/new").content("a\n")),
+        |cx| _ = cx.add(line("/srv/to-new").content("a")),
+    );
+    assert_taken_over(
+        &linked(),
+        |cx| _ = cx.add(line("/srv/real/old").content("a")),
+        |cx| _ = cx.add(line("/srv/to-old").content("a")),
+    );
+}

@@ -147,12 +147,17 @@ impl AuthorizedKeys {
 
     /// Returns the path of the key file with its links resolved, or `None` if the user does not exist.
     fn key_file_path(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
-        let path = match (&self.path, system.user(&self.user)?) {
-            (Some(path), _) => path.clone(),
-            (None, Some(account)) => AbsPath::new(account.home)?.join(".ssh")?.join("authorized_keys")?,
-            (None, None) => return Ok(None),
-        };
-        Ok(Some(system.resolve(&path)?))
+        let path = self.unresolved_path(system)?;
+        Ok(path.map(|path| system.resolve(&path)).transpose()?)
+    }
+
+    /// Returns the path of the key file without resolving links, or `None` if the path depends on a missing user.
+    pub(crate) fn unresolved_path(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
+        Ok(match (&self.path, system.user(&self.user)?) {
+            (Some(path), _) => Some(path.clone()),
+            (None, Some(account)) => Some(AbsPath::new(account.home)?.join(".ssh")?.join("authorized_keys")?),
+            (None, None) => None,
+        })
     }
 
     fn desired_keys(&self) -> BTreeMap<String, Vec<&str>> {

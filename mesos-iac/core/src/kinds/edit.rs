@@ -336,10 +336,12 @@ impl Edit {
         let removal = any.downcast_ref::<Self>()?;
         let before = system.read(removal.path()).ok()??;
         let after = removal.edit(Some(&before), system).ok()??.content;
+        let file = system.resolve(removal.path()).ok()?;
+        let is_same_file = |path: &AbsPath| system.resolve(path).is_ok_and(|real| real == file);
         let is_successor = |entry: &&Entry| {
-            entry.as_kind::<Self>().is_some_and(|edit| {
-                edit.path() == removal.path() && edit.has_part_in(&before) && !edit.has_part_in(&after)
-            })
+            entry
+                .as_kind::<Self>()
+                .is_some_and(|edit| is_same_file(edit.path()) && edit.has_part_in(&before) && !edit.has_part_in(&after))
         };
         catalog.resources().find(is_successor).map(|entry| &entry.id)
     }

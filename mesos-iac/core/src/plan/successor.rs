@@ -1,7 +1,7 @@
 //! Finds declared resources that still need the files or objects of an orphan (a managed resource that was removed from
 //! the definition).
 
-use crate::kinds::{CopiedPath, Edit, SynchronizedDirectory};
+use crate::kinds::{AuthorizedKeys, CopiedPath, Edit, SynchronizedDirectory};
 use crate::model::{Catalog, Effect, Entry, Orphan, ReadSystem};
 use crate::words::{AbsPath, ResourceId};
 use std::any::Any;
@@ -25,9 +25,11 @@ pub(crate) fn find_successor<'c>(
         removed.iter().any(|effect| match effect {
             Effect::Object(..) => entry.resource.behavior().effects().provides.contains(effect),
             Effect::Path(path) => {
-                takes_over(entry, path) || is_tree && writes_within(entry, path) || tree_contains(entry, path, system)
+                takes_over(entry, path, system)
+                    || is_tree && writes_within(entry, path)
+                    || tree_contains(entry, path, system)
             }
-            Effect::FilePart(path, _) => manages_content(entry, path),
+            Effect::FilePart(path, _) => manages_content(entry, path, system),
             _ => false,
         })
     };
@@ -36,17 +38,38 @@ pub(crate) fn find_successor<'c>(
 
 /// Returns whether a resource edits the orphan's path, or owns that path under another ID, such as a download that is
 /// now declared without its digest.
-fn takes_over(entry: &Entry, orphaned: &AbsPath) -> bool {
+fn takes_over(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -> bool {
     let effects = entry.resource.behavior().effects();
-    let is_same =
-        |effect: &Effect| matches!(effect, Effect::Path(path) | Effect::FilePart(path, _) if path == orphaned);
-    !effects.removes && effects.writes.iter().any(is_same)
+    let is_same = |effect: &Effect| match effect {
+        Effect::Path(path) => is_same_entry(path, orphaned, system),
+        Effect::FilePart(path, _) => leads_to(path, orphaned, system),
+        _ => false,
+    };
+    // The effects of SSH keys do not name the key file, because its path depends on the user's home directory.
+    let has_keys_there = |keys: &AuthorizedKeys| matches!(keys.unresolved_path(system), Ok(Some(path)) if leads_to(&path, orphaned, system));
+    !effects.removes && (effects.writes.iter().any(is_same) || entry.as_kind().is_some_and(has_keys_there))
 }
 
 /// Returns whether a resource sets the whole content of a file, or removes the file.
-fn manages_content(entry: &Entry, file: &AbsPath) -> bool {
+fn manages_content(entry: &Entry, file: &AbsPath, system: &dyn ReadSystem) -> bool {
     let writes = entry.resource.behavior().effects().writes;
-    writes.contains(&Effect::Path(file.clone())) && Edit::is_excluded_by(&*entry.resource)
+    let is_file = |effect: &Effect| matches!(effect, Effect::Path(path) if is_same_entry(path, file, system));
+    writes.iter().any(is_file) && Edit::is_excluded_by(&*entry.resource)
+}
+
+/// Returns whether two paths name the same directory entry, such as `/lib/a` and `/usr/lib/a` if `/lib` is a link.
+fn is_same_entry(one: &AbsPath, other: &AbsPath, system: &dyn ReadSystem) -> bool {
+    let directory = |path: &AbsPath| system.resolve(&path.parent()?).ok();
+    one == other
+        || one.file_name() == other.file_name() && directory(one).is_some_and(|real| Some(real) == directory(other))
+}
+
+/// Returns whether `path` is the entry `target`, or a symbolic link to that entry.
+fn leads_to(path: &AbsPath, target: &AbsPath, system: &dyn ReadSystem) -> bool {
+    is_same_entry(path, target, system)
+        || system
+            .resolve(path)
+            .is_ok_and(|real| is_same_entry(&real, target, system))
 }
 
 fn writes_within(entry: &Entry, top: &AbsPath) -> bool {
