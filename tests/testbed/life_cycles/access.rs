@@ -28,7 +28,7 @@ const TESTS: &[Test] = &[
             pruning: Pruning::Undoes("test \"$(ls -ld /srv/share | cut -c -10)\" = drwxr-x--- && ! runuser -u nosudo -- ls /srv/share &&
                 umask 077 && touch /srv/share/private && test $(stat -c %a /srv/share/private) = 600"),
         }
-        .verify(host);
+        .verify_except(host, &["group"]);
     }),
     ("acl_rejects_hard_link_in_home", |host| {
         host.sh("install -m 600 /dev/null /home/private; ln /home/private /home/nosudo/link");
@@ -150,11 +150,14 @@ fn sql(host: &Host<'_>) {
     .verify(host);
     LifeCycle {
         case: "schema",
-        is_applied: &pg("SELECT 1 / count(*) FROM pg_namespace WHERE nspname = 'O''dd' AND nspowner = 'shop'::regrole"),
-        drift: &pg("ALTER SCHEMA \"O'dd\" OWNER TO postgres"),
+        is_applied: &pg(
+            "SELECT 1 / count(*) FROM pg_namespace WHERE nspname = 'O''dd' AND nspowner = 'shop'::regrole \
+            AND has_schema_privilege('public', oid, 'USAGE')",
+        ),
+        drift: &pg("ALTER SCHEMA \"O'dd\" OWNER TO postgres; REVOKE USAGE ON SCHEMA \"O'dd\" FROM PUBLIC"),
         pruning: Pruning::Undoes(&pg("CREATE SCHEMA \"O'dd\"; DROP SCHEMA \"O'dd\"")),
     }
-    .verify(host);
+    .verify_except(host, &["postgres-user"]);
     LifeCycle {
         case: "variables",
         is_applied: "test \"$(mariadb -NBe 'SELECT @@max_connections, @@slow_query_log, @@local_infile, @@long_query_time, \

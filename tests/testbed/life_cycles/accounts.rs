@@ -51,7 +51,7 @@ fn new_user_with_password_and_keys(host: &Host<'_>) {
             echo 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFqUH+gLWa8W9ppuhkyO3Z0uC9lHuT5KqYqbwwN51Jgf unknown' >>/home/bert/.ssh/authorized_keys",
         pruning: Pruning::Undoes("! id bert && id carl && ! grep backup /home/bert/.ssh/authorized_keys"),
     }
-    .verify(host);
+    .verify_except(host, &["group-member"]);
 }
 
 fn link_of_user_is_not_followed(host: &Host<'_>) {

@@ -76,19 +76,25 @@ fn port_check_script(port: u16) -> String {
 
 fn verify_life_cycle(host: &Host<'_>, engine: &str, port: u16) {
     build_image(host, engine);
+    // The mask 0x1000 contains only `CAP_NET_ADMIN`.
+    let has_capabilities =
+        format!("grep '^CapBnd:.0*1000$' /proc/$({engine} inspect -f '{{{{.State.Pid}}}}' web)/status");
     LifeCycle {
         case: engine,
         is_applied: &format!(
-            "{} && {engine} inspect web | grep 'MODE=a b=c' && {engine} network inspect back | grep 0.0/24",
+            "{} && {engine} inspect web | grep 'MODE=a b=c' && {engine} network inspect back | grep 0.0/24 \
+             && {has_capabilities}",
             port_check_script(port)
         ),
-        drift: &format!("{engine} rm -f web && {engine} network rm back && {engine} rmi localhost/web:1"),
+        drift: &format!(
+            "{engine} rm -f web && {engine} network rm back && {engine} rmi localhost/web:1 && {engine} volume rm data"
+        ),
         pruning: Pruning::Undoes(&format!(
             "test -z \"$({engine} ps -aq; {engine} images -q)\" && ! {engine} network inspect back \
              && grep stop $({engine} volume inspect -f '{{{{.Mountpoint}}}}' data)/log"
         )),
     }
-    .verify(host);
+    .verify_except(host, &["file", "service"]);
 }
 
 fn docker_life_cycle(host: &Host<'_>) {
@@ -144,9 +150,10 @@ fn docker_recreates_only_after_changes(host: &Host<'_>) {
     install_docker(host, "");
     build_image(host, "docker");
     verify_recreation(host, "docker", 8080);
-    host.apply("docker");
+    host.apply("docker-memory");
     host.sh("docker network disconnect front web");
-    host.apply("docker");
+    host.apply("docker-memory");
+    assert_eq!(host.sh("docker inspect -f '{{.HostConfig.Memory}}' web"), "67108864\n");
     host.assert_plan_fails("docker-subnet", "the container web uses it");
     host.sh("docker rm -f web");
     host.apply("docker-subnet");

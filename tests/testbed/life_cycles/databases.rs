@@ -61,6 +61,7 @@ fn postgres_life_cycle(host: &Host<'_>) {
         case: "postgres",
         is_applied: &script(
             r#"PGPASSWORD=$P psql -Xw -h 127.0.0.1 -U shop shop -c 'TABLE pg_statistic LIMIT 0'
+            pg "SELECT soundex('shop')" shop
             test "$(pg "SELECT rolcreatedb AND NOT rolsuper AND pg_has_role('shop', 'readers', 'member')
                 AND NOT pg_has_role('shop', 'pg_monitor', 'member') AND NOT has_database_privilege('public', 'shop', 'CONNECT')
                 AND has_database_privilege('readers', 'shop', 'CONNECT WITH GRANT OPTION')
@@ -75,6 +76,7 @@ fn postgres_life_cycle(host: &Host<'_>) {
                 ALTER DATABASE shop OWNER TO postgres; GRANT CONNECT ON DATABASE shop TO PUBLIC;
                 REVOKE GRANT OPTION FOR CONNECT ON DATABASE shop FROM readers;
                 GRANT SELECT, INSERT ON pg_buffercache TO readers WITH GRANT OPTION;
+                DROP EXTENSION fuzzystrmatch;
                 ALTER DEFAULT PRIVILEGES FOR ROLE shop IN SCHEMA public GRANT DELETE ON TABLES TO readers WITH GRANT OPTION" shop"#,
         ),
         pruning: Pruning::Undoes(&script(

@@ -3,7 +3,7 @@
 use crate::areas::{Area, Test};
 use crate::bed::eventually;
 use crate::host::Host;
-use crate::life_cycle::{LifeCycle, Pruning};
+use crate::life_cycle::{LifeCycle, Pruning, assert_drift_is_repaired};
 use std::time::Duration;
 
 pub(crate) const AREAS: &[Area] = &[
@@ -25,6 +25,7 @@ const UFW: &[Test] = &[
 const FIREWALLD: &[Test] = &[
     ("life_cycle_while_stopped", firewalld_life_cycle_while_stopped),
     ("life_cycle_while_running", firewalld_life_cycle_while_running),
+    ("default_zone_life_cycle", default_zone_life_cycle),
     ("lockouts_are_reverted", firewalld_lockouts_are_reverted),
     ("default_zone_follows_its_rules", default_zone_follows_its_rules),
 ];
@@ -149,7 +150,8 @@ fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
     LifeCycle {
         case: "firewalld",
         is_applied: &has_rules_script("firewall-offline-cmd"),
-        drift: "firewall-offline-cmd --zone public --remove-port 8081/tcp",
+        drift: "firewall-offline-cmd --zone public --remove-port 8081/tcp &&
+            firewall-offline-cmd --zone cluster --set-target ACCEPT",
         pruning: Pruning::Undoes(&has_no_rules_script("firewall-offline-cmd")),
     }
     .verify(host);
@@ -158,6 +160,7 @@ fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
 fn firewalld_life_cycle_while_running(host: &Host<'_>) {
     install(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld && firewall-cmd --add-service dhcpv6-client");
+    // The zone does not drift here, because its repair reloads firewalld, which would also restore the service.
     let both = |script: fn(&str) -> String| script("firewall-cmd") + " && " + &script("firewall-cmd --permanent");
     LifeCycle {
         case: "firewalld",
@@ -165,7 +168,22 @@ fn firewalld_life_cycle_while_running(host: &Host<'_>) {
         drift: "firewall-cmd --remove-service https && firewall-cmd --permanent --remove-port 8081/tcp",
         pruning: Pruning::Undoes(&both(has_no_rules_script)),
     }
+    .verify_except(host, &["firewalld-zone"]);
+}
+
+fn default_zone_life_cycle(host: &Host<'_>) {
+    install(host, FIREWALLD_PACKAGES);
+    host.sh("systemctl start firewalld");
+    let select_public = "firewall-cmd --set-default-zone public";
+    LifeCycle {
+        case: "firewalld-default-built-in",
+        is_applied: "firewall-cmd --get-default-zone | grep -x work &&
+            grep -x DefaultZone=work /etc/firewalld/firewalld.conf",
+        drift: select_public,
+        pruning: Pruning::Keeps("it existed before"),
+    }
     .verify(host);
+    host.sh(select_public);
 }
 
 fn firewalld_lockouts_are_reverted(host: &Host<'_>) {
@@ -183,5 +201,9 @@ fn default_zone_follows_its_rules(host: &Host<'_>) {
     host.assert_apply_fails("firewalld-default-mistyped", "shs");
     host.sh("grep -x DefaultZone=public /etc/firewalld/firewalld.conf");
     host.apply("firewalld-default");
-    host.sh("firewall-cmd --list-all | xargs | grep '^edge .*target: DROP.*services: ssh ports'");
+    let is_applied = "firewall-cmd --list-all | xargs | grep '^edge .*target: DROP.*services: ssh ports'";
+    host.sh(is_applied);
+    let drift = "firewall-cmd --permanent --zone edge --set-target ACCEPT && firewall-cmd --reload";
+    assert_drift_is_repaired(host, "firewalld-default", "firewalld-zone", drift);
+    host.sh(is_applied);
 }

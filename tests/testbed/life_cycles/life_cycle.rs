@@ -1,6 +1,7 @@
 //! The steps that every resource kind must pass on a host.
 
 use crate::host::Host;
+use std::collections::BTreeSet;
 
 /// A life cycle test: a definition, a script that verifies the declared state, and a script that simulates drift.
 pub(crate) struct LifeCycle<'a> {
@@ -17,31 +18,51 @@ pub(crate) struct LifeCycle<'a> {
 pub(crate) enum Pruning<'a> {
     /// Pruning undoes the changes of the resources. The field is a script that verifies the result.
     Undoes(&'a str),
-    /// Pruning leaves the host unchanged. The field is a part of the reason that the output must give.
+    /// Pruning leaves the host unchanged. The field is a part of the reason that the output must give for each kind.
     Keeps(&'a str),
 }
 
 impl LifeCycle<'_> {
-    /// Plans and applies the definition, causes drift, plans and applies again, and finally prunes the resources.
+    /// Plans and applies the definition, causes drift, plans and applies again, and finally prunes the resources. The
+    /// drift must affect every kind that the first run changes.
     #[track_caller]
     pub(crate) fn verify(&self, host: &Host<'_>) {
-        self.plan_and_apply(host);
+        self.verify_except(host, &[]);
+    }
+
+    /// Works like [`Self::verify`], but requires no drift of these kinds, which have their own life cycle tests.
+    #[track_caller]
+    pub(crate) fn verify_except(&self, host: &Host<'_>, other_kinds: &[&str]) {
+        let case = self.case;
+        let (_, mut kinds) = self.plan_and_apply(host);
+        kinds.retain(|kind| !other_kinds.contains(&kind.as_str()));
+        assert!(!kinds.is_empty(), "{case}: the first run changes no kind under test");
         host.sh(self.drift);
-        self.plan_and_apply(host);
+        let (planned, repaired) = self.plan_and_apply(host);
+        for kind in &kinds {
+            assert!(planned.contains(kind), "{case}: the plan finds no drift of {kind}");
+            assert!(repaired.contains(kind), "{case}: the run repairs no drift of {kind}");
+        }
         let ran = host.program("empty").run(&["apply", "--prune"], 0);
         match self.pruning {
             Pruning::Undoes(script) => {
                 host.sh(script);
             }
             Pruning::Keeps(reason) => {
-                ran.assert_output_contains(reason);
+                let output = format!("{}{}", ran.stdout, ran.stderr);
+                for kind in &kinds {
+                    let id = format!("{kind}[");
+                    let has_reason = output.lines().any(|line| line.contains(&id) && line.contains(reason));
+                    assert!(has_reason, "{case}: {reason:?} is missing for {kind}:\n{output}");
+                }
                 host.sh(self.is_applied);
             }
         }
     }
 
+    /// Returns the kinds that the plan lists, and the kinds that the run changes.
     #[track_caller]
-    fn plan_and_apply(&self, host: &Host<'_>) {
+    fn plan_and_apply(&self, host: &Host<'_>) -> (BTreeSet<String>, BTreeSet<String>) {
         let case = self.case;
         let planned = host.program(case).report(&["plan"], 0).planned();
         assert!(!planned.is_empty(), "{case}: the plan is empty");
@@ -49,7 +70,27 @@ impl LifeCycle<'_> {
             !host.succeeds(self.is_applied),
             "{case}: the state exists before `apply`"
         );
-        host.apply(case);
+        let changed = host.apply(case).changed(host.name);
         host.sh(self.is_applied);
+        (kinds_of(&planned), kinds_of(&changed))
     }
+}
+
+/// Causes drift with a script, and asserts that a plan finds the drift of this kind and that a run repairs it.
+#[track_caller]
+pub(crate) fn assert_drift_is_repaired(host: &Host<'_>, case: &str, kind: &str, drift: &str) {
+    host.sh(drift);
+    let planned = kinds_of(&host.program(case).report(&["plan"], 0).planned());
+    assert!(planned.contains(kind), "{case}: the plan finds no drift of {kind}");
+    let repaired = kinds_of(&host.apply(case).changed(host.name));
+    assert!(repaired.contains(kind), "{case}: the run repairs no drift of {kind}");
+}
+
+/// Returns the kinds of resources that a report lists as `kind[key] properties` or as `host: kind[key]`.
+fn kinds_of(resources: &[String]) -> BTreeSet<String> {
+    resources
+        .iter()
+        .filter_map(|resource| resource.split_once('[')?.0.rsplit(' ').next())
+        .map(str::to_owned)
+        .collect()
 }

@@ -39,6 +39,7 @@ const TESTS: &[Test] = &[
     ("tmpfiles", tmpfiles_life_cycle),
     ("filesystem_in_image_file", filesystem_life_cycle),
     ("swap_file_that_stays_off", swap_life_cycle),
+    ("settings_survive_a_reboot", settings_survive_a_reboot),
 ];
 
 const EXISTED: &str = "it existed before";
@@ -53,7 +54,7 @@ fn mount_life_cycle(host: &Host<'_>) {
         drift: "umount /srv/view && mount -o remount,exec,size=4m '/srv/my scratch' && sed -i /view/d /etc/fstab",
         pruning: Pruning::Undoes("! findmnt /srv/view && ! findmnt '/srv/my scratch' && cmp /etc/fstab /tmp/fstab"),
     }
-    .verify(host);
+    .verify_except(host, &["directory"]);
 }
 
 fn mount_follows_options_and_source(host: &Host<'_>) {
@@ -129,6 +130,19 @@ fn swap_life_cycle(host: &Host<'_>) {
     host.sh("seq 100000 | cmp /srv/data");
 }
 
+fn settings_survive_a_reboot(host: &Host<'_>) {
+    // A test host boots with its original name and an empty `/run`, so only the files in `/etc` can restore this state.
+    let is_applied = "test $(uname -n) = db-2.example.org && test $(stat -c %a%U /run/queue) = 750deploy &&
+        findmnt -O noexec,size=8192k '/srv/my scratch' && findmnt -O ro /srv/view && test /srv/view -ef /usr/share &&
+        findmnt --fstab -t tmpfs /srv/spare && ! findmnt /srv/spare";
+    host.sh(": >/etc/fstab && mkdir /srv/spare && mount -t tmpfs tmpfs /srv/spare");
+    host.apply("boot");
+    host.sh(is_applied);
+    host.bed.testbed(&["reboot", host.name]);
+    host.sh(is_applied);
+    host.assert_converged("boot");
+}
+
 fn one_run_installs_and_uses_tools(host: &Host<'_>) {
     host.program("tools").run(&["plan"], 0);
     host.apply("tools");
@@ -146,8 +160,13 @@ fn locale_life_cycle(host: &Host<'_>) {
     }
     .verify(host);
     host.sh("echo LC_TIME=C >>/etc/default/locale");
-    host.apply("locale");
-    assert_eq!(host.sh("cat /etc/default/locale"), "LANG=eo\nLC_TIME=C\n");
+    LifeCycle {
+        case: "locale",
+        is_applied: r"locale -a | grep ^eo && printf 'LANG=eo\nLC_TIME=C\n' | cmp - /etc/default/locale",
+        drift: "sed -i --follow-symlinks s/^LANG=eo/LANG=C/ /etc/default/locale",
+        pruning: Pruning::Keeps("cannot be removed"),
+    }
+    .verify(host);
     host.assert_plan_fails("unknown-locale", "cannot generate the locale xx_XX.UTF-8");
 }
 
@@ -219,7 +238,7 @@ fn lvm_life_cycle(host: &Host<'_>) {
         drift: "mount -o remount,ro /srv/disk",
         pruning: Pruning::Undoes("! findmnt /srv/disk && blkid -p /dev/second | grep ext4"),
     }
-    .verify(host);
+    .verify_except(host, &["filesystem"]);
     host.sh("truncate -s 320M /srv/xfs.img");
     LifeCycle {
         case: "xfs",
@@ -231,7 +250,7 @@ fn lvm_life_cycle(host: &Host<'_>) {
     LifeCycle {
         case: "lvm",
         is_applied: "lvs -o lv_size machine/logs | grep 12.00m",
-        drift: "lvremove --yes machine/logs",
+        drift: "lvremove --yes machine/logs && vgremove machine",
         pruning: Pruning::Keeps(HOLDS_DATA),
     }
     .verify(host);

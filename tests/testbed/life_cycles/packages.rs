@@ -2,7 +2,7 @@
 
 use crate::areas::{Area, Test};
 use crate::host::Host;
-use crate::life_cycle::{LifeCycle, Pruning};
+use crate::life_cycle::{LifeCycle, Pruning, assert_drift_is_repaired};
 
 pub(crate) const AREAS: &[Area] = &[
     Area::new(
@@ -129,7 +129,14 @@ fn package_file_life_cycle(host: &Host<'_>) {
         .assert_output_contains("library");
     host.sh("dpkg -i /srv/local_1.deb");
     host.apply("autoremove");
-    host.sh(&has_packages_script("rc local 1"));
+    let is_applied = has_packages_script("rc local 1");
+    host.sh(&is_applied);
+    let drift = "dpkg -i /srv/own/library_1.deb && apt-mark auto library";
+    assert_drift_is_repaired(host, "autoremove", "package-autoremove", drift);
+    host.sh(&is_applied);
+    // The removal is a step that leaves nothing to manage, so pruning does not undo it.
+    host.program("empty").run(&["apply", "--prune"], 0);
+    host.sh(&is_applied);
 }
 
 fn upgrade_life_cycle(host: &Host<'_>) {
@@ -139,6 +146,10 @@ fn upgrade_life_cycle(host: &Host<'_>) {
     );
     host.apply("lists");
     host.sh(&has_packages_script("ii app 3,ii extra 1,ii web 1"));
+    // Make the lists outdated: the repository gets a new package, and the last download is dated back to 1970.
+    let drift = format!("{TOOLS} deb rival 1 ''; publish; echo 0 >/var/cache/mesos-iac-package-lists");
+    assert_drift_is_repaired(host, "lists", "package-lists", &drift);
+    host.sh("apt-cache show rival | grep -x 'Version: 1'");
     host.sh(&format!(
         "{TOOLS} deb app 4 'Depends: library\\n'; publish; apt-get -qq update; rm /run/policy"
     ));
@@ -150,15 +161,21 @@ fn upgrade_life_cycle(host: &Host<'_>) {
     host.sh(&has_packages_script("ii app 4,ii extra 1,ii library 1,ii web 1"));
     assert_eq!(host.sh("cat /run/policy").trim(), "101", "services could start");
     // Simulate a killed upgrade, which leaves a package unpacked but not configured.
-    host.sh("dpkg --unpack /srv/own/app_4.deb");
-    host.apply("upgrade");
+    assert_drift_is_repaired(host, "upgrade", "package-upgrade", "dpkg --unpack /srv/own/app_4.deb");
+    host.sh(&has_packages_script("ii app 4,ii extra 1,ii library 1,ii web 1"));
     host.sh(&format!(
         "{TOOLS} deb app 5 'Conflicts: extra\\nDepends: library\\n'; publish; apt-get -qq update"
     ));
     host.assert_converged("upgrade");
     host.sh("apt-mark auto extra; apt-mark hold web");
     host.apply("full-upgrade");
-    host.sh(&has_packages_script("ii app 5,rc extra 1,ii library 1,hi web 1"));
+    let is_upgraded = has_packages_script("ii app 5,rc extra 1,ii library 1,hi web 1");
+    host.sh(&is_upgraded);
+    // The upgrade is a step that leaves nothing to manage, so pruning does not undo it.
+    host.program("empty")
+        .run(&["apply", "--prune"], 0)
+        .assert_output_contains("package-lists[all]  no longer managed: it existed before");
+    host.sh(&format!("{is_upgraded} && apt-cache show rival"));
 }
 
 fn diversion_life_cycle(host: &Host<'_>) {

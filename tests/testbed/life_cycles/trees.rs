@@ -96,7 +96,7 @@ const TESTS: &[Test] = &[
             drift: "chattr -a /srv/audit.log",
             pruning: Pruning::Undoes("test ! -e /srv/audit.log"),
         }
-        .verify(host);
+        .verify_except(host, &["file"]);
     }),
     ("immutable_file_is_repaired_and_saved", |host| {
         LifeCycle {

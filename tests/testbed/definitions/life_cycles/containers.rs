@@ -10,10 +10,9 @@ pub(super) const CASES: &[Case] = &[
     ("docker-secret", |cx| {
         docker(cx, "two", web().variable("TOKEN", Secret::from_env("TOKEN")))
     }),
-    ("docker-broken", |cx| {
-        docker(cx, "two", web().command(["sh", "-c", "exit 3"]))
-    }),
+    ("docker-broken", |cx| docker(cx, "two", web().command(["-c", "exit 3"]))),
     ("docker-stopped", |cx| docker(cx, "two", web().stopped())),
+    ("docker-memory", |cx| docker(cx, "one", web().memory(64 << 20))),
     ("docker-subnet", |cx| {
         cx.add(container_network("back").subnet("172.31.0.0/24"));
         Ok(())
@@ -40,9 +39,7 @@ pub(super) const CASES: &[Case] = &[
     ("podman-secret", |cx| {
         podman(cx, "two", web().variable("TOKEN", Secret::from_env("TOKEN")))
     }),
-    ("podman-broken", |cx| {
-        podman(cx, "two", web().command(["sh", "-c", "exit 3"]))
-    }),
+    ("podman-broken", |cx| podman(cx, "two", web().command(["-c", "exit 3"]))),
     ("podman-stopped", |cx| podman(cx, "two", web().stopped())),
     ("compose", |cx| compose(cx, "one")),
     ("compose-variable", |cx| compose(cx, "two")),
@@ -57,7 +54,10 @@ const SERVER: &str = "trap 'echo stop >>/data/log; exit' TERM; echo start $(cat 
 fn web() -> ContainerBuilder {
     container("web")
         .image(IMAGE)
-        .command(["sh", "-c", SERVER])
+        .entrypoint(["sh"])
+        .command(["-c", SERVER])
+        .cap_drop("ALL")
+        .cap_add("NET_ADMIN")
         .variable("MODE", "a b=c")
         .label("team", "shop")
         .volume("data:/data")

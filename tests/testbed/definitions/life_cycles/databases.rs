@@ -89,6 +89,7 @@ fn postgres(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(postgres_privileges("PUBLIC", "shop").revoke(["ALL"]));
     cx.add(postgres_privileges("readers", ODD).grant(["CREATE"]));
     cx.add(postgres_extension("pg_buffercache", "shop"));
+    cx.add(postgres_extension("fuzzystrmatch", "shop"));
     cx.add(postgres_extension("uuid-ossp", ODD).schema("public").version("1.1"));
     cx.add(postgres_database("shop").owner("shop").connection_limit(20));
     cx.add(postgres_database(ODD).owner(ODD));

@@ -75,6 +75,10 @@ pub(super) const CASES: &[Case] = &[
         cx.add(firewalld_zone("closed"));
         Ok(())
     }),
+    ("firewalld-default-built-in", |cx| {
+        cx.add(firewalld_default_zone("work"));
+        Ok(())
+    }),
     ("firewalld-default", |cx| {
         cx.add(firewalld_default_zone("edge"));
         cx.add(firewalld_rule().service("ssh"));

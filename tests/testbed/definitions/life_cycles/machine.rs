@@ -31,6 +31,12 @@ pub(super) const CASES: &[Case] = cases! {
     "names": hostname("db-1.example.org"), timezone("Europe/Berlin");
     "unknown-zone": timezone("Europe/Atlantis");
     "tmpfiles": tmpfiles("app").entry("d /run/app 0750 deploy deploy").entry("L /run/app/log - - - - /var/log");
+    "boot":
+        hostname("db-2.example.org"),
+        tmpfiles("queue").entry("d /run/queue 0750 deploy deploy"),
+        scratch().options("size=8m,noexec"),
+        mount("/srv/view").source("/usr/share").options("bind,ro"),
+        mount("/srv/spare").source("tmpfs").fstype("tmpfs").options("noauto").unmounted();
     "filesystem": filesystem("/srv/disk.img").fstype("ext4").label("data").mkfs_options(["-m", "0"]);
     "other-filesystem": filesystem("/srv/disk.img").fstype("ext2");
     "overwrite": filesystem("/srv/disk.img").fstype("ext2").overwrite();
