@@ -556,6 +556,26 @@ fn multiline_ini_setting_is_not_changed() {
 }
 
 #[test]
+fn ini_setting_never_splits_a_multiline_value() {
+    let setting = || ini_setting(PATH, "", "a");
+    for text in ["run=x \\\r\n  a=1\r\nb=2", "a =\n  x>=1\n", "a=1\n# note\n  more\n"] {
+        for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
+            let mut machine = Machine::new(text);
+            assert_contains(&machine.run(edit), "line 1 continues");
+            assert_eq!(machine.system.text(PATH).unwrap(), text);
+        }
+    }
+    for text in ["run=x \\\n\n", "run=x \\\n# a=1\n  more\n"] {
+        assert_contains(
+            &Machine::new(text).run(catalog![setting().value("2")]),
+            "line 1 continues",
+        );
+    }
+    let edited = content_after_edits("run=x \\\n  more\n# c \\\n", catalog![setting().value("2")]);
+    assert_eq!(edited, "run=x \\\n  more\na = 2\n# c \\\n");
+}
+
+#[test]
 fn file_with_cr_line_endings_is_rejected() {
     let mut machine = Machine::new("a\rb\r");
     assert_contains(

@@ -171,6 +171,7 @@ impl Setting {
         let (indices, place) = self.find(lines);
         let Some((&first, repetitions)) = indices.split_first() else {
             let place = place.unwrap_or_else(|| self.add_section(lines));
+            reject_backslash_before(lines, place)?;
             lines.insert(place, &assignment(self.key.as_bytes()));
             return Ok(());
         };
@@ -207,24 +208,50 @@ impl Setting {
     }
 }
 
-/// Fails if a setting at one of the indices continues on the next line. Changing or removing only the first line of
-/// such a setting would leave the rest of its value in the file.
+fn is_comment(line: &[u8]) -> bool {
+    matches!(line.trim_ascii_start(), [b'#' | b';', ..])
+}
+
+fn ends_with_backslash(line: &[u8]) -> bool {
+    line.trim_ascii_end().ends_with(b"\\")
+}
+
+/// Fails if a setting at one of the indices continues on the next line, or is itself the continuation of another
+/// setting. Changing or removing only one line of a value would damage that value.
 fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     let indentation = |line: &[u8]| line.len() - line.trim_ascii_start().len();
     for &index in indices {
+        reject_backslash_before(lines, index)?;
         let line = lines.get(index);
-        let is_next_line_continuation = lines.iter().nth(index + 1).is_some_and(|next| {
+        // An indented line with `=` is usually another setting. After an empty value, it is an item of a list.
+        let mut parts = line.splitn(2, |byte| *byte == b'=');
+        let has_empty_value = parts.nth(1).is_some_and(|value| value.trim_ascii().is_empty());
+        let next = lines.iter().skip(index + 1).find(|next| !is_comment(next));
+        let is_next_line_continuation = next.is_some_and(|next| {
             indentation(next) > indentation(line)
-                && !next.contains(&b'=')
-                && !matches!(next.trim_ascii_start(), [] | [b'#' | b';' | b'[', ..])
+                && (has_empty_value || !next.contains(&b'='))
+                && !matches!(next.trim_ascii_start(), [] | [b'[', ..])
         });
-        if line.trim_ascii_end().ends_with(b"\\") || is_next_line_continuation {
-            return Err(Error::message(format!(
-                "the setting in line {} continues on the next line: expected a setting on one line; join the lines by \
-                 hand, or use `replacement`",
-                index + 1
-            )));
+        if ends_with_backslash(line) || is_next_line_continuation {
+            return Err(continuation_error(index));
         }
     }
     Ok(())
+}
+
+/// Fails if a line at `index` would continue the setting before it, because that setting ends with a backslash.
+fn reject_backslash_before(lines: &Lines<'_>, index: usize) -> Result<()> {
+    let previous = (0..index).rfind(|previous| !is_comment(lines.get(*previous)));
+    match previous {
+        Some(previous) if ends_with_backslash(lines.get(previous)) => Err(continuation_error(previous)),
+        _ => Ok(()),
+    }
+}
+
+fn continuation_error(index: usize) -> Error {
+    Error::message(format!(
+        "the setting in line {} continues on the next line: expected a setting on one line; join the lines by hand, or \
+         use `replacement`",
+        index + 1
+    ))
 }
