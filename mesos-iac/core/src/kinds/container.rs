@@ -451,6 +451,7 @@ impl Container {
         let target = format!("/containers/create?name={}", self.name);
         self.engine
             .post(system, &target, Some(&self.build_creation_request(system)?))?;
+        self.require_memory_limit(system)?;
         // Connect the remaining networks separately, because Docker before version 25 creates a container with only one
         // network.
         for network in self.option_values("networks").iter().skip(1) {
@@ -459,6 +460,23 @@ impl Container {
                 .post(system, &format!("/networks/{network}/connect"), Some(&body))?;
         }
         Ok(())
+    }
+
+    /// Removes the new container and fails if the engine has discarded its memory limit. Otherwise, every run would
+    /// recreate the container.
+    fn require_memory_limit(&self, system: &dyn System) -> Result<()> {
+        if self.option_value("memory").is_none_or(|limit| limit == "0") {
+            return Ok(());
+        }
+        if self.inspect(system, &self.name)?.unwrap_or_default()["HostConfig"]["Memory"] != 0 {
+            return Ok(());
+        }
+        self.remove(system, &self.name)?;
+        Err(Error::message(format!(
+            "cannot limit the memory of the container {}: the host has no memory cgroup; enable it in the kernel, or \
+             remove `.memory(…)`",
+            self.key
+        )))
     }
 
     /// Starts or restarts the container, and fails if it exits immediately.

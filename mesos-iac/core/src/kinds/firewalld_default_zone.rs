@@ -36,7 +36,7 @@ pub struct FirewalldDefaultZoneBuilder(FirewalldDefaultZone);
 ///
 /// Rules without `.zone(…)` belong to this zone. The default zone is switched after the zone and its rules are applied,
 /// and only if all of them succeed. A new zone admits no connections, so declare a rule for SSH. `--prune` does not
-/// switch back.
+/// switch back, so keep the rule for SSH until another zone is the default.
 pub fn firewalld_default_zone(name: impl Into<String>) -> FirewalldDefaultZoneBuilder {
     FirewalldDefaultZoneBuilder(FirewalldDefaultZone { name: name.into() })
 }

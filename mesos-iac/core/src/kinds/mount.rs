@@ -140,7 +140,8 @@ impl MountBuilder {
         self
     }
 
-    /// Ensures that the entry exists, but that the file system is not mounted now.
+    /// Ensures that the entry exists, but that the file system is not mounted now. Without the option `noauto`, the
+    /// next boot mounts it.
     pub const fn unmounted(mut self) -> Self {
         self.mount.mounted = Some(false);
         self
