@@ -66,7 +66,7 @@ impl<'b> Host<'b> {
     /// The script fails.
     #[track_caller]
     pub(crate) fn sh(&self, script: &str) -> String {
-        self.bed.on(self.name, script)
+        self.bed.run_on(self.name, script)
     }
 
     /// Returns whether a shell script succeeds on the host.
@@ -88,9 +88,13 @@ impl<'b> Host<'b> {
         // Inspect the report instead of using `--detailed-exitcode`, which would count the orphaned resources of
         // earlier tests as differences.
         let plan = self.program(case).report(&["plan"], 0);
-        assert!(plan.planned().is_empty(), "a second plan changes {:?}", plan.planned());
+        assert!(
+            plan.planned_resources().is_empty(),
+            "a second plan changes {:?}",
+            plan.planned_resources()
+        );
         let run = self.program(case).report(&["apply"], 0);
-        let changed = [run.changed(self.name), run.refreshed(self.name)].concat();
+        let changed = [run.changed_resources(self.name), run.refreshed_resources(self.name)].concat();
         assert!(changed.is_empty(), "a second run changes {changed:?}");
     }
 

@@ -183,7 +183,7 @@ impl Bed {
 
     /// Runs a shell script on a host, without SSH, and returns its standard output. The script must succeed.
     #[track_caller]
-    pub(crate) fn on(&self, host: &str, script: &str) -> String {
+    pub(crate) fn run_on(&self, host: &str, script: &str) -> String {
         let output = self.try_exec(host, script, b"");
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
         let stderr = String::from_utf8_lossy(&output.stderr);
@@ -210,7 +210,7 @@ impl Bed {
 
     /// Writes a file to a host.
     #[track_caller]
-    pub(crate) fn put(&self, host: &str, path: &str, mode: &str, content: &[u8]) {
+    pub(crate) fn write_file(&self, host: &str, path: &str, mode: &str, content: &[u8]) {
         let output = self.try_exec(host, &format!("cat >{path} && chmod {mode} {path}"), content);
         assert!(output.status.success(), "cannot write {path} on {host}");
     }

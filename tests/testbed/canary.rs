@@ -47,7 +47,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
         .agent(&suite.builds.agent)
         .limit(&[host])
         .variable("CANARY_ENVIRONMENT", environment);
-    suite.bed.on(host, "rm -rf /var/lib/mesos-iac /etc/canary");
+    suite.bed.run_on(host, "rm -rf /var/lib/mesos-iac /etc/canary");
     let (bed, mut printed) = (&suite.bed, String::new());
     let samples = AtomicUsize::new(0);
     for transport in TRANSPORTS {
@@ -66,7 +66,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
                 let ran = thread::scope(|scope| {
                     let sampler = scope.spawn(|| {
                         while !is_over.load(Ordering::Relaxed) {
-                            assert_eq!(bed.on(host, CHECK_PROCESSES), "", "during {words:?}");
+                            assert_eq!(bed.run_on(host, CHECK_PROCESSES), "", "during {words:?}");
                             samples.fetch_add(1, Ordering::Relaxed);
                         }
                     });
@@ -78,7 +78,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
                 let expected = if words.contains(&"canary.leaks=true") { 4 } else { 0 };
                 let ran = ran.expect(expected);
                 write!(printed, "{}{}", ran.stdout, ran.stderr).unwrap();
-                suite.bed.on(host, "rm -f /etc/canary/all");
+                suite.bed.run_on(host, "rm -f /etc/canary/all");
             }
         }
     }
@@ -102,12 +102,12 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
     assert_eq!(
         suite
             .bed
-            .on(host, "find /var/lib/mesos-iac/undo -type f -size +0 ! -name confirmed"),
+            .run_on(host, "find /var/lib/mesos-iac/undo -type f -size +0 ! -name confirmed"),
         ""
     );
     canary.run(&["apply"], 0);
-    assert_eq!(suite.bed.on(host, "stat -c %a /etc/canary/all"), "600\n");
-    assert_eq!(suite.bed.on(host, FIND_LEAKS), "");
+    assert_eq!(suite.bed.run_on(host, "stat -c %a /etc/canary/all"), "600\n");
+    assert_eq!(suite.bed.run_on(host, FIND_LEAKS), "");
     assert!(
         printed.contains("it is«") || printed.contains("it is «"),
         "the redacted output of the command is missing:\n{printed}"
@@ -142,13 +142,13 @@ pub(crate) fn aborted_agent_leaves_no_core_dump(suite: &Suite) -> String {
         .limit(&[host])
         .variable("CANARY_ENVIRONMENT", VALUES[0]);
     let bed = &suite.bed;
-    bed.on(host, "rm -rf /var/lib/mesos-iac /etc/canary");
-    bed.on(host, ENABLE_CORE_DUMPS);
+    bed.run_on(host, "rm -rf /var/lib/mesos-iac /etc/canary");
+    bed.run_on(host, ENABLE_CORE_DUMPS);
     let pattern = std::fs::read_to_string("/proc/sys/kernel/core_pattern").unwrap();
     let writes_files = !pattern.starts_with('|');
     if writes_files {
         assert!(
-            bed.on(host, DUMP_CORE).starts_with("core"),
+            bed.run_on(host, DUMP_CORE).starts_with("core"),
             "core dumps are disabled on this host"
         );
     }
@@ -157,7 +157,7 @@ pub(crate) fn aborted_agent_leaves_no_core_dump(suite: &Suite) -> String {
         eventually("the pause", Duration::from_secs(60), || {
             bed.succeeds_on(host, "test -e /etc/canary/all && pgrep --exact --full 'sleep 2'")
         });
-        let limits = bed.on(
+        let limits = bed.run_on(
             host,
             "cat /proc/$(pgrep --full '[/]mesos-iac/agents/.* agent$' | tail -1)/limits",
         );
@@ -168,11 +168,11 @@ pub(crate) fn aborted_agent_leaves_no_core_dump(suite: &Suite) -> String {
         assert_eq!(cores.split_whitespace().nth(4), Some("0"), "{limits}");
         assert!(bed.succeeds_on(host, "pkill -ABRT --full '[/]mesos-iac/agents/.* agent$'"));
         run.wait();
-        assert_eq!(bed.on(host, FIND_LEAKS), "");
+        assert_eq!(bed.run_on(host, FIND_LEAKS), "");
         canary.run(&["apply"], 0);
-        bed.on(host, "rm -f /etc/canary/all");
+        bed.run_on(host, "rm -f /etc/canary/all");
     }
-    bed.on(host, "rm -f /etc/security/limits.d/canary.conf");
+    bed.run_on(host, "rm -f /etc/security/limits.d/canary.conf");
     let control = if writes_files {
         "another program leaves one"
     } else {

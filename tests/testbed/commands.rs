@@ -89,7 +89,7 @@ pub(crate) fn facts_ignores_the_declared_os(suite: &Suite) -> String {
     let inputs = suite.bed.write("facts.toml", inputs);
     let (known, foreign) = (LAB[2], "foreign");
     let lab = suite.lab().with(["--inputs", &inputs]).limit(&[known, foreign]);
-    suite.bed.on(known, "rm -rf /var/lib/mesos-iac/*.json");
+    suite.bed.run_on(known, "rm -rf /var/lib/mesos-iac/*.json");
     for transport in TRANSPORTS {
         let ran = lab.clone().with_transport(transport).run(&["facts"], 0);
         ran.assert_output_contains("HOST")

@@ -99,7 +99,7 @@ fn assert_default_settings_are_used(stage: &Stage<'_>, host: &str, id: u8) {
     assert!(stage.query_zookeeper(host, "dump").contains("not in the whitelist"));
     assert!(
         stage
-            .on(host, "ss -ltnpH sport = 8080")
+            .run_on(host, "ss -ltnpH sport = 8080")
             .lines()
             .all(|listener| listener.contains("fake-api")),
         "ZooKeeper's web server is running"
@@ -136,7 +136,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     );
     stage.assert_unchanged();
     for host in STORAGE_HOSTS {
-        assert_eq!(stage.on(host, "cat /usr/share/mesos/fixture/version"), "0.22.0-1\n");
+        assert_eq!(stage.run_on(host, "cat /usr/share/mesos/fixture/version"), "0.22.0-1\n");
     }
     let first = stage.wait_for_leader(&masters);
     for (host, id) in masters.into_iter().zip(1..) {
@@ -216,7 +216,7 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
     let stage = Stage::new(suite, "ansible_mesos", &ANSIBLE_HOSTS);
     let masters = [ANSIBLE_HOSTS[0], ANSIBLE_HOSTS[1], ANSIBLE_HOSTS[2]];
     for slave in &ANSIBLE_HOSTS[3..] {
-        stage.on(slave, DOCKER_IN_A_CONTAINER);
+        stage.run_on(slave, DOCKER_IN_A_CONTAINER);
     }
     let (_, changed) = stage.converge();
     stage.wait_for_leader(&masters);
@@ -239,7 +239,7 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
     }
     let mut engine = String::new();
     for host in &ANSIBLE_HOSTS[3..] {
-        engine = stage.on(host, "docker info --format '{{.ServerVersion}}'");
+        engine = stage.run_on(host, "docker info --format '{{.ServerVersion}}'");
         stage.assert_started_with(
             host,
             "mesos-slave",
@@ -265,7 +265,7 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
 
     // Only the second master will serve the API, so `deploy` has to fall back from one master to the next.
     for host in masters {
-        stage.on(host, "systemctl stop marathon");
+        stage.run_on(host, "systemctl stop marathon");
     }
     let deploy = |arguments: &[&str], status| stage.program.run(&[&["deploy"], arguments].concat(), status);
     deploy(&[], 4)
@@ -304,7 +304,7 @@ pub(crate) fn photon_agents_start_without_packages(suite: &Suite) -> String {
              ip link add eno{number} type veth peer name other && ip address add 198.18.240.{number}/32 dev eno{number} && \
              ip link set eno{number} up && rm /etc/os-release && echo ID=photon >/etc/os-release"
         );
-        stage.on(host, &image);
+        stage.run_on(host, &image);
     }
     let (_, changed) = stage.converge();
     for (host, number) in PHOTON_HOSTS.into_iter().zip(1..) {
@@ -325,8 +325,11 @@ pub(crate) fn photon_agents_start_without_packages(suite: &Suite) -> String {
         let variables = stage.environment_of(host, "mesos-slave");
         let own = format!("MESOS_IP=198.18.240.{number}");
         assert!(variables.lines().any(|line| line == own), "{host}: {variables}");
-        assert_eq!(stage.on(host, "systemd-analyze verify mesos-slave.service 2>&1"), "");
-        assert_eq!(stage.on(host, "cat /proc/sys/kernel/hostname"), format!("{host}\n"));
+        assert_eq!(
+            stage.run_on(host, "systemd-analyze verify mesos-slave.service 2>&1"),
+            ""
+        );
+        assert_eq!(stage.run_on(host, "cat /proc/sys/kernel/hostname"), format!("{host}\n"));
     }
     format!(
         "photon_agents: {changed} changes on 3 hosts without packages of Mesos, then 0; the generated unit starts each slave with \
@@ -431,7 +434,7 @@ pub(crate) fn cloud_native_stack_separates_tenants(suite: &Suite) -> String {
         }
     }
     for host in analytics {
-        let installed = stage.on(
+        let installed = stage.run_on(
             host,
             "dpkg-query -W -f '${Package} ' 'marathon*' 'chronos*' 2>/dev/null || true",
         );
@@ -494,22 +497,22 @@ pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
         );
         // ZooKeeper starts the thread `PurgeTask` only if it has read the purge interval from its configuration.
         assert!(
-            stage.on(host, "cat /proc/[0-9]*/task/*/comm").contains("PurgeTask"),
+            stage.run_on(host, "cat /proc/[0-9]*/task/*/comm").contains("PurgeTask"),
             "{host}"
         );
         assert_eq!(
-            stage.on(host, "stat -c '%a %U %G' /etc/zookeeper/conf/zoo.cfg"),
+            stage.run_on(host, "stat -c '%a %U %G' /etc/zookeeper/conf/zoo.cfg"),
             "640 root zookeeper\n"
         );
         assert!(
             stage
-                .on(host, "cat /proc/[0-9]*/cmdline | tr '\\0' '\\n'")
+                .run_on(host, "cat /proc/[0-9]*/cmdline | tr '\\0' '\\n'")
                 .contains("-Xmx128m"),
             "{host}"
         );
     }
     // Test the superuser password with a znode that only the superuser can read.
-    let output = stage.on(
+    let output = stage.run_on(
         "voter-1",
         "printf '%s\\n' 'create /locked treasure digest:nobody:bm9ib2R5:r' 'get /locked' 'addauth digest super:sesame' \
          'get /locked' quit | /usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:2281 2>&1",
@@ -551,7 +554,7 @@ done"#;
 fn query_as_app(stage: &Stage<'_>, sql: &str) -> String {
     let environment = "xargs -0 -a /proc/$(systemctl show -P MainPID shop-app)/environ";
     let psql = r#"sh -c 'exec env "$@" psql -Atc "$0"'"#;
-    stage.on("app-1", &format!("{environment} {psql} \"{sql}\""))
+    stage.run_on("app-1", &format!("{environment} {psql} \"{sql}\""))
 }
 
 pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
@@ -575,25 +578,33 @@ pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
             "exec 3<>/dev/tcp/{}/80 && printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3 && timeout 5 cat <&3",
             stage.address("lb")
         );
-        stage.on("db", &format!("bash -c \"{request}\" || true"))
+        stage.run_on("db", &format!("bash -c \"{request}\" || true"))
     };
     let database = stage.address("db").to_owned();
     eventually("an answer of the app", Duration::from_secs(20), || {
         page(&stage).contains(&format!("shop 1.4.0 with {database}"))
     });
-    assert_eq!(stage.on("lb", "runuser -u anna -- sudo -n id -u"), "0\n");
-    stage.on(
+    assert_eq!(stage.run_on("lb", "runuser -u anna -- sudo -n id -u"), "0\n");
+    stage.run_on(
         "app-1",
         "apt-get -qq install --no-install-recommends postgresql-client-15",
     );
     query_as_app(&stage, "CREATE TABLE orders AS SELECT 'teapot' AS item");
     let intruder = format!("PGPASSWORD=wrong psql -h {database} -U shop -c '' 2>&1 || true");
-    assert!(stage.on("app-1", &intruder).contains("password authentication failed"));
+    assert!(
+        stage
+            .run_on("app-1", &intruder)
+            .contains("password authentication failed")
+    );
 
     let backup = "sed 's/.*postgres //' /etc/cron.d/shop-backup | tail -n 1 | runuser -u postgres -- sh";
-    stage.on("db", backup);
-    stage.on("db", &format!("systemctl stop postgresql@15-main && ! ({backup})"));
-    assert!(stage.on("db", "zcat /var/backups/shop/*.sql.gz").contains("\nteapot\n"));
+    stage.run_on("db", backup);
+    stage.run_on("db", &format!("systemctl stop postgresql@15-main && ! ({backup})"));
+    assert!(
+        stage
+            .run_on("db", "zcat /var/backups/shop/*.sql.gz")
+            .contains("\nteapot\n")
+    );
 
     stage.program = stage.program.clone().with(["--set", "shop.release=1.5.0"]);
     stage

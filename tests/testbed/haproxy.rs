@@ -128,7 +128,7 @@ fn collect_answers(bed: &Bed, host: &str, port: u16, name: &str) -> Vec<String> 
 }
 
 fn exit_status_of_bridge(bed: &Bed, host: &str) -> String {
-    bed.on(host, "systemctl show -P ExecMainStatus mesos-iac-haproxy-bridge")
+    bed.run_on(host, "systemctl show -P ExecMainStatus mesos-iac-haproxy-bridge")
         .trim()
         .to_owned()
 }
@@ -139,7 +139,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         .with(["--inputs", &bed.inputs("haproxy", &[BY_PORT, BY_NAME])])
         .agent(&suite.builds.agent);
     for host in [BY_PORT, BY_NAME] {
-        bed.on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
+        bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
     }
     let file = bed.write("marathon-leader", format!("{SUITE_ADDRESS}:8080"));
     let directory = Path::new(&file).parent().unwrap().to_str().unwrap();
@@ -173,7 +173,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     assert!(serves(BY_NAME, 80, "www.example.com.evil.org", &["503"]));
     for host in [BY_PORT, BY_NAME] {
         let verify = "systemd-analyze verify /etc/systemd/system/mesos-iac-haproxy-bridge.* 2>&1";
-        assert_eq!(bed.on(host, verify), "", "{host}");
+        assert_eq!(bed.run_on(host, verify), "", "{host}");
     }
 
     // HAProxy must pick up changes to Marathon's tasks without another `apply`.
@@ -189,7 +189,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     let followed = began.elapsed();
     assert!(serves(BY_PORT, 80, "x", &["task 31003"]));
     assert_eq!(request(bed, BY_PORT, 10001, "x"), None, "a removed app is still served");
-    let configuration = |host: &str| bed.on(host, "cat /etc/haproxy/marathon/marathon.cfg");
+    let configuration = |host: &str| bed.run_on(host, "cat /etc/haproxy/marathon/marathon.cfg");
     // The bridge has rewritten its configuration file. `apply` must not report that change as drift.
     program.run(&["apply", "--detailed-exitcode"], 0);
 
@@ -228,7 +228,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         task_line("listener", 5999, &[31000]),
         task_line("www", 80, &[31001]),
     ];
-    bed.on(
+    bed.run_on(
         BY_PORT,
         "systemd-run --quiet --unit other --property=StandardInput=null /usr/sbin/sshd -D -p 5999",
     );
@@ -239,7 +239,7 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     });
     let now = configuration(BY_PORT);
     assert_eq!(now.matches("listen ").count(), 1, "{now}");
-    let journal = bed.on(BY_PORT, "journalctl --no-pager -o cat -u mesos-iac-haproxy-bridge");
+    let journal = bed.run_on(BY_PORT, "journalctl --no-pager -o cat -u mesos-iac-haproxy-bridge");
     for message in [
         "not served: a b: invalid app name",
         "not served: ssh, port 22: lower than 80, the lowest served port",
@@ -247,11 +247,11 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     ] {
         assert!(journal.contains(message), "{message}:\n{journal}");
     }
-    bed.on(BY_PORT, "systemctl stop other");
+    bed.run_on(BY_PORT, "systemctl stop other");
 
     // If a manual edit makes the configuration invalid, HAProxy keeps running with the previous configuration, and the
     // next `apply` reverts the edit.
-    bed.on(BY_PORT, "echo nonsense >>/etc/haproxy/haproxy.cfg");
+    bed.run_on(BY_PORT, "echo nonsense >>/etc/haproxy/haproxy.cfg");
     set_tasks(bed, &task_line("www", 80, &[31002]));
     eventually("rejecting the configuration", UPDATE_TIMEOUT * 2, || {
         exit_status_of_bridge(bed, BY_PORT) == "4"

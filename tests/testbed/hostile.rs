@@ -23,15 +23,17 @@ fn replace_agent(suite: &Suite, script: &str) {
     if !suite.bed.succeeds_on(HOST, "test -e /var/lib/mesos-iac/agents/*") {
         lab(suite).run(&["apply"], 0);
     }
-    let path = suite.bed.on(HOST, "echo /var/lib/mesos-iac/agents/*");
+    let path = suite.bed.run_on(HOST, "echo /var/lib/mesos-iac/agents/*");
     suite
         .bed
-        .put(HOST, path.trim(), "700", format!("#!/bin/sh\n{script}\n").as_bytes());
+        .write_file(HOST, path.trim(), "700", format!("#!/bin/sh\n{script}\n").as_bytes());
 }
 
 /// Replaces the agent with a script that ignores its input, and sends the protocol's greeting followed by `output`.
 fn install_fake_agent(suite: &Suite, output: &[u8]) {
-    suite.bed.put(HOST, "/root/answer", "600", &[GREETING, output].concat());
+    suite
+        .bed
+        .write_file(HOST, "/root/answer", "600", &[GREETING, output].concat());
     replace_agent(suite, "cat /root/answer");
 }
 
@@ -78,7 +80,7 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
 
 pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> String {
     let text = format!("{ESCAPES} not an agent");
-    suite.bed.put(HOST, "/root/garbage", "600", text.as_bytes());
+    suite.bed.write_file(HOST, "/root/garbage", "600", text.as_bytes());
     let mut shown = 0;
     let mut expect = |what: &str| {
         for transport in TRANSPORTS {

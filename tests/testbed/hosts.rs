@@ -48,7 +48,7 @@ fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
         let mut state = String::new();
         // Poll, because a daemon may record its arguments a moment after systemd reports the daemon as active.
         for _ in 0..50 {
-            state = suite.bed.on(host, PRINT_STATE);
+            state = suite.bed.run_on(host, PRINT_STATE);
             if state == expected {
                 break;
             }
@@ -88,7 +88,7 @@ fn assert_nothing_to_do(suite: &Suite, transport: (&str, &str)) -> u64 {
 fn unit_start_times(suite: &Suite) -> BTreeMap<String, String> {
     let mut starts = BTreeMap::new();
     for host in STACKI {
-        let output = suite.bed.on(
+        let output = suite.bed.run_on(
             host,
             "for unit in mesos-master mesos-slave marathon zookeeper; do
                 echo $unit=$(systemctl show --value --property ActiveEnterTimestampMonotonic $unit)
@@ -114,7 +114,7 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
     let report = suite.first_apply();
     assert_eq!(report.hosts().len(), STACKI.len());
     assert_eq!(
-        report.changed(STACKI[1]),
+        report.changed_resources(STACKI[1]),
         [
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
@@ -133,7 +133,7 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
 }
 
 pub(crate) fn package_installation_does_not_start_zookeeper(suite: &Suite) -> String {
-    let changed = suite.first_apply().changed(STACKI[0]);
+    let changed = suite.first_apply().changed_resources(STACKI[0]);
     let place = |wanted: &str| {
         let found = changed.iter().position(|change| change.starts_with(wanted));
         found.unwrap_or_else(|| panic!("{wanted} did not change: {changed:?}"))
@@ -144,7 +144,7 @@ pub(crate) fn package_installation_does_not_start_zookeeper(suite: &Suite) -> St
         place("package[zookeeperd]") < place("service[zookeeper]"),
         "{changed:?}"
     );
-    let journal = suite.bed.on(
+    let journal = suite.bed.run_on(
         STACKI[0],
         "journalctl --sync; journalctl --no-pager --output cat --unit zookeeper",
     );
@@ -154,7 +154,7 @@ pub(crate) fn package_installation_does_not_start_zookeeper(suite: &Suite) -> St
         .count();
     let running = suite
         .bed
-        .on(STACKI[0], "pgrep --count --full [o]rg.apache.zookeeper.server");
+        .run_on(STACKI[0], "pgrep --count --full [o]rg.apache.zookeeper.server");
     assert_eq!((started, running.trim()), (1, "1"), "{journal}");
     format!("ZooKeeper was stopped after the installation of its package, and was started {started} time")
 }
@@ -184,10 +184,12 @@ pub(crate) fn cluster_survives_reboot(suite: &Suite) -> String {
 pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
     suite.first_apply();
     let (master, before) = (STACKI[0], unit_start_times(suite));
-    suite.bed.on(master, "echo zk://10.9.9.9:2181/elsewhere >/etc/mesos/zk");
+    suite
+        .bed
+        .run_on(master, "echo zk://10.9.9.9:2181/elsewhere >/etc/mesos/zk");
     let stacki = suite.stacki();
     let plan = stacki.report(&["plan", "--detailed-exitcode"], 2);
-    assert_eq!(plan.planned(), [format!("{master}: file[/etc/mesos/zk]")]);
+    assert_eq!(plan.planned_resources(), [format!("{master}: file[/etc/mesos/zk]")]);
     let zookeeper = suite.bed.address(master);
     stacki
         .run(&["plan", "--detailed-exitcode"], 2)
@@ -196,14 +198,17 @@ pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
         .assert_safe_output();
     // Check that `plan` has not changed the host.
     assert_eq!(
-        suite.bed.on(master, "cat /etc/mesos/zk"),
+        suite.bed.run_on(master, "cat /etc/mesos/zk"),
         "zk://10.9.9.9:2181/elsewhere\n"
     );
     assert_eq!(units_restarted_since(suite, &before), [""; 0]);
 
     let apply = stacki.report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!((apply.number("changed"), apply.number("refreshes")), (1, 2));
-    assert_eq!(apply.refreshed(master), ["service[mesos-master]", "service[marathon]"]);
+    assert_eq!(
+        apply.refreshed_resources(master),
+        ["service[mesos-master]", "service[marathon]"]
+    );
     let restarted = units_restarted_since(suite, &before);
     assert_eq!(
         restarted,
@@ -221,7 +226,10 @@ pub(crate) fn edited_definition_uploads_no_agent(suite: &Suite) -> String {
     assert!(first.number("agent_bytes") > 0, "the first apply uploads the agent");
     let name = ["--set", "mesos_cluster_name=Other"];
     let edited = suite.stacki().with(name).report(&["apply", "--detailed-exitcode"], 2);
-    assert_eq!(edited.changed(STACKI[0]), ["file[/etc/mesos-master/cluster] content"]);
+    assert_eq!(
+        edited.changed_resources(STACKI[0]),
+        ["file[/etc/mesos-master/cluster] content"]
+    );
     assert_eq!((edited.number("changed"), edited.number("refreshes")), (1, 1));
     assert_eq!(
         units_restarted_since(suite, &before),

@@ -43,7 +43,7 @@ impl<'b> Victim<'b> {
         // Seed from the clock, so that the delays differ between hosts and between runs of the suite.
         let state = u64::from(now.subsec_nanos()) | 1;
         // Remove the agent and the state that earlier tests left on the host.
-        suite.bed.on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
+        suite.bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
         program.run(&["apply"], 0);
         Self {
             bed: &suite.bed,
@@ -82,14 +82,14 @@ impl<'b> Victim<'b> {
     #[track_caller]
     fn repeat_run(&self, program: &Program<'_>) -> u64 {
         let report = program.report(&["apply"], 0);
-        let problems = self.bed.on(self.host, LIST_PROBLEMS);
+        let problems = self.bed.run_on(self.host, LIST_PROBLEMS);
         assert_eq!(
             problems, "",
             "{}: problems after a repeated run of edition {}",
             self.host, self.edition
         );
         let expected = format!("file 7, edition {}\n", self.edition).repeat(50);
-        assert_eq!(self.bed.on(self.host, "cat /etc/kills/7.conf"), expected);
+        assert_eq!(self.bed.run_on(self.host, "cat /etc/kills/7.conf"), expected);
         let is_installed = self.bed.succeeds_on(
             self.host,
             "dpkg -s marathon 2>/dev/null | grep -q '^Status: install ok installed'",
@@ -141,7 +141,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     let count = || {
         victim
             .bed
-            .on(victim.host, &format!("{LIST_STRAY_PROCESSES} || true"))
+            .run_on(victim.host, &format!("{LIST_STRAY_PROCESSES} || true"))
             .lines()
             .count()
     };
@@ -178,7 +178,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     );
     victim
         .bed
-        .on(victim.host, "pkill --exact --full 'sleep 4244'; rm /run/kills.daemon");
+        .run_on(victim.host, "pkill --exact --full 'sleep 4244'; rm /run/kills.daemon");
     "4 processes of killed runs, two of them outside of their process group, were stopped and reported by the next runs; \
      a daemon that a completed run had started was reported, and kept running"
         .into()

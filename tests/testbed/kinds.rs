@@ -41,13 +41,13 @@ true";
 
 pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     let (host, bed) = (LAB[9], &suite.bed);
-    bed.on(host, "rm -rf /var/lib/mesos-iac");
+    bed.run_on(host, "rm -rf /var/lib/mesos-iac");
     let repository = PackageRepository::build(CREATE_PACKAGES);
     repository.copy_to(bed, host, "/srv/own");
     // Put unmanaged files in the flag directory before `apply` installs the package that owns the directory.
-    bed.on(host, "mkdir -p /etc/own-flags/old.d && touch /etc/own-flags/old.d/x /etc/own-flags/zk.local && ln -sf /srv /etc/own-flags/link");
+    bed.run_on(host, "mkdir -p /etc/own-flags/old.d && touch /etc/own-flags/old.d/x /etc/own-flags/zk.local && ln -sf /srv /etc/own-flags/link");
     // Make /proc/sys writable. The tested parameters affect only the container's own network.
-    bed.on(host, "mount -o remount,rw /proc/sys");
+    bed.run_on(host, "mount -o remount,rw /proc/sys");
     let program = kinds_program(suite, &suite.builds.kinds, host, &repository.key);
 
     // The first plan must succeed, although `apt` does not know the package until it has read the new repository.
@@ -56,14 +56,14 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         .assert_output_contains("apt-repository[own]");
     let first = program.report(&["apply", "--detailed-exitcode"], 2);
     let changes = first.number("changed");
-    assert_eq!(bed.on(host, CHECK_FILES), "");
+    assert_eq!(bed.run_on(host, CHECK_FILES), "");
     assert_eq!(
-        bed.on(host, "ls /etc/own-flags"),
+        bed.run_on(host, "ls /etc/own-flags"),
         "quorum\nzk.local\n",
         "conffiles and unmanaged files were not removed"
     );
     assert_eq!(
-        bed.on(host, "cat /run/own-flags /etc/own-flags/quorum"),
+        bed.run_on(host, "cat /run/own-flags /etc/own-flags/quorum"),
         "quorum\nzk.local\n2\n"
     );
     assert!(
@@ -74,26 +74,26 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     assert_eq!((again.number("changed"), again.number("refreshes")), (0, 0));
 
     // A package upgrade replaces the unedited conffiles, but keeps the conffile that was edited by hand.
-    bed.on(host, "echo 'edited by hand' >/etc/own-edited");
+    bed.run_on(host, "echo 'edited by hand' >/etc/own-edited");
     let program = program.with(["--set", "kinds.package_version=1.1"]);
     assert_eq!(
         program.report(&["apply", "--detailed-exitcode"], 2).number("changed"),
         1
     );
     assert_eq!(
-        bed.on(host, "cat /etc/own-edited /etc/own-edited.dpkg-dist /etc/own-untouched"),
+        bed.run_on(host, "cat /etc/own-edited /etc/own-edited.dpkg-dist /etc/own-untouched"),
         "edited by hand\ncomes with 1.1\ncomes with 1.1\n"
     );
 
     // The kernel parameter is set immediately and for the next boot.
     let forwards = || {
-        bed.on(
+        bed.run_on(
             host,
             "cat /proc/sys/net/ipv4/ip_forward /etc/sysctl.d/60-net.ipv4.ip_forward.conf",
         )
     };
     assert_eq!(forwards(), "1\nnet.ipv4.ip_forward = 1\n");
-    bed.on(host, "sysctl --quiet --write net.ipv4.ip_forward=0");
+    bed.run_on(host, "sysctl --quiet --write net.ipv4.ip_forward=0");
     program
         .run(&["plan", "--detailed-exitcode"], 2)
         .assert_output_contains("sysctl[net.ipv4.ip_forward]");
@@ -104,7 +104,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     assert_eq!(forwards(), "1\nnet.ipv4.ip_forward = 1\n");
 
     // `apply` removes an unmanaged flag file, and restarts the service without that flag.
-    bed.on(
+    bed.run_on(
         host,
         "echo x >/etc/own-flags/port; systemctl restart own-flags; sleep 1",
     );
@@ -114,7 +114,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     let swept = program.report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!((swept.number("changed"), swept.number("refreshes")), (1, 1));
     eventually("the restart", Duration::from_secs(10), || {
-        bed.on(host, "cat /run/own-flags") == "quorum\nzk.local\n"
+        bed.run_on(host, "cat /run/own-flags") == "quorum\nzk.local\n"
     });
 
     // Wait for the timer to run the first version of the job, then change the job. The timer must run the new version,
@@ -124,7 +124,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     });
     let edited = program.clone().with(["--set", "kinds.edition=second"]);
     edited.run(&["apply", "--detailed-exitcode"], 2);
-    bed.on(host, "rm -f /run/own-job");
+    bed.run_on(host, "rm -f /run/own-job");
     eventually("the edited job", Duration::from_secs(20), || {
         bed.succeeds_on(host, "grep -q second /run/own-job")
     });
@@ -135,15 +135,15 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
 
     // `apply` must download missing package lists again. If the repository is unreadable, `apply` must not leave
     // `own.sources` behind.
-    bed.on(host, "rm /var/lib/apt/lists/_srv_own*");
+    bed.run_on(host, "rm /var/lib/apt/lists/_srv_own*");
     assert_eq!(edited.report(&["apply", "--detailed-exitcode"], 2).number("changed"), 1);
-    bed.on(host, "mv /srv/own /srv/away; rm /etc/apt/sources.list.d/own.sources");
+    bed.run_on(host, "mv /srv/own /srv/away; rm /etc/apt/sources.list.d/own.sources");
     edited.run(&["apply"], 4).assert_output_contains("apt-repository[own]");
     assert!(
         !bed.succeeds_on(host, "test -e /etc/apt/sources.list.d/own.sources"),
         "the source of the failed repository was left behind"
     );
-    bed.on(host, "mv /srv/away /srv/own");
+    bed.run_on(host, "mv /srv/away /srv/own");
     edited.run(&["apply"], 0);
     edited.run(&["apply", "--detailed-exitcode"], 0);
 
@@ -168,7 +168,7 @@ fn create_application_archive(suite: &Suite, host: &str, edition: &str) -> Strin
          chmod 0755 /srv/app-1/bin/app; chown -R 12345:12345 /srv/app-1
          tar -C /srv -czf /srv/app.tgz app-1; sha256sum /srv/app.tgz | cut -d' ' -f1"
     );
-    suite.bed.on(host, &script).trim().to_owned()
+    suite.bed.run_on(host, &script).trim().to_owned()
 }
 
 /// Installs an application from a downloaded archive, rejects a modified archive, and installs an update.
@@ -184,19 +184,19 @@ fn check_artifact_life_cycle(suite: &Suite, host: &str, program: &Program<'_>) -
     let first = one.report(&["apply", "--detailed-exitcode"], 2).number("changed");
     runs("one");
     assert_eq!(
-        bed.on(host, "su - deploy -c 'ulimit -Hn'"),
+        bed.run_on(host, "su - deploy -c 'ulimit -Hn'"),
         "4096\n",
         "limits of a login session"
     );
     assert_eq!(
-        bed.on(host, "stat -c '%U %a' /opt/app/bin/app"),
+        bed.run_on(host, "stat -c '%U %a' /opt/app/bin/app"),
         "root 755\n",
         "owner and mode of the extracted files"
     );
     assert_eq!(one.report(&["apply", "--detailed-exitcode"], 0).number("changed"), 0);
 
     let digest = create_application_archive(suite, host, "two");
-    bed.on(
+    bed.run_on(
         host,
         "cp /srv/app.tgz /srv/app.good; echo tampered >>/srv/app.tgz; touch /opt/app/left",
     );
@@ -204,10 +204,10 @@ fn check_artifact_life_cycle(suite: &Suite, host: &str, program: &Program<'_>) -
         .run(&["apply"], 4)
         .assert_output_contains("checksum mismatch of");
     assert_eq!(
-        bed.on(host, "ls -A /opt; ls -A /var/cache | grep app; cat /run/own-app"),
+        bed.run_on(host, "ls -A /opt; ls -A /var/cache | grep app; cat /run/own-app"),
         "app\napp.tgz\none\n"
     );
-    bed.on(host, "mv /srv/app.good /srv/app.tgz");
+    bed.run_on(host, "mv /srv/app.good /srv/app.tgz");
     let second = with(&digest).report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!((second.number("changed"), second.number("refreshes")), (2, 1));
     runs("two");

@@ -17,14 +17,14 @@ fn http_get(stage: &Stage<'_>, host: &str, port: u16, path: &str) -> String {
     let address = stage.address(host);
     let request =
         format!(r#"exec 3<>/dev/tcp/{address}/{port} && printf "GET {path} HTTP/1.0\r\n\r\n" >&3 && cat <&3"#);
-    stage.on(host, &format!("bash -c '{request}' || true"))
+    stage.run_on(host, &format!("bash -c '{request}' || true"))
 }
 
 /// Makes the first host the leader by restarting the simulated daemon on all other hosts.
 pub(crate) fn elect_first(stage: &Stage<'_>, hosts: &[&str], unit: &str, port: u16) {
     for host in hosts {
         if *host != hosts[0] {
-            stage.on(host, &format!("systemctl restart {unit}"));
+            stage.run_on(host, &format!("systemctl restart {unit}"));
         }
         eventually(unit, ELECTION, || {
             !http_get(stage, host, port, "/fixture/started").is_empty()
@@ -46,27 +46,29 @@ pub(crate) fn assert_turns(report: &Report, expected: &[(&str, &[&str])]) {
 
 /// Writes an unmanaged flag file for a daemon, so that the next run removes the flag and restarts the daemon.
 fn add_stray_flag(stage: &Stage<'_>, host: &str, daemon: &str) {
-    stage.on(host, &format!("echo 1 >/etc/{daemon}/logbufsecs"));
+    stage.run_on(host, &format!("echo 1 >/etc/{daemon}/logbufsecs"));
 }
 
 /// Returns and clears the events that a simulated Mesos agent has recorded.
 fn take_agent_events(stage: &Stage<'_>, host: &str) -> String {
-    let events = stage.on(host, &format!("cat {AGENT_EVENTS} && : >{AGENT_EVENTS}"));
+    let events = stage.run_on(host, &format!("cat {AGENT_EVENTS} && : >{AGENT_EVENTS}"));
     events.lines().collect::<Vec<_>>().join(", ")
 }
 
 /// Checks a rolling update that changes ZooKeeper, the masters and the agents in one run. The run also upgrades the
 /// second agent from Mesos 1.8.
 pub(crate) fn assert_cluster_rolls(stage: &Stage<'_>, masters: [&'static str; 3], agents: [&str; 2]) {
-    stage.on(agents[1], "dpkg -i /srv/apt/mesos_1.8.1-1_*.deb");
+    stage.run_on(agents[1], "dpkg -i /srv/apt/mesos_1.8.1-1_*.deb");
     eventually("the start of the old agent", ELECTION, || {
-        stage.on(agents[1], &format!("cat {AGENT_EVENTS}")).contains("1.8.1")
+        stage
+            .run_on(agents[1], &format!("cat {AGENT_EVENTS}"))
+            .contains("1.8.1")
     });
     add_stray_flag(stage, agents[0], "mesos-slave");
     elect_first(stage, &masters, "mesos-master", 5050);
     for host in masters {
         add_stray_flag(stage, host, "mesos-master");
-        stage.on(
+        stage.run_on(
             host,
             &format!("echo '# edited' >>/etc/zookeeper/conf/zoo.cfg && echo '{OPERATOR_SCHEDULE}' >{SCHEDULE}"),
         );
@@ -92,13 +94,13 @@ pub(crate) fn assert_cluster_rolls(stage: &Stage<'_>, masters: [&'static str; 3]
             "scheduled, task ended, started 1.11.0-1, unscheduled"
         ]
     );
-    assert_eq!(stage.on(masters[1], &format!("cat {SCHEDULE}")), OPERATOR_SCHEDULE);
+    assert_eq!(stage.run_on(masters[1], &format!("cat {SCHEDULE}")), OPERATOR_SCHEDULE);
 }
 
 /// Stops one master and breaks one agent. Asserts that each failure stops the rolling update of its role, and that a
 /// later run completes the update of the agents.
 pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3], agents: [&str; 2]) {
-    stage.on(masters[2], "systemctl stop mesos-master");
+    stage.run_on(masters[2], "systemctl stop mesos-master");
     add_stray_flag(stage, masters[0], "mesos-master");
     let program = stage.program.clone().replace_limit(masters[0]);
     program
@@ -106,7 +108,7 @@ pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3]
         .assert_output_contains("mesos-master would lose its quorum");
 
     let drop_ins = "/run/systemd/system/mesos-slave.service.d";
-    stage.on(
+    stage.run_on(
         agents[0],
         &format!(
             r"mkdir {drop_ins} && printf '[Service]\nRestart=no\nExecStartPre=/bin/test -e /run/repaired\n' >{drop_ins}/broken.conf &&
@@ -120,7 +122,7 @@ pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3]
     let events = || agents.map(|host| take_agent_events(stage, host));
     assert_eq!(events(), ["DRAIN_AGENT, task ended", ""]);
 
-    stage.on(agents[0], "touch /run/repaired");
+    stage.run_on(agents[0], "touch /run/repaired");
     assert_turns(&stage.program.report(&["apply"], 0), &[("mesos-agent", &agents)]);
     assert_eq!(
         events(),

@@ -10,7 +10,7 @@ const HOST: &str = LAB[9];
 #[track_caller]
 fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
     let other = LAB[1];
-    suite.bed.on(HOST, "touch /run/before && rm -rf /etc/lab");
+    suite.bed.run_on(HOST, "touch /run/before && rm -rf /etc/lab");
     for (number, transport) in TRANSPORTS.into_iter().enumerate() {
         let greeting = format!("lab.greeting=not {name} {number}");
         let report = lab
@@ -24,7 +24,7 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
             (2, "refused", "converged")
         );
         assert_eq!(
-            suite.bed.on(other, "cat /etc/lab/greeting"),
+            suite.bed.run_on(other, "cat /etc/lab/greeting"),
             format!("not {name} {number}\n")
         );
         lab.clone()
@@ -37,7 +37,7 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
     // No file may have changed, except for the uploaded agent and the logs in which the system records logins.
     let script = "find /etc /usr /opt /srv /root /home /var -newer /run/before ! -type d \
         ! -path '/var/lib/mesos-iac/*' ! -path '/var/log/*'; test ! -e /etc/lab || echo /etc/lab";
-    assert_eq!(suite.bed.on(HOST, script), "", "files on {HOST} were changed");
+    assert_eq!(suite.bed.run_on(HOST, script), "", "files on {HOST} were changed");
 }
 
 pub(crate) fn host_with_other_os_is_not_changed(suite: &Suite) -> String {

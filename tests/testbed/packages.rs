@@ -55,9 +55,9 @@ impl PackageRepository {
 
     /// Copies the repository to a directory on a host, replacing the previous content of that directory.
     pub(crate) fn copy_to(&self, bed: &Bed, host: &str, directory: &str) {
-        bed.put(host, "/run/repository.tar", "0600", &self.archive);
+        bed.write_file(host, "/run/repository.tar", "0600", &self.archive);
         let lists = directory.replace('/', "_");
-        bed.on(
+        bed.run_on(
             host,
             &format!(
                 "rm -rf {directory} /var/lib/apt/lists/{lists}* && mkdir -p {directory} &&

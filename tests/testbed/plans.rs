@@ -39,7 +39,7 @@ fn plans_program(suite: &Suite) -> Program<'_> {
 
 /// Removes the state and the agent of earlier runs.
 fn remove_state(bed: &Bed, host: &str) {
-    bed.on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
+    bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
 }
 
 pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
@@ -53,7 +53,7 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
                     remove_state(bed, host);
                     for seed in 1 + number * CATALOGS..=(number + 1) * CATALOGS {
                         for drift in select_drifts(seed) {
-                            bed.on(host, &format!("{{ {drift}; }} >/dev/null 2>&1 </dev/null; true"));
+                            bed.run_on(host, &format!("{{ {drift}; }} >/dev/null 2>&1 </dev/null; true"));
                         }
                         let program = plans.clone().with(["--set", &format!("plans.seed={seed}")]);
                         let report =
@@ -95,7 +95,7 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
     let file = file.to_str().expect("the path is UTF-8");
     edited.run(&["plan", "-o", file, "--detailed-exitcode"], 2);
     let victim = LAB[9];
-    bed.on(victim, "echo 'edited by hand' >/etc/plain/plain.conf");
+    bed.run_on(victim, "echo 'edited by hand' >/etc/plain/plain.conf");
     let ran = edited.run(&["apply", file], 4);
     ran.assert_output_contains("REFUSED")
         .assert_output_contains("/etc/plain/plain.conf")
@@ -113,18 +113,18 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
         } else {
             "edition 2\n"
         };
-        assert_eq!(bed.on(host, "cat /etc/plain/plain.conf"), expected, "{host}");
+        assert_eq!(bed.run_on(host, "cat /etc/plain/plain.conf"), expected, "{host}");
     }
 
     // A saved plan contains exact package versions, so `apply` also rejects the plan for a host whose repository now
     // has a newer version.
     let host = LAB[8];
-    bed.on(host, "apt-get -qq remove tree");
+    bed.run_on(host, "apt-get -qq remove tree");
     edited
         .clone()
         .limit(&[host])
         .run(&["plan", "-o", file, "--detailed-exitcode"], 2);
-    bed.on(host, NEWER_TREE);
+    bed.run_on(host, NEWER_TREE);
     let ran = edited.clone().limit(&[host]).run(&["apply", file], 4);
     ran.assert_output_contains("package[tree]")
         .assert_output_contains("99-newer");
@@ -132,7 +132,7 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
         host,
         "dpkg -s tree 2>/dev/null | grep -q '^Status: install ok installed'"
     ));
-    bed.on(
+    bed.run_on(
         host,
         "rm -rf /srv/newer /etc/apt/sources.list.d/newer.list && apt-get -qq update",
     );
@@ -180,21 +180,21 @@ pub(crate) fn first_apply_keeps_matching_host_unchanged(suite: &Suite) -> String
     let (host, bed) = (LAB[7], &suite.bed);
     let plans = plans_program(suite).limit(&[host]);
     remove_state(bed, host);
-    bed.on(
+    bed.run_on(
         host,
         "systemctl disable --quiet --now plain 2>/dev/null; rm -rf /etc/plain; true",
     );
-    bed.on(host, PREPARE_HOST);
-    let process = bed.on(host, "systemctl show --property MainPID --value plain");
+    bed.run_on(host, PREPARE_HOST);
+    let process = bed.run_on(host, "systemctl show --property MainPID --value plain");
     assert_ne!(process.trim(), "0", "the service is not running");
 
-    let before = bed.on(host, LIST_FILES);
+    let before = bed.run_on(host, LIST_FILES);
     plans.run(&["plan", "--adopt", "--detailed-exitcode"], 0);
-    let (before, after) = (before.lines().collect::<Vec<_>>(), bed.on(host, LIST_FILES));
+    let (before, after) = (before.lines().collect::<Vec<_>>(), bed.run_on(host, LIST_FILES));
     let changed: Vec<&str> = after.lines().filter(|line| !before.contains(line)).collect();
     assert_eq!(changed, [""; 0], "`plan` changed files");
     assert_eq!(
-        bed.on(host, "ls -A /var/lib/mesos-iac"),
+        bed.run_on(host, "ls -A /var/lib/mesos-iac"),
         "agents\n",
         "`plan` wrote state files"
     );
@@ -203,7 +203,7 @@ pub(crate) fn first_apply_keeps_matching_host_unchanged(suite: &Suite) -> String
     let (changes, restarts) = (report.number("changed"), report.number("refreshes"));
     assert_eq!((changes, restarts), (0, 0));
     assert_eq!(
-        bed.on(host, "systemctl show --property MainPID --value plain"),
+        bed.run_on(host, "systemctl show --property MainPID --value plain"),
         process,
         "the service was restarted"
     );
@@ -226,7 +226,7 @@ pub(crate) fn plan_calls_apt_only_for_package_changes(suite: &Suite) -> String {
     let plans = plans_program(suite).limit(&[host]);
     remove_state(bed, host);
     plans.run(&["apply"], 0);
-    bed.on(host, COUNT_APT_CALLS);
+    bed.run_on(host, COUNT_APT_CALLS);
     let median = |what: &str| {
         let mut times: Vec<Duration> = (0..5)
             .map(|_| {
@@ -236,14 +236,14 @@ pub(crate) fn plan_calls_apt_only_for_package_changes(suite: &Suite) -> String {
             })
             .collect();
         times.sort();
-        let asked = bed.on(host, "wc -l </run/apt-asked; : >/run/apt-asked");
+        let asked = bed.run_on(host, "wc -l </run/apt-asked; : >/run/apt-asked");
         let asked: usize = asked.trim().parse().expect(what);
         (times[2], asked)
     };
     let (without, never) = median("a plan without changes");
-    bed.on(host, "/usr/bin/apt-get.real -qq remove tree >/dev/null");
+    bed.run_on(host, "/usr/bin/apt-get.real -qq remove tree >/dev/null");
     let (with, asked) = median("a plan that changes a package");
-    bed.on(host, "mv /usr/bin/apt-get.real /usr/bin/apt-get");
+    bed.run_on(host, "mv /usr/bin/apt-get.real /usr/bin/apt-get");
     assert_eq!((never, asked), (0, 5), "calls of apt-get");
     let more = with.saturating_sub(without);
     format!(

@@ -315,7 +315,7 @@ impl Report {
     }
 
     /// Returns the changed resources of a host, in order, each as `kind[key]` with the changed properties.
-    pub(crate) fn changed(&self, host: &str) -> Vec<String> {
+    pub(crate) fn changed_resources(&self, host: &str) -> Vec<String> {
         self.filter_map_events(host, "ResourceFinished", |event| {
             let changes = event["outcome"]["Changed"]["changes"].as_array()?;
             let properties: Vec<&str> = changes
@@ -327,7 +327,7 @@ impl Report {
     }
 
     /// Returns the resources of a host that were restarted, reloaded or rerun, in order.
-    pub(crate) fn refreshed(&self, host: &str) -> Vec<String> {
+    pub(crate) fn refreshed_resources(&self, host: &str) -> Vec<String> {
         self.filter_map_events(host, "RefreshFinished", |event| {
             (event["outcome"] == "Done").then(|| format_resource_id(&event["target"]))
         })
@@ -338,7 +338,7 @@ impl Report {
     }
 
     /// Returns the resources that a plan would change, each as `host: kind[key]`.
-    pub(crate) fn planned(&self) -> Vec<String> {
+    pub(crate) fn planned_resources(&self) -> Vec<String> {
         let mut found = Vec::new();
         for (host, line) in self.hosts() {
             let resources = line["plan"]["resources"].as_array().expect("a plan has resources");

@@ -65,8 +65,8 @@ impl<'s> Stage<'s> {
         self.suite.bed.address(self.test_host(host))
     }
 
-    pub(crate) fn on(&self, host: &str, script: &str) -> String {
-        self.suite.bed.on(self.test_host(host), script)
+    pub(crate) fn run_on(&self, host: &str, script: &str) -> String {
+        self.suite.bed.run_on(self.test_host(host), script)
     }
 
     /// Runs `apply` twice; the second run must change nothing. Returns the first report and its number of changes.
@@ -88,7 +88,7 @@ impl<'s> Stage<'s> {
         let expected = arguments.join("\n") + "\n";
         let mut argv = String::new();
         let found = (0..100).any(|_| {
-            argv = self.on(
+            argv = self.run_on(
                 host,
                 &format!("cat /run/mesos-fixture/{daemon}.argv 2>/dev/null || true"),
             );
@@ -99,7 +99,7 @@ impl<'s> Stage<'s> {
     }
 
     pub(crate) fn is_active(&self, host: &str, unit: &str) -> bool {
-        self.on(host, &format!("systemctl is-active {unit} || true")) == "active\n"
+        self.run_on(host, &format!("systemctl is-active {unit} || true")) == "active\n"
     }
 
     /// Sends a four-letter command, such as `srvr`, to the ZooKeeper server on `host`, and returns the answer. The
@@ -111,7 +111,7 @@ impl<'s> Stage<'s> {
             self.client_port
         );
         let from = self.hosts.last().expect("an example has hosts");
-        self.on(from, &format!("bash -c '{question}' 2>/dev/null || true"))
+        self.run_on(from, &format!("bash -c '{question}' 2>/dev/null || true"))
     }
 
     /// Waits until one of these ZooKeeper servers is the leader and all others follow, and returns the leader.
@@ -144,12 +144,12 @@ impl<'s> Stage<'s> {
     /// Returns the environment of a unit's main process, with one variable per line.
     pub(crate) fn environment_of(&self, host: &str, unit: &str) -> String {
         let environment = format!("tr '\\0' '\\n' </proc/$(systemctl show -P MainPID {unit})/environ");
-        self.on(host, &environment)
+        self.run_on(host, &environment)
     }
 
     /// Runs a command of ZooKeeper's own client on a host and returns its output.
     pub(crate) fn zookeeper_cli(&self, host: &str, command: &str) -> String {
-        self.on(
+        self.run_on(
             host,
             &format!(
                 "/usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:{} {command} 2>&1",

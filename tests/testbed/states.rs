@@ -22,7 +22,7 @@ pub(crate) fn concurrent_apply_reports_the_running_one(suite: &Suite) -> String 
     let slow = lab
         .clone()
         .with(["--set", "lab.pause=9", "--set", "lab.greeting=first"]);
-    suite.bed.on(host, "rm -rf /etc/lab");
+    suite.bed.run_on(host, "rm -rf /etc/lab");
     let first = slow.start(&["apply"]);
     wait_for_sleep(suite, host, 9);
     let second = lab.clone().with(["--set", "lab.greeting=second"]);
@@ -35,12 +35,12 @@ pub(crate) fn concurrent_apply_reports_the_running_one(suite: &Suite) -> String 
     second.run(&["plan"], 0);
     first.wait().expect(0);
     assert_eq!(
-        suite.bed.on(host, "cat /etc/lab/greeting"),
+        suite.bed.run_on(host, "cat /etc/lab/greeting"),
         "first\n",
         "the second run changed the file"
     );
     second.run(&["apply"], 0);
-    assert_eq!(suite.bed.on(host, "cat /etc/lab/greeting"), "second\n");
+    assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), "second\n");
     "two concurrent applies: one converges, the other exits with 6 and names the first one and its current step"
         .to_owned()
 }
@@ -57,7 +57,7 @@ fn assert_rejected_unless_overridden(
 ) {
     let look = format!("cat {STATE}/*.json {STATE}/journal; ls -l --time-style=full-iso {STATE} /etc/lab");
     let without_lock = |text: String| text.lines().filter(|line| !line.ends_with(" lock")).collect::<String>();
-    let before = without_lock(suite.bed.on(host, &look));
+    let before = without_lock(suite.bed.run_on(host, &look));
     program
         .run(&["apply"], 4)
         .assert_output_contains("REFUSED")
@@ -65,7 +65,7 @@ fn assert_rejected_unless_overridden(
         .assert_output_contains("hint:")
         .assert_safe_output();
     assert_eq!(
-        without_lock(suite.bed.on(host, &look)),
+        without_lock(suite.bed.run_on(host, &look)),
         before,
         "{reason}: the rejected run changed files"
     );
@@ -79,7 +79,7 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     let (host, other) = (LAB[6], LAB[7]);
     let lab = suite.lab().limit(&[host]);
     suite.lab().limit(&[host, other]).run(&["apply"], 0);
-    let exec = |script: &str| drop(suite.bed.on(host, script));
+    let exec = |script: &str| drop(suite.bed.run_on(host, script));
 
     // Change the machine ID, as if the host had been reinstalled or cloned.
     exec("cp /etc/machine-id /run/machine-id && tr 0-9a-f 1-9a-f0 </run/machine-id >/etc/machine-id");
@@ -88,8 +88,8 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     assert_rejected_unless_overridden(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
     let golden = suite
         .bed
-        .on(other, &format!("tar -C {STATE} --exclude agents -cf - . | base64"));
-    suite.bed.put(host, "/run/golden", "600", golden.as_bytes());
+        .run_on(other, &format!("tar -C {STATE} --exclude agents -cf - . | base64"));
+    suite.bed.write_file(host, "/run/golden", "600", golden.as_bytes());
     exec(&format!("base64 -d /run/golden | tar -C {STATE} -xf -"));
     assert_rejected_unless_overridden(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
 
@@ -153,12 +153,12 @@ pub(crate) fn truncated_journal_is_recovered(suite: &Suite) -> String {
     wait_for_sleep(suite, host, 20);
     assert!(suite.bed.succeeds_on(host, "pkill -KILL --full '[/]mesos-iac/agents/'"));
     run.wait();
-    suite.bed.on(
+    suite.bed.run_on(
         host,
         &format!("test -s {STATE}/journal && truncate -s -7 {STATE}/journal; pkill -KILL --exact sleep; true"),
     );
     lab.with(["--set", "lab.greeting=cut"]).run(&["apply"], 0);
-    assert_eq!(suite.bed.on(host, "cat /etc/lab/greeting"), "cut\n");
+    assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), "cut\n");
     "a journal without its last 7 bytes: complete entries are read, exit 0".to_owned()
 }
 
@@ -166,7 +166,7 @@ pub(crate) fn full_state_disk_prevents_changes(suite: &Suite) -> String {
     let host = LAB[6];
     let lab = suite.lab().limit(&[host]);
     lab.run(&["apply"], 0);
-    suite.bed.on(
+    suite.bed.run_on(
         host,
         &format!(
             "cp -a {STATE} /run/state && size=$(($(du -sm /run/state | cut -f 1) + 1)) && \
@@ -182,8 +182,8 @@ pub(crate) fn full_state_disk_prevents_changes(suite: &Suite) -> String {
         "a change was made without a journal entry"
     );
     suite.bed.unmount(host, STATE);
-    suite.bed.on(host, "rm -rf /run/state");
+    suite.bed.run_on(host, "rm -rf /run/state");
     full.run(&["apply"], 0);
-    assert_eq!(suite.bed.on(host, "cat /etc/lab/greeting"), "no room\n");
+    assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), "no room\n");
     "no disk space for the state: exit 4, 0 resources changed; with free space: exit 0".to_owned()
 }

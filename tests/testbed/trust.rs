@@ -13,7 +13,7 @@ struct SshdLog<'s> {
 
 impl<'s> SshdLog<'s> {
     fn start(suite: &'s Suite) -> Self {
-        let output = suite.bed.on(
+        let output = suite.bed.run_on(
             HOST,
             "echo LogLevel DEBUG1 >/etc/ssh/sshd_config.d/loud.conf && systemctl reload ssh && journalctl --sync
              journalctl --identifier sshd --lines 0 --show-cursor",
@@ -34,7 +34,7 @@ impl<'s> SshdLog<'s> {
             "journalctl --sync; journalctl --identifier sshd --output cat --after-cursor '{}'",
             self.cursor
         );
-        let log = self.suite.bed.on(HOST, &script);
+        let log = self.suite.bed.run_on(HOST, &script);
         let count = |word: &str| log.lines().filter(|line| line.contains(word)).count();
         (count("Connection from "), count("userauth-request for user"))
     }
@@ -87,7 +87,9 @@ pub(crate) fn unknown_host_key_prevents_login_until_trusted(suite: &Suite) -> St
         assert_eq!(std::fs::read_to_string(&file).unwrap(), "");
         assert_eq!(log.count_connections_and_logins().1, logins_before);
 
-        let key = suite.bed.on(HOST, "ssh-keygen -l -f /etc/ssh/ssh_host_ed25519_key.pub");
+        let key = suite
+            .bed
+            .run_on(HOST, "ssh-keygen -l -f /etc/ssh/ssh_host_ed25519_key.pub");
         let fingerprint = key.split(' ').nth(1).unwrap();
         trust_program(suite, transport, &file)
             .run(&["trust", HOST, "--yes"], 0)
@@ -103,7 +105,9 @@ pub(crate) fn unknown_host_key_prevents_login_until_trusted(suite: &Suite) -> St
 }
 
 pub(crate) fn pinned_host_key_overrides_known_hosts(suite: &Suite) -> String {
-    let key = suite.bed.on(HOST, "ssh-keygen -l -f /etc/ssh/ssh_host_ed25519_key.pub");
+    let key = suite
+        .bed
+        .run_on(HOST, "ssh-keygen -l -f /etc/ssh/ssh_host_ed25519_key.pub");
     let right = key.split(' ').nth(1).unwrap();
     let wrong = "SHA256:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
     let unknown = suite.bed.write("known_hosts.none", "");

@@ -11,7 +11,7 @@ const AGENTS: &str = "/var/lib/mesos-iac/agents";
 
 /// Removes all agents from a host.
 fn remove_agents(suite: &Suite, host: &str) {
-    suite.bed.on(
+    suite.bed.run_on(
         host,
         "rm -rf /var/lib/mesos-iac /opt/mesos-iac /usr/local/lib/mesos-iac /root/.mesos-iac",
     );
@@ -23,7 +23,7 @@ fn remove_agents(suite: &Suite, host: &str) {
 fn assert_agents(suite: &Suite, host: &str, directory: &str, count: usize) {
     let script =
         format!("cd {directory} && for file in $(ls -A); do echo $file $(sha256sum <$file | cut -c 1-64); done");
-    let files = suite.bed.on(host, &script);
+    let files = suite.bed.run_on(host, &script);
     assert_eq!(files.lines().count(), count, "{host}: {files}");
     for line in files.lines() {
         let (name, digest) = line.split_once(' ').unwrap();
@@ -63,14 +63,14 @@ pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
         let greeting = format!("lab.greeting={linked}");
         let first = lab.clone().with(["--set", &greeting]).report(&["apply"], 0);
         assert_agents(suite, host, AGENTS, 1);
-        assert_eq!(suite.bed.on(host, "cat /etc/lab/greeting"), format!("{linked}\n"));
+        assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), format!("{linked}\n"));
         let second = lab.report(&["apply"], 0);
         assert!(first.number("agent_bytes") > 0 && second.number("agent_bytes") == 0);
         if linked == "dynamic" {
             copy_program(&suite.builds.edited_lab, &program);
             assert_eq!(lab.report(&["apply"], 0).number("agent_bytes"), 0);
             assert_eq!(
-                suite.bed.on(host, "cat /etc/lab/greeting"),
+                suite.bed.run_on(host, "cat /etc/lab/greeting"),
                 format!("{EDITED_GREETING}\n")
             );
         }
@@ -147,7 +147,7 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
             assert!(well > 0 && well + refused == TRANSPORTS.len(), "{host}: {results:?}");
             (converged, locked) = (converged + well, locked + refused);
             assert_agents(suite, host, AGENTS, 1);
-            assert_eq!(suite.bed.on(host, "cat /etc/lab/greeting"), format!("{greeting}\n"));
+            assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), format!("{greeting}\n"));
         }
         // Both transports find the agent, regardless of which one uploaded it.
         for transport in TRANSPORTS {
@@ -166,7 +166,7 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
 pub(crate) fn upload_skips_noexec_directory(suite: &Suite) -> String {
     let host = LAB[5];
     remove_agents(suite, host);
-    suite.bed.on(
+    suite.bed.run_on(
         host,
         "mkdir /var/lib/mesos-iac && mount -t tmpfs -o noexec none /var/lib/mesos-iac",
     );
@@ -184,7 +184,7 @@ pub(crate) fn upload_skips_noexec_directory(suite: &Suite) -> String {
 pub(crate) fn upload_reports_full_disk(suite: &Suite) -> String {
     let host = LAB[6];
     remove_agents(suite, host);
-    suite.bed.on(
+    suite.bed.run_on(
         host,
         "mkdir /var/lib/mesos-iac && mount -t tmpfs -o size=256k none /var/lib/mesos-iac",
     );
@@ -205,8 +205,8 @@ pub(crate) fn upload_ignores_login_messages(suite: &Suite) -> String {
     remove_agents(suite, host);
     let noise = "printf 'Welcome to \\033[2J\\033]0;owned\\007 %s\\n' \"$HOSTNAME\"; echo 'and again' >&2\n";
     for home in ["/root", "/home/deploy"] {
-        let before = suite.bed.on(host, &format!("cat {home}/.bashrc"));
-        suite.bed.put(
+        let before = suite.bed.run_on(host, &format!("cat {home}/.bashrc"));
+        suite.bed.write_file(
             host,
             &format!("{home}/.bashrc"),
             "644",
@@ -245,9 +245,9 @@ pub(crate) fn edited_program_uploads_no_agent(suite: &Suite) -> String {
     let [before, after] = [&suite.builds.lab, &suite.builds.edited_lab].map(|program| std::fs::read(program).unwrap());
     assert!(before != after, "both programs are identical");
     let report = edited.report(&["apply", "--detailed-exitcode"], 2);
-    assert_eq!(report.changed(host), ["file[/etc/lab/greeting] content"]);
+    assert_eq!(report.changed_resources(host), ["file[/etc/lab/greeting] content"]);
     assert_eq!(
-        suite.bed.on(host, "cat /etc/lab/greeting"),
+        suite.bed.run_on(host, "cat /etc/lab/greeting"),
         format!("{EDITED_GREETING}\n")
     );
     let (agents, messages) = (report.number("agent_bytes"), report.number("message_bytes"));

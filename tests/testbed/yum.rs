@@ -41,7 +41,7 @@ fn dnf_command(words: &str) -> String {
 
 pub(crate) fn dnf_installs_from_declared_repository(suite: &Suite) -> String {
     let (host, bed) = (STAGE[0], &suite.bed);
-    bed.on(host, "rm -rf /var/lib/mesos-iac");
+    bed.run_on(host, "rm -rf /var/lib/mesos-iac");
     let hosts = std::fs::read_to_string(bed.inputs("yum-hosts", &[host])).unwrap();
     let with = |key: &str| {
         let inputs = bed.write("yum.toml", format!("[set]\n\"yum.key\" = '''\n{key}'''\n\n{hosts}"));
@@ -51,7 +51,7 @@ pub(crate) fn dnf_installs_from_declared_repository(suite: &Suite) -> String {
             .limit(&[host])
     };
     with("none").run(&["apply"], 0);
-    let key = bed.on(host, CREATE_REPOSITORY);
+    let key = bed.run_on(host, CREATE_REPOSITORY);
 
     let program = with(&key);
     program
@@ -59,22 +59,22 @@ pub(crate) fn dnf_installs_from_declared_repository(suite: &Suite) -> String {
         .assert_output_contains("yum-repository[own]");
     let changes = program.report(&["apply", "--detailed-exitcode"], 2).number("changed");
     let exists = |file: &str| bed.succeeds_on(host, &format!("test -e {file}"));
-    let output = bed.on(host, &dnf_command("install own-signed"));
+    let output = bed.run_on(host, &dnf_command("install own-signed"));
     assert!(exists("/usr/share/own-signed"), "{output}");
     // `dnf` imports the key from the file that `apply` has written.
     assert!(output.contains("/etc/pki/rpm-gpg/RPM-GPG-KEY-own"), "{output}");
-    let output = bed.on(host, &dnf_command("install own-unsigned"));
+    let output = bed.run_on(host, &dnf_command("install own-unsigned"));
     assert!(
         output.contains("not signed") && !exists("/usr/share/own-unsigned"),
         "{output}"
     );
-    let listed = bed.on(host, &dnf_command("repolist -v"));
+    let listed = bed.run_on(host, &dnf_command("repolist -v"));
     assert!(listed.contains("file:///srv/yum"), "{listed}");
     let again = program.report(&["apply", "--detailed-exitcode"], 0).number("changed");
 
     let gone = program.clone().with(["--set", "yum.known=false"]);
     assert_eq!(gone.report(&["apply", "--detailed-exitcode"], 2).number("changed"), 1);
-    let output = bed.on(host, &dnf_command("repolist"));
+    let output = bed.run_on(host, &dnf_command("repolist"));
     assert!(output.contains("Unknown repo: 'own'"), "{output}");
     assert!(!exists("/etc/pki/rpm-gpg/RPM-GPG-KEY-own"), "the key was not removed");
     format!(

@@ -104,7 +104,7 @@ fn rejected_signature_is_explained(host: &Host<'_>) {
     let key_id = String::from_utf8(signed.stdout).unwrap();
     assert_eq!(key_id.trim().len(), 16);
     let upload = |name: &str, path: &str| {
-        host.bed.put(
+        host.bed.write_file(
             host.name,
             path,
             "0644",
@@ -201,7 +201,7 @@ fn ssh_socket_restarts_while_sshd_runs(host: &Host<'_>) {
 
 fn socket_activated_sshd_survives_reload(host: &Host<'_>) {
     activate_socket(host);
-    assert_eq!(host.apply("reload").refreshed(host.name).len(), 1);
+    assert_eq!(host.apply("reload").refreshed_resources(host.name).len(), 1);
     assert!(!host.succeeds("journalctl --unit ssh.service | grep fatal"));
 }
 
@@ -232,7 +232,7 @@ printf '[Socket]\nListenStream=\nListenStream=%s\n' "$port" >"$1/ssh.socket.d/zz
 fn lockout_by_generator_is_reverted_at_boot(host: &Host<'_>) {
     activate_socket(host);
     host.sh("mkdir -p /etc/systemd/system-generators");
-    host.bed.put(
+    host.bed.write_file(
         host.name,
         "/etc/systemd/system-generators/fake-sshd",
         "0755",

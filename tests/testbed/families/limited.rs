@@ -15,7 +15,7 @@ pub(crate) const TESTS: &[Test] = &[
 /// Makes system calls fail by running all SSH commands under `strace`. `options` selects the calls and errors.
 fn inject_errors(host: &Host<'_>, options: &str) {
     let setting = format!("ForceCommand exec strace -f -A -o /run/calls {options} sh -c \"$SSH_ORIGINAL_COMMAND\"\n");
-    host.bed.put(
+    host.bed.write_file(
         host.name,
         "/etc/ssh/sshd_config.d/errors.conf",
         "0644",
@@ -35,7 +35,7 @@ case "$*" in
 esac
 "#
     );
-    host.bed.put(
+    host.bed.write_file(
         host.name,
         &format!("/usr/local/bin/{program}"),
         "0755",

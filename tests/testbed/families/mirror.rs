@@ -204,7 +204,7 @@ fn built_repository_works_on_any_web_server(first: &Host<'_>) {
         .current_dir(output)
         .output()
         .unwrap();
-    first.bed.put(first.name, "/tmp/www.tar", "644", &archive.stdout);
+    first.bed.write_file(first.name, "/tmp/www.tar", "644", &archive.stdout);
     first.sh(
         "mkdir /srv/www && tar -C /srv/www -xf /tmp/www.tar && systemd-run python3 -m http.server -d /srv/www 8000",
     );
@@ -264,7 +264,7 @@ END"#;
     let output = packages.path.with_extension("built");
     packages.run_mirror_command(&["lock"], 0);
     packages.run_mirror_command(&["build", "-o", output.to_str().unwrap()], 0);
-    first.bed.put(
+    first.bed.write_file(
         first.name,
         "/tmp/primary.xml",
         "644",

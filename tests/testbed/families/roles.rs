@@ -18,7 +18,8 @@ fn build_fixtures(host: &Host<'_>, arguments: &str) {
         .output()
         .unwrap();
     assert!(archive.status.success());
-    host.bed.put(host.name, "/root/fixtures.tar", "0644", &archive.stdout);
+    host.bed
+        .write_file(host.name, "/root/fixtures.tar", "0644", &archive.stdout);
     host.sh(&format!(
         "cd /root && tar -xf fixtures.tar && fixtures/build-rpms.sh {arguments}"
     ));
@@ -38,7 +39,7 @@ fn wait_for_daemon(host: &Host<'_>, name: &str) {
 
 fn all_roles_converge_and_upgrade(host: &Host<'_>) {
     build_fixtures(host, "/srv/fixtures 1.11.0 24.0.7");
-    assert!(host.program("1").report(&["plan"], 0).planned().len() > 5);
+    assert!(host.program("1").report(&["plan"], 0).planned_resources().len() > 5);
     host.apply("1");
     for name in ["mesos-master", "mesos-slave", "marathon", "chronos"] {
         wait_for_daemon(host, name);
@@ -57,7 +58,7 @@ fn all_roles_converge_and_upgrade(host: &Host<'_>) {
 
     host.sh("rm /run/mesos-fixture/mesos-*");
     let upgrade = host.apply("2");
-    let restarted = upgrade.refreshed(host.name);
+    let restarted = upgrade.refreshed_resources(host.name);
     assert_eq!(restarted.len(), 2, "{restarted:?}");
     wait_for_daemon(host, "mesos-master");
     wait_for_daemon(host, "mesos-slave");

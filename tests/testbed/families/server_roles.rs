@@ -71,7 +71,7 @@ fn prepare<'b>(debian: &Host<'b>, rocky: &Host<'b>) -> Program<'b> {
     let bed = debian.bed;
     let mut inputs = Vec::new();
     for (host, name) in [(debian, "debian"), (rocky, "rocky")] {
-        bed.put(host.name, "/root/prepare", "755", include_bytes!("server-roles.sh"));
+        bed.write_file(host.name, "/root/prepare", "755", include_bytes!("server-roles.sh"));
         host.sh(&format!("/root/prepare {name}"));
         inputs.push(format!("[host.{name}]\naddress = \"{}\"\n", bed.address(host.name)));
     }
@@ -139,7 +139,8 @@ fn check_docker(host: &Host<'_>) {
 fn check_postgresql(host: &Host<'_>, port: u16) {
     let psql = format!("psql -h 127.0.0.1 -p {port} -U shop -wAtq shop");
     let statements = format!("CREATE TABLE t{port} AS SELECT similarity('tea', 'tea'); SHOW max_connections");
-    host.bed.put(host.name, "/root/password", "600", PASSWORD.as_bytes());
+    host.bed
+        .write_file(host.name, "/root/password", "600", PASSWORD.as_bytes());
     let output = host.sh(&format!(r#"PGPASSWORD=$(cat /root/password) {psql} -c "{statements}""#));
     assert_eq!(output, "50\n");
     host.sh(&format!(

@@ -110,7 +110,7 @@ fn tls(host: &Host<'_>) {
     host.program("tls")
         .run(&["apply", "--prune"], 0)
         .assert_output_contains("manages it now");
-    let renewed = |host: &Host<'_>| host.apply("tls").changed(host.name);
+    let renewed = |host: &Host<'_>| host.apply("tls").changed_resources(host.name);
     let renamed = host.with_variable("ACCESS_VALUE", "more.example.org");
     assert_eq!(renewed(&renamed), ["certificate[/srv/tls/web.crt] names"]);
     host.sh("cd /srv/tls; openssl x509 -in web.crt -text | grep more.example.org && openssl x509 -in own.crt -signkey own.key -days 2 -out own.crt");

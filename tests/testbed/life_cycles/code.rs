@@ -77,7 +77,7 @@ fn checkout_follows_branch(host: &Host<'_>) {
     host.sh("grep -x two /srv/shop/version");
     host.assert_plan_fails("unknown-branch", "has no branch ain");
     host.sh("mv /srv/origin/shop /srv/origin/unreachable");
-    assert!(program.report(&["plan"], 0).planned().is_empty());
+    assert!(program.report(&["plan"], 0).planned_resources().is_empty());
 }
 
 fn checkout_keeps_local_changes(host: &Host<'_>) {
@@ -125,7 +125,7 @@ fn checkout_logs_in_with_secrets(host: &Host<'_>) {
     wrong.run(&["apply"], 4).assert_output_contains("Authentication failed");
     let program = host.program("token").variable("TOKEN", "s3cr3t-t0ken");
     program.run(&["apply"], 0);
-    assert!(program.report(&["plan"], 0).planned().is_empty());
+    assert!(program.report(&["plan"], 0).planned_resources().is_empty());
     host.sh("grep -x three /srv/token/version && ! grep -r t0ken /srv/token /root /var/lib/mesos-iac");
 
     let key = host.sh(
@@ -146,7 +146,7 @@ fn checkout_logs_in_with_secrets(host: &Host<'_>) {
     host.sh("echo three >/srv/key/shop/version");
     program.run(&["apply"], 0);
     host.sh("grep -x four /srv/key/shop/version");
-    assert!(program.report(&["plan"], 0).planned().is_empty());
+    assert!(program.report(&["plan"], 0).planned_resources().is_empty());
 }
 
 const BUILD_WHEELS: &str = r#"mkdir /srv/wheels && cd /srv/wheels && python3 - <<'END'

@@ -139,7 +139,7 @@ fn verify_recreation(host: &Host<'_>, engine: &str, port: u16) {
         let ran = program.run(&["apply", "--detailed-exitcode"], 2);
         assert!(!format!("{}{}", ran.stdout, ran.stderr).contains("t0ken"));
         assert_eq!(log(), format!("stop\nstart two {token}\n"));
-        assert!(program.report(&["plan"], 0).planned().is_empty());
+        assert!(program.report(&["plan"], 0).planned_resources().is_empty());
     }
     host.sh(&format!(
         "! grep -r t0ken /var/lib/mesos-iac && ! {engine} inspect -f '{{{{.Config.Labels}}}}' web | grep t0ken"
@@ -229,9 +229,9 @@ fn pulls_with_login(host: &Host<'_>) {
     let program = host.program("pull").variable("TOKEN", "s3cr3t-t0ken");
     for text in ["two", "three"] {
         host.sh(&format!("{REGISTRY}publish {text}"));
-        assert_eq!(program.report(&["apply"], 0).changed(host.name).len(), 1);
+        assert_eq!(program.report(&["apply"], 0).changed_resources(host.name).len(), 1);
         host.sh("docker inspect 127.0.0.1:5000/web | grep $(sha256sum </srv/registry/config | cut -c-64)");
-        assert!(program.report(&["plan"], 0).planned().is_empty());
+        assert!(program.report(&["plan"], 0).planned_resources().is_empty());
     }
 }
 

@@ -32,7 +32,7 @@ fn script(body: &str) -> String {
 /// log all statements.
 fn with_servers<'b>(host: &Host<'b>) -> Host<'b> {
     if !host.succeeds("command -v psql") {
-        let planned = host.program("servers").report(&["plan"], 0).planned();
+        let planned = host.program("servers").report(&["plan"], 0).planned_resources();
         assert_eq!(planned.len(), 6, "{planned:?}");
         host.apply("servers");
         let forget = "forget package[postgresql] package[mariadb-server] service[postgresql] service[mariadb] \

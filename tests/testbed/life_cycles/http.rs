@@ -47,7 +47,8 @@ while (my $client = $server->accept) {
 "#;
 
 fn start_server(host: &Host<'_>) {
-    host.bed.put(host.name, "/srv/server.pl", "644", SERVER.as_bytes());
+    host.bed
+        .write_file(host.name, "/srv/server.pl", "644", SERVER.as_bytes());
     host.sh("command -v curl || { apt-get update && apt-get install -y --no-install-recommends curl openssl; } 2>&1");
     host.sh("mkdir -p /srv/www && touch /srv/www/ready
          systemctl is-active www || systemd-run --unit www perl /srv/server.pl

@@ -164,7 +164,7 @@ fn locale_life_cycle(host: &Host<'_>) {
         case: "locale",
         is_applied: r"locale -a | grep ^eo && printf 'LANG=eo\nLC_TIME=C\n' | cmp - /etc/default/locale",
         drift: "sed -i --follow-symlinks s/^LANG=eo/LANG=C/ /etc/default/locale",
-        pruning: Pruning::Keeps("cannot be removed"),
+        pruning: Pruning::Keeps("logins may need it"),
     }
     .verify(host);
     host.assert_plan_fails("unknown-locale", "cannot generate the locale xx_XX.UTF-8");
@@ -276,7 +276,7 @@ semodule --noreload --store default --install /srv/base.cil";
 fn selinux_life_cycle(host: &Host<'_>) {
     host.assert_plan_fails("boolean", "names no policy");
     host.bed
-        .put(host.name, "/srv/base.cil", "0644", include_bytes!("policy.cil"));
+        .write_file(host.name, "/srv/base.cil", "0644", include_bytes!("policy.cil"));
     host.sh(PREPARE_SELINUX);
     LifeCycle {
         case: "boolean",

@@ -77,12 +77,15 @@ const TESTS: &[Test] = &[
             test -e man/app.1 -a \"$(stat -c %a bin)\" != 700";
         for drift in ["true", "echo >/usr/local/bin/app"] {
             host.sh(drift);
-            assert!(!program("archive").report(&["plan"], 0).planned().is_empty());
+            assert!(!program("archive").report(&["plan"], 0).planned_resources().is_empty());
             assert!(!host.succeeds(is_applied));
             program("archive").run(&["apply", "--detailed-exitcode"], 2);
             host.sh(is_applied);
-            assert_eq!(program("archive").report(&["plan"], 0).planned(), [""; 0]);
-            assert_eq!(program("archive").report(&["apply"], 0).changed(host.name), [""; 0]);
+            assert_eq!(program("archive").report(&["plan"], 0).planned_resources(), [""; 0]);
+            assert_eq!(
+                program("archive").report(&["apply"], 0).changed_resources(host.name),
+                [""; 0]
+            );
         }
         program("empty")
             .run(&["apply", "--prune"], 0)

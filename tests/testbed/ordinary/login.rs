@@ -166,7 +166,7 @@ fn sudo_password_reaches_only_sudo(host: &Host<'_>) {
         // Passing a password must also work for users that need no `sudo` password.
         for user in ["deploy", "root"] {
             let program = with_password(host.program("notice").with_transport((transport, user)), PASSWORD);
-            assert!(program.report(&["plan"], 0).planned().is_empty());
+            assert!(program.report(&["plan"], 0).planned_resources().is_empty());
         }
     }
     host.sh("rm /etc/sudoers.d/log");
@@ -267,9 +267,9 @@ fn local_run_reads_password_without_echo(host: &Host<'_>) {
             .success()
     );
     host.bed
-        .put(host.name, "/opt/cluster", "755", &std::fs::read(stripped).unwrap());
+        .write_file(host.name, "/opt/cluster", "755", &std::fs::read(stripped).unwrap());
     host.bed
-        .put(host.name, "/opt/inputs", "644", b"[host.'*']\nconnect = 'local'\n");
+        .write_file(host.name, "/opt/inputs", "644", b"[host.'*']\nconnect = 'local'\n");
     let program = "/opt/cluster --inputs /opt/inputs --set ordinary.case=notice";
     for (arguments, text, code) in [
         ("apply", "several selected hosts connect to `local`", 1),

@@ -135,7 +135,7 @@ cat /run/apt-errors >&2
 exit $status"#;
     ensure_repository(host).sh("mv /usr/bin/apt-get /usr/bin/apt-get.real");
     host.bed
-        .put(host.name, "/usr/bin/apt-get", "0755", COUNTING_APT_GET.as_bytes());
+        .write_file(host.name, "/usr/bin/apt-get", "0755", COUNTING_APT_GET.as_bytes());
     let results = ["locked", "removed_while_locked"].map(|case| {
         host.sh(&format!(": >/run/refusals; {LOCK}"));
         let ran = host.program(case).start(&["apply", "--detailed-exitcode"]).wait();
@@ -190,7 +190,8 @@ while (my $client = $server->accept) {
 
 fn downloads_use_proxy_of_host(host: &Host<'_>) {
     ensure_repository(host);
-    host.bed.put(host.name, "/run/proxy.pl", "0600", PROXY.as_bytes());
+    host.bed
+        .write_file(host.name, "/run/proxy.pl", "0600", PROXY.as_bytes());
     host.sh("systemd-run --quiet --unit own-proxy --service-type forking perl /run/proxy.pl");
     host.sh("cp -p /etc/environment /run/environment; echo 'http_proxy=\"http://127.0.0.1:3128\"' >>/etc/environment");
     host.apply("proxy");

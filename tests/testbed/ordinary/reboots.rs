@@ -44,7 +44,7 @@ fn reset_and_create_file(host: &Host<'_>, path: &str) -> String {
 /// Installs a fake `systemctl` that runs `script` instead of rebooting the host.
 fn fake_reboot(host: &Host<'_>, script: &str) {
     let script = format!("#!/bin/sh\n[ \"$2\" = reboot ] || exec /bin/systemctl \"$@\"\n{script}\n");
-    host.bed.put(host.name, FAKE_SYSTEMCTL, "755", script.as_bytes());
+    host.bed.write_file(host.name, FAKE_SYSTEMCTL, "755", script.as_bytes());
 }
 
 fn rolling_update_continues_after_reboot(host: &Host<'_>) {
@@ -75,7 +75,7 @@ fn rolling_update_continues_after_reboot(host: &Host<'_>) {
         let new = boot_id(node);
         assert!(new != *old && !ran.stdout.contains(old));
         assert_eq!(node.sh("cat /etc/boots"), format!("{new} {}\n", before.join(" ")));
-        assert_eq!(report.changed(node.name).len(), changes);
+        assert_eq!(report.changed_resources(node.name).len(), changes);
         assert_eq!(report.events(node.name, "RunStarted").count(), 1);
     }
     program.run(&["apply", "--detailed-exitcode"], 0);
@@ -95,7 +95,7 @@ fn killed_controller_causes_no_second_reboot(host: &Host<'_>) {
         .assert_output_contains("because a watched resource has changed");
     host.sh(&format!("rm {FAKE_SYSTEMCTL}"));
     host.bed.testbed(&["reboot", host.name]);
-    assert_eq!(program.report(&["apply"], 0).changed(host.name), [""; 0]);
+    assert_eq!(program.report(&["apply"], 0).changed_resources(host.name), [""; 0]);
     assert_eq!(host.sh("cat /etc/boots").trim(), boot_id(host));
 }
 
@@ -132,9 +132,9 @@ fn local_host_and_sandbox_are_not_rebooted(host: &Host<'_>) {
     const APPLY: &str = "/opt/cluster --inputs /opt/inputs --set ordinary.case=reboot-plain apply --limit node-1";
     let before = reset_and_create_file(host, "/run/testbed-reboot");
     let program = std::fs::read(host.program("reboot-plain").file).unwrap();
-    host.bed.put(host.name, "/opt/cluster", "755", &program);
+    host.bed.write_file(host.name, "/opt/cluster", "755", &program);
     host.bed
-        .put(host.name, "/opt/inputs", "644", b"[host.'*']\nconnect = 'local'\n");
+        .write_file(host.name, "/opt/inputs", "644", b"[host.'*']\nconnect = 'local'\n");
     let output = host.sh(&format!("{APPLY} 2>&1; test $? = 4"));
     assert!(
         output.contains("cannot reboot the machine that runs this program"),

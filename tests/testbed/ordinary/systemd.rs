@@ -86,7 +86,7 @@ fn changed_wanted_by_moves_links(host: &Host<'_>) {
     };
     host.apply("wanted-by-a");
     assert_eq!(links(), "a.target.wants/moving.service ");
-    let plan = host.program("wanted-by-b").report(&["plan"], 0).planned();
+    let plan = host.program("wanted-by-b").report(&["plan"], 0).planned_resources();
     assert!(plan.contains(&"systemd: service[moving]".to_owned()), "{plan:?}");
     host.apply("wanted-by-b");
     assert_eq!(links(), "b.target.wants/moving.service ");

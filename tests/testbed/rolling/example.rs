@@ -33,7 +33,7 @@ pub(crate) fn fake_dependencies(host: &Host<'_>, provided: &str) {
         "none",
     );
     let package = std::fs::read(directory.join("fake-dependencies_1.deb")).unwrap();
-    host.bed.put(host.name, "/run/fake.deb", "644", &package);
+    host.bed.write_file(host.name, "/run/fake.deb", "644", &package);
     host.sh("dpkg --install /run/fake.deb");
 }
 

@@ -34,7 +34,7 @@ fn agents_join_fake_k3s_with_its_token(server: &Host<'_>) {
     let hosts = unmanaged_hosts(server);
     for host in &hosts {
         host.bed
-            .put(host.name, "/usr/local/bin/k3s", "755", include_bytes!("fake-k3s.pl"));
+            .write_file(host.name, "/usr/local/bin/k3s", "755", include_bytes!("fake-k3s.pl"));
     }
     let program = example(server, "k3s_join_token", &["server", "agent-1", "agent-2"]);
     let first = program.run(&["apply", "-v", "--parallel", "1"], 0);
