@@ -29,7 +29,7 @@ const MESOS: Version = Version::new(0, 23, 0);
 /// Docker version of Photon TP2.
 const DOCKER: Version = Version::new(1, 8, 1);
 
-/// Sets the host name, under which slaves register by default. Machines cloned from a template have no host name.
+/// Sets the host name, because slaves register under it by default and machines cloned from a template have none.
 #[derive(Role, Clone)]
 #[role(name = "host-name")]
 struct HostName;

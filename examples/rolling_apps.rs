@@ -16,7 +16,7 @@ const STATE_FILE: &str = "/var/lib/haproxy/server-state";
 #[derive(Attributes)]
 #[attributes(prefix = "demo")]
 struct Demo {
-    /// Release of the app. The app starts only with a number, so any word simulates a broken release.
+    /// Release of the app. The app starts only if this is a number, so any other text simulates a broken release.
     #[attr(default = "1")]
     release: String,
     /// Share of the servers that may be unavailable once the first server is updated.

@@ -1,5 +1,5 @@
 //! Cluster of the Stacki use case "Mesos, Marathon, ZooKeeper": one master and four slaves, distinguished by
-//! attributes. The hosts run Debian, or with `STACKI_OS=centos` CentOS 7 and the packages of the use case.
+//! attributes. The hosts run Debian. With `STACKI_OS=centos`, they run CentOS 7 with the use case's packages.
 //!
 //! ```text
 //! cargo run --example stacki_mesos -- apply --sandbox target/lab

@@ -34,7 +34,7 @@ pub enum Release {
 }
 
 impl Release {
-    /// Returns the version and package source of Mesos and Marathon.
+    /// Returns the version and the package source, first for Mesos and then for Marathon.
     fn software(self) -> [(Version, Source); 2] {
         let (mesos, marathon) = match self {
             Self::V0_21 => (Version::new(0, 21, 0), Version::new(0, 7, 5)),
@@ -51,7 +51,7 @@ impl Release {
 pub enum StorageProfile {
     /// Shared high-throughput storage on VSAN (profile 1 in the original setup).
     Shared,
-    /// Local storage of each host: profile 2.
+    /// Local storage of each host (profile 2 in the original setup).
     Local,
 }
 

@@ -17,7 +17,7 @@ pub struct Settings {
     /// Release channel: `stable` or `test`.
     #[attr(default = "stable")]
     channel: String,
-    /// Version of the engine and the client, as the package manager writes it. Without one, installed packages stay.
+    /// Version of the engine and the client, in the package manager's format. If unset, nothing is upgraded.
     #[attr(default = None)]
     version: Option<String>,
     /// Packages of plugins.

@@ -1,4 +1,4 @@
-//! The node exporter of Prometheus from its release archive, as a service with few privileges.
+//! Installs the Prometheus node exporter from its release archive and runs it as a service with few privileges.
 
 use mesos_iac::ArchiveFiles;
 use mesos_iac::prelude::*;

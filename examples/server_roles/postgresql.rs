@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Attributes)]
 #[attributes(prefix = "postgresql")]
 pub struct Settings {
-    /// Major version in the Debian family, whose paths contain it. Debian 12 has 15, and Debian 13 has 17.
+    /// Major version, which is part of the paths on Debian-family hosts. Debian 12 has 15, and Debian 13 has 17.
     #[attr(default = 15)]
     version: u8,
     /// TCP port.

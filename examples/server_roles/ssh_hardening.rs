@@ -84,7 +84,7 @@ impl Settings {
 
     /// Rejects settings that lock out the declared user or port of the host.
     fn check_login(&self, host: &HostView<'_>) -> Result<()> {
-        // Skip the check of a keyword that occurs in `server_options` or `match_blocks`, which can override its value.
+        // `server_options` and `match_blocks` can override a setting, so skip the check if they contain its keyword.
         let further_lines = [self.server_options.join(" "), self.match_blocks.join(" ")]
             .join(" ")
             .to_lowercase();

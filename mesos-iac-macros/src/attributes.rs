@@ -307,7 +307,7 @@ fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
             let doc = format!(" Attribute `{}`.", name.value());
             quote!(#[doc = #doc])
         });
-        // Give the closure's `||` the span of the macro. If `||` had the span of the user's value, clippy would report
+        // Give the closure's `||` the span of the macro. With the span of the user's value, clippy would report
         // `default = Vec::new()` as a redundant closure.
         let bars = quote!(||);
         let default = spec.default.as_ref().map(|default| match default {

@@ -1,4 +1,5 @@
-//! Conditions of `when = …`: fields of the attributes, combined with `!`, `&&`, `||`, `==` and `!=`.
+//! Converts the conditions in `when = …`. A condition combines fields of the attribute struct with `!`, `&&`, `||`,
+//! `==` and `!=`.
 
 use crate::errors::Errors;
 use proc_macro2::TokenStream;

@@ -19,8 +19,8 @@ pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
     }))
 }
 
-/// Returns a digest of all files in `src` of a crate, in hexadecimal. The algorithm is FNV-1a, because the hasher of the
-/// standard library may differ between releases of Rust.
+/// Returns a hexadecimal digest of all files in a crate's `src` directory. The algorithm is FNV-1a, because the hasher
+/// of the standard library may differ between releases of Rust.
 fn crate_digest(directory: &Path) -> io::Result<String> {
     let source = directory.join("src");
     let mut digest: u64 = 0xcbf2_9ce4_8422_2325;
@@ -35,7 +35,7 @@ fn crate_digest(directory: &Path) -> io::Result<String> {
     Ok(format!("{digest:016x}"))
 }
 
-/// Returns the files below a directory, sorted, without the temporary files of editors.
+/// Returns a sorted list of the files below a directory. Skips temporary editor files.
 fn list_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory)? {

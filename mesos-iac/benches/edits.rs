@@ -1,8 +1,8 @@
-//! Benchmark that compares a second run of a thousand edits with a second run of a thousand `file` resources. It measures
-//! whole processes: definition, compilation, checks and state. No two edits have the same pattern.
+//! Benchmark that compares a thousand edits with a thousand `file` resources, on a host that is already up to date. It
+//! measures whole processes: definition, compilation, checks and state. No two edits have the same pattern.
 //!
-//! Run `cargo bench -p mesos-iac --bench edits`. The last lines of the output contain the results, and the benchmark fails if
-//! one exceeds the limit.
+//! Run `cargo bench -p mesos-iac --bench edits`. The last lines of the output contain the results, and the benchmark
+//! fails if a result exceeds `LIMIT`.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -19,7 +19,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
-type Outcome<T> = std::result::Result<T, Box<dyn Error>>;
+type BenchResult<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// Number of resources in each definition.
 const RESOURCES: usize = 1000;
@@ -55,7 +55,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Returns the content of a file before its edits, with at least 20 settings.
+/// Returns the initial content of a file to edit. The file has at least 20 settings.
 fn content(file: usize, edits: usize) -> String {
     let settings = (0..edits.max(20)).map(|line| format!("setting_{file}_{line:02} = default {line} of file {file}\n"));
     ["[main]\n".to_owned()].into_iter().chain(settings).collect()
@@ -95,7 +95,7 @@ impl Declares for Edits {
 }
 
 /// Compiles a definition, applies it to a directory, and prints the number of changes.
-fn apply(edits: &str, root: &Path) -> Outcome<()> {
+fn apply(edits: &str, root: &Path) -> BenchResult<()> {
     let role = Edits {
         per_file: edits.parse()?,
     };
@@ -119,7 +119,7 @@ fn apply(edits: &str, root: &Path) -> Outcome<()> {
 }
 
 /// Creates the root directory of a host with the files to edit.
-fn new_host(root: &Path, edits: usize) -> Outcome<()> {
+fn create_host_root(root: &Path, edits: usize) -> BenchResult<()> {
     fs::create_dir_all(root.join("etc/bench"))?;
     fs::write(root.join("etc/passwd"), "root:x:0:0:root:/root:/bin/bash\n")?;
     fs::write(root.join("etc/group"), "root:x:0:\n")?;
@@ -130,7 +130,7 @@ fn new_host(root: &Path, edits: usize) -> Outcome<()> {
 }
 
 /// Applies a definition in a new process, verifies the number of changes, and returns the duration.
-fn run_timed(root: &Path, edits: usize, changes: usize) -> Outcome<Duration> {
+fn run_timed(root: &Path, edits: usize, changes: usize) -> BenchResult<Duration> {
     let mut command = Command::new(std::env::current_exe()?);
     let began = Instant::now();
     let output = command.arg(edits.to_string()).arg(root).output()?;
@@ -142,11 +142,11 @@ fn run_timed(root: &Path, edits: usize, changes: usize) -> Outcome<Duration> {
     }
 }
 
-fn compare() -> Outcome<()> {
+fn compare() -> BenchResult<()> {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let root = |edits: usize| directory.path().join(edits.to_string());
     for (_, edits) in DEFINITIONS {
-        new_host(&root(edits), edits)?;
+        create_host_root(&root(edits), edits)?;
         run_timed(&root(edits), edits, RESOURCES)?;
     }
     let mut times = DEFINITIONS.map(|_| Vec::new());

@@ -88,7 +88,7 @@ fn measure_median(
     took.get(took.len() / 2).copied()
 }
 
-/// Attributes that the template of the files uses.
+/// Attributes for the template from which the benchmark's files are rendered.
 #[derive(Attributes)]
 #[attributes(prefix = "bench")]
 struct Bench {
@@ -148,7 +148,7 @@ fn cluster() -> Cluster {
         .expect("the definition is in order")
 }
 
-/// Measures all lints on all hosts. Every host has a mistake, so that findings are measured too.
+/// Measures the time to run all lints on all hosts. Every host has a mistake, so the time includes creating findings.
 #[cfg(feature = "roles")]
 fn measure_lints(criterion: &mut Criterion) -> Option<String> {
     let cluster = cluster();

@@ -183,8 +183,8 @@ impl Loader<'_> {
     fn load_include(&mut self, including: &str, include: &Include, errors: &mut Errors) {
         let mut exists = false;
         for name in &include.names {
-            // Check whether the template is already loaded, but ignore the main template at index 0. The main template
-            // is not embedded as an include, so it must be loaded a second time if a template includes it.
+            // Skip a template that is already loaded as an include. The main template at index 0 does not count: if
+            // another template includes it, it must be loaded again and embedded as an include.
             if self.files.iter().skip(1).any(|file| file.name == *name) {
                 exists = true;
             } else if let Some(path) = self.find(name) {

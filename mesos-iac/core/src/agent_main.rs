@@ -52,8 +52,8 @@ pub(crate) fn source_digests() -> Vec<&'static str> {
         .collect()
 }
 
-/// Returns a digest of the code that this program runs as an agent. Returns `None` if the digest would be incomplete,
-/// because a crate adds a kind or command without registering a [`LibrarySource`].
+/// Returns a digest of the code that this program runs as an agent. Returns `None` if a crate adds a kind or command
+/// without registering a [`LibrarySource`], because the digest would then be incomplete.
 #[cfg(feature = "controller")]
 pub(crate) fn agent_code() -> Option<u64> {
     let libraries: BTreeMap<&str, &str> = inventory::iter::<LibrarySource>()
@@ -102,8 +102,8 @@ macro_rules! agent_command {
 /// * `kinds` prints the resource kinds of the agent with their versions, as JSON.
 /// * An [`AgentCommand`] is called by its name.
 pub(crate) fn run_as_agent() -> Option<ExitCode> {
-    // Keep the optimizer from removing the digests. Cluster programs search the agent's executable for them to check
-    // that it was built from the same sources.
+    // Keep the optimizer from removing the digests. A cluster program searches the agent's executable for these
+    // digests, to check that the agent was built from the same sources as the program.
     std::hint::black_box(source_digests());
     let mut arguments = std::env::args_os().skip(1);
     let first = arguments.next()?;

@@ -36,7 +36,7 @@ impl fmt::Debug for Frame {
 /// An invalid frame.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// The frame or the length in its header exceeds the limit.
+    /// The frame's length, either actual or declared in its header, exceeds the limit.
     #[error("frame too long: {length} bytes, expected at most {most}")]
     TooLong {
         /// Length of the frame in bytes.

@@ -47,7 +47,7 @@ pub(crate) fn guard(machinery: &dyn Machinery) -> Result<(), String> {
     }
 }
 
-/// Reverts a run that was not confirmed before the host rebooted.
+/// Reverts a run at boot, if the host rebooted while the run was still unconfirmed.
 ///
 /// # Errors
 /// The state cannot be read or written.

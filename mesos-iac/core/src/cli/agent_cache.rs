@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 /// getting a new timestamp.
 const MIN_AGE: Duration = Duration::from_secs(2);
 
-/// An agent executable, with the result of comparing its sources with those of this program.
+/// An agent executable, and whether it was built from the same sources as this program.
 pub(super) struct Agent {
     pub(super) program: AgentProgram,
     /// True if the agent and this program were built from the same mesos-iac sources.

@@ -55,9 +55,9 @@ pub(super) fn agents(
     Ok(AgentPrograms::new([agent]))
 }
 
-/// Returns whether an automatically found agent was built from the same sources as this program. Warns about an
-/// outdated agent only if it is in the same directory as this program. There is no warning for the agent that
-/// `cargo agent` builds, because that agent becomes outdated with every edit of the library.
+/// Returns whether an automatically found agent was built from the same sources as this program. Warns only about an
+/// outdated agent that is in this program's directory. There is no warning for the agent that `cargo agent` builds,
+/// because that agent becomes outdated with every edit of the library.
 fn is_up_to_date(agent: &Agent, own: &Path) -> bool {
     if agent.has_same_sources {
         return true;
@@ -150,9 +150,9 @@ fn stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     None
 }
 
-/// Returns an identifier for this build of the program, made of the size and modification time of the executable. Only
-/// checking that the stripped copy is newer than the program would not work: a build restored from a cache may be older
-/// than a copy that was made from another build.
+/// Returns an identifier for this build of the program, made of the size and modification time of the executable. The
+/// identifier shows which build a stripped copy belongs to. Comparing the ages of the two files would not work, because
+/// a program restored from a build cache may be older than the copy of another build.
 fn build_identifier(own: &Path) -> Option<String> {
     let metadata = std::fs::metadata(own).ok()?;
     let built = metadata.modified().ok()?.duration_since(std::time::UNIX_EPOCH).ok()?;
@@ -188,8 +188,9 @@ fn remove_old_stripped_copies(own: &Path, stem: &str, current: &Path) {
 mod tests {
     use super::*;
 
-    /// Creates a fake agent that prints `kinds`. A child process writes the file, so that concurrent tests cannot
-    /// inherit a write descriptor and cause "text file busy".
+    /// Creates a fake agent that prints `kinds`. A child process writes the file. If this process wrote it, processes
+    /// started by concurrent tests could inherit the open descriptor, and running the agent would fail with "text file
+    /// busy".
     fn create_agent(path: &Path, kinds: &str) {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         let script = "printf '#!/bin/sh\\ncat <<END\\n%s\\nEND\\n' \"$1\" >\"$0\" && chmod 755 \"$0\"";

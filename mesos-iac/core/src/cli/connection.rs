@@ -1,4 +1,4 @@
-//! Combines the definition, the options and the SSH configuration into the settings of connections.
+//! Builds the connection settings from the definition, the command-line options and the SSH configuration.
 
 use super::args::{Connection, TransportMethod};
 use super::environment::Environment;
@@ -31,8 +31,8 @@ pub(super) fn host_task(host: &Host, connection: &Connection) -> HostTask {
     }
 }
 
-/// Returns the fleet options from the command line and the environment. The options contain no agents yet. They also
-/// lack the default key files and known-hosts files, because those defaults are added later, to the route of each host.
+/// Returns the fleet options from the command line and the environment. The options contain no agents yet. The default
+/// key files and known-hosts files are also missing: they are added to each host's route later.
 pub(super) fn fleet_options(environment: &Environment, connection: &Connection) -> FleetOptions {
     FleetOptions {
         method: connection.transport.into(),
@@ -113,7 +113,8 @@ pub(super) fn access(environment: &Environment, connection: &Connection, hosts: 
     access_unchecked(environment, connection, hosts)
 }
 
-/// Does the same as [`access`], but also accepts lab machines and launched machines that still await their first login.
+/// Finds the routes and gets the sudo password like [`access`], but also accepts lab machines, and launched machines
+/// that have not had their first login yet.
 pub(super) fn access_unchecked(
     environment: &Environment,
     connection: &Connection,

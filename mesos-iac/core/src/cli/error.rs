@@ -201,8 +201,8 @@ impl From<UnfitSecret> for CliError {
     }
 }
 
-/// Returns the problems as lines. A problem that occurs on several hosts is listed once, with the names of all these
-/// hosts.
+/// Formats the problems as lines of text. A problem that occurs on several hosts is listed once, with the names of
+/// these hosts.
 pub(super) fn group(problems: Problems) -> Vec<String> {
     let mut order = Vec::<Problem>::new();
     let mut hosts = BTreeMap::<usize, Vec<HostName>>::new();

@@ -8,7 +8,7 @@ pub const SUCCESS: u8 = 0;
 /// Success, with changes that were made, are planned or are possible. Returned only with `--detailed-exitcode`.
 pub const CHANGED: u8 = 2;
 
-/// The command is incomplete: a rolling update was paused, or the result needs manual work, as after a partial import.
+/// The command is incomplete: a rolling update was paused, or manual work remains, for example after a partial import.
 pub const INCOMPLETE: u8 = 3;
 
 /// The definition or the command line is invalid. No host was contacted.

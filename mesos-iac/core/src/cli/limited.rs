@@ -42,9 +42,9 @@ pub(super) fn session<'e>(
     };
     faulty.extend(remove_unrelated_errors(&mut findings, &cluster, &compiled, selected));
     if !problems.is_empty() {
-        // If there are both compile errors and lint errors, report only the compile errors. A lint may fail just
-        // because the hosts that did not compile are missing. Following the lint's hint, such as lowering a quorum,
-        // would then do harm.
+        // If there are both compile errors and lint errors, report only the compile errors. The lints do not see the
+        // hosts that failed to compile, so they may report a false error with a harmful hint, such as lowering a
+        // quorum.
         if !findings.errors().is_empty() {
             return Err(CliError::from(problems)
                 .with_hint("correct these errors first: without these hosts, the cluster fails the lints"));

@@ -111,8 +111,8 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
         return exit(printed.map(|()| ExitCode::SUCCESS), environment);
     }
     // clap's error message quotes the user's arguments without escaping control characters. If an argument contains
-    // such characters, escape the whole message, because the user's characters cannot be distinguished from clap's
-    // colour codes.
+    // any, escape the whole message. Escaping only the user's control characters is impossible, because they look like
+    // clap's colour codes.
     let arguments = message.context().map(|(_, value)| value.to_string());
     if arguments.into_iter().any(|value| visible_lines(&value) != value) {
         Environment::print_error(&visible_lines(&message.render().to_string()));

@@ -15,8 +15,8 @@ pub(super) struct OnlyArgument {
     pub(super) only: Vec<String>,
 }
 
-/// Returns the resources that `--only` selects on each host, and removes the hosts without selected resources from
-/// `hosts`. Returns an empty map if the run covers whole catalogs.
+/// Returns the resources that `--only` selects on each host. Removes a host from `hosts` if none of its resources is
+/// selected. Returns an empty map if the run covers whole catalogs.
 pub(super) fn select_for_run(
     session: &Session<'_>,
     hosts: &mut Vec<&CompiledHost>,

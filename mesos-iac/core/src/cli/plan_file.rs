@@ -21,7 +21,7 @@ pub(super) enum PlanFile<'f> {
 }
 
 impl PlanFile<'_> {
-    /// Returns the plan that limits the changes on this host.
+    /// Returns the saved plan of `host`, if any. The run may make only the changes in that plan.
     pub(super) fn bounds(&self, host: &HostName) -> Option<Plan> {
         match self {
             Self::Obey(saved) => saved.hosts.get(host).map(|saved| saved.plan.clone()),

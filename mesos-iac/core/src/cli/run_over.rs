@@ -374,8 +374,8 @@ impl HostRun<'_> {
     }
 }
 
-/// Raises the limit of open files to make room for `hosts` more connections. A host that waits for other hosts stays
-/// connected, but does not count against `--parallel`.
+/// Raises the limit of open files to make room for `hosts` more connections. There can be more connections than
+/// `--parallel` allows, because hosts stay connected while they wait for other hosts.
 fn reserve_connections(hosts: usize) {
     /// File descriptors per connection: an OpenSSH client needs three pipes and a process handle.
     const FILES_PER_HOST: u64 = 4;
@@ -569,7 +569,7 @@ fn check_secret_values(catalogs: &[&Catalog], secrets: &Secrets) -> Result<(), C
     errors.reduce(CliError::and).map_or(Ok(()), Err)
 }
 
-/// Map from the ID of each resource that uses a secret to the hosts that declare the resource.
+/// Resources that use a secret. Maps each resource ID to the hosts that declare the resource.
 type SecretUsers<'h> = BTreeMap<String, Vec<&'h HostName>>;
 
 fn missing_secret_error(error: SecretError, catalogs: &[&Catalog]) -> CliError {

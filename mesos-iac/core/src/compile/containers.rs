@@ -107,8 +107,8 @@ impl<'w> Containers<'w> {
         }
     }
 
-    /// Returns a label for error messages, and the source location where the role was assigned or the stage was
-    /// declared.
+    /// Returns a label and a source location for error messages. The location is where the role was assigned or the
+    /// stage was declared.
     pub(super) fn location(&self, container: Container) -> (String, Location) {
         match container {
             Container::Role(index) => (

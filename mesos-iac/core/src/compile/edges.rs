@@ -72,8 +72,8 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Orders the resource at `index` after two kinds of resources: the owner of the nearest managed directory above
-    /// `path`, and the nearest providers of `path` or of a directory above it.
+    /// Orders the resource at `index` after the owner of the nearest managed directory above `path`. Also orders it
+    /// after the providers of `path`. If `path` has no provider, uses the nearest directory above it that has one.
     fn add_parent_edges(&mut self, index: usize, path: &AbsPath) {
         let owner = path
             .ancestors()
@@ -97,8 +97,8 @@ impl<'a> AutomaticEdges<'a> {
     }
 
     /// If the node is an `Assertion` or `WaitFor` that needs a path to be absent, orders it after the resources that
-    /// remove that path or a directory above it. A resource that creates the path gets no edge, because it may depend
-    /// on the assertion or the wait.
+    /// remove that path or a directory above it. Adds no edge for a resource that creates the path, because that
+    /// resource may itself depend on the node.
     fn add_removal_edges(&mut self, index: usize) {
         let nodes = self.nodes;
         let resource: &dyn Any = &*nodes[index].draft.parts.resource;

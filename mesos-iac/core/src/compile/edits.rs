@@ -13,7 +13,7 @@ fn as_edit(node: &Node) -> Option<&Edit> {
     resource.downcast_ref()
 }
 
-/// Finds edits that undo each other or expose a secret, and edits of a file whose content another resource owns. Call
+/// Finds edits that undo each other, expose a secret, or change a file whose content another resource manages. Call
 /// this function before `values::connect`, which removes the conditions from the nodes.
 pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
@@ -37,8 +37,8 @@ pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         }
     }
     for (path, edits) in &files {
-        // Check the edits of a file only if no resource manages the file itself. Such a resource sets the file's mode,
-        // and keeps a synchronized directory from overwriting the file.
+        // Skip the next two checks if a resource manages the file itself. That resource sets the file's mode, and
+        // keeps a synchronized directory from overwriting the file.
         let file = Effect::Path((*path).clone());
         if !nodes.iter().any(|node| node.effects.writes.contains(&file)) {
             if let Some((edit, tree)) = find_overwritten_edit(path, edits, nodes) {

@@ -8,8 +8,8 @@ use std::any::Any;
 /// Moves the rules without a zone to the declared default zone, so that the rules can be applied before that zone
 /// becomes the default.
 ///
-/// A conditional default zone is ignored, because it may not take effect. The rules are then applied after the default
-/// zone resource, and use the default zone that the host has by then.
+/// A conditional default zone is ignored, because it may not take effect. In that case, the rules are applied after the
+/// resource that sets the default zone, and use whichever zone is the default at that point.
 pub(super) fn assign_default_zone(nodes: &mut [Node], effects_of: EffectsOf) {
     let declared = nodes.iter().filter(|node| node.draft.guard.is_none()).find_map(|node| {
         let resource: &dyn Any = &*node.draft.parts.resource;

@@ -10,8 +10,8 @@ use std::collections::{BTreeSet, HashMap};
 /// Node of the dependency graph that spans hosts: a catalog entry and its host.
 type Member<'c> = (&'c CompiledHost, &'c Entry);
 
-/// Removes the hosts that are part of a cycle. Returns one problem for each group of hosts that wait for each other,
-/// with the group's shortest cycle.
+/// Removes the hosts that are part of a cycle. Returns one problem for each group of hosts that wait for each other.
+/// The problem shows the group's shortest cycle.
 pub(super) fn remove_cycles(hosts: &mut Vec<CompiledHost>) -> Vec<Problem> {
     let is_relay = |host: &&CompiledHost| {
         host.catalog.all::<RemoteValue>().next().is_some() && host.catalog.all::<ValueReader>().next().is_some()

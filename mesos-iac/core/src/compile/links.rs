@@ -68,7 +68,7 @@ pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     problems
 }
 
-/// Map from the path of each declared link to its target and to the resource that declares the link.
+/// Declared links, by path. Each value holds the link's target and the resource that declares the link.
 type Links<'a> = HashMap<&'a AbsPath, (&'a AbsPath, &'a Node)>;
 
 fn written_paths(nodes: &[Node]) -> impl Iterator<Item = (&Node, &AbsPath)> {
@@ -81,8 +81,8 @@ fn written_paths(nodes: &[Node]) -> impl Iterator<Item = (&Node, &AbsPath)> {
         })
 }
 
-/// Resolves the declared links in a path. Returns the resulting path, and the resource that declares the last link
-/// followed, if any.
+/// Resolves the declared links in a path. Returns the resulting path. If links were followed, also returns the resource
+/// that declares the last of them.
 fn resolve<'a>(path: &AbsPath, links: &Links<'a>) -> (AbsPath, Option<&'a Node>) {
     let (mut path, mut last) = (path.clone(), None);
     for _ in 0..MAX_NESTED_LINKS {

@@ -1,5 +1,4 @@
-//! Conflicts between a resource that manages a whole file or directory and the `Acl` or `KnownHost` resources that
-//! change the same path.
+//! Detects `Acl` and `KnownHost` resources that conflict with the resource that manages the whole file or directory.
 
 use super::conflicts::conflict;
 use super::edits::may_coincide;

@@ -27,7 +27,7 @@ impl KnownValues {
     }
 }
 
-/// Merges the condition of another declaration of the same resource into `node`. Returns `false` if the two
+/// Merges the condition of `draft` into `node`. Both declare the same resource. Returns `false` if the two
 /// declarations differ and their conditions can be true at the same time.
 pub(super) fn merge_branch(node: &mut Node, draft: &Draft, is_identical: bool) -> bool {
     let (Some(first), Some(condition)) = (&mut node.draft.guard, &draft.guard) else {

@@ -25,7 +25,7 @@ impl From<&UndoStep> for UndoObject {
     }
 }
 
-/// Map from each resource to the paths, units and refresh targets that were saved in the undo log for that resource.
+/// Index of the undo log. Maps each resource to the paths, units and refresh targets that the log holds for it.
 #[derive(Default)]
 pub(super) struct UndoIndex(BTreeMap<ResourceId, BTreeSet<UndoObject>>);
 
@@ -75,9 +75,9 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Removes all changes from the undo index, except those that take effect only after a pending refresh, such as a
-    /// restart of `sshd`. The new connection has not tested those changes. Returns the ledger that a revert of these
-    /// changes must restore.
+    /// Reduces the undo index to the changes that the new connection has not tested. A change is untested if it takes
+    /// effect only after a pending refresh, such as a restart of `sshd`. Returns the ledger to restore if the untested
+    /// changes are reverted.
     ///
     /// A revert must not refresh a role with a rolling update, because that would affect all hosts of the role at once.
     /// The returned ledger marks the refresh as pending instead, so the next run performs it in a turn.

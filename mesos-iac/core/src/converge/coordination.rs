@@ -92,7 +92,7 @@ impl Turn {
     }
 }
 
-/// The result of a rolling update on a host that needed a turn.
+/// The result of one host's turn in a rolling update.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TurnResult {
@@ -169,7 +169,7 @@ pub struct Drain {
 }
 
 impl Drain {
-    /// Creates the drain of `host` for its update of `role`.
+    /// Creates a drain that takes `host` out of service while `role` is updated on that host.
     #[must_use]
     pub fn new(role: impl Into<String>, host: HostName) -> Self {
         Self {

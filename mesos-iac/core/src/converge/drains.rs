@@ -74,8 +74,9 @@ impl<'c> Run<'c, '_> {
             return false;
         }
         let is_ended = self.switch_state(rule, &rule.normal);
-        // If ending the drain failed on a supporting host, restore the drained state. A supporting host stores no
-        // pending refreshes, so the next run repeats a failed reload only if that run finds the drain still in place.
+        // If ending the drain failed on a supporting host, restore the drained state. The next run then finds the drain
+        // and retries the failed reload. It could not know about the reload otherwise, because a supporting host stores
+        // no pending refreshes.
         if !is_ended && self.exchange.extras().is_supporting && !rule.subscribers.is_empty() {
             self.apply_standalone(&rule.drained).ok();
         }
@@ -165,8 +166,8 @@ impl<'c> Run<'c, '_> {
         result
     }
 
-    /// Applies and reports a resource outside the catalog, without making it managed. Returns whether the resource
-    /// changed.
+    /// Applies a resource that is not in the catalog, and reports the result. The resource does not become managed.
+    /// Returns whether the resource changed.
     pub(super) fn apply_standalone(&mut self, entry: &'c Entry) -> Result<bool> {
         let started = Instant::now();
         self.set_phase(&entry.id.to_string());

@@ -107,7 +107,7 @@ pub enum Event {
 }
 
 impl Event {
-    /// Returns whether the event must reach the user, even if a later run has to deliver it. Progress events and events
+    /// Returns whether the event must be stored for a later run if it cannot be delivered now. Progress events and events
     /// about unchanged resources may be lost.
     #[must_use]
     pub const fn is_worth_keeping(&self) -> bool {

@@ -69,8 +69,8 @@ impl<'c> TurnGate<'c> {
         self.deferred.values().any(|entry| self.owners(entry).contains(&role))
     }
 
-    /// Returns the request for the smallest set of roles whose joint turn completes `role`. The turn includes the roles
-    /// that `role` must wait for, so that a host never has to request another turn while it holds one.
+    /// Returns the turn request that is needed to complete `role`. The request covers `role` and only those roles that
+    /// it must wait for. A host thus never has to request a second turn while it holds the first.
     pub(super) fn request(
         &self,
         role: usize,

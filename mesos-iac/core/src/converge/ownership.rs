@@ -28,8 +28,8 @@ impl<'c> Run<'c, '_> {
         entry.after.iter().any(|edge| {
             let is_provider = match edge.because {
                 Reason::Provider | Reason::Path => true,
-                // Also count a package on which the definition declares a dependency. The declared edge replaces the
-                // automatic edge to that package, so `Reason::Provider` would not appear.
+                // Treat a package that the resource explicitly depends on as a provider too. The declared edge replaces
+                // the automatic one, so such a package never has `Reason::Provider`.
                 Reason::Declared | Reason::Refresh => edge.on.kind.as_str() == Package::KIND,
                 _ => false,
             };
@@ -40,8 +40,8 @@ impl<'c> Run<'c, '_> {
         })
     }
 
-    /// If the entry is a file or copy with `.only_if_missing()`, clears its stored inverse (the resource that pruning
-    /// would apply to remove the file), so that pruning keeps the file.
+    /// Prevents pruning of a file or copy with `.only_if_missing()`, by clearing the entry's stored inverse. The
+    /// inverse is the resource that pruning would apply to remove the file.
     pub(super) fn clear_inverse_if_kept(&mut self, place: usize, entry: &Entry) {
         let is_kept = entry.as_kind().is_some_and(File::is_only_if_missing)
             || entry.as_kind().is_some_and(CopiedPath::is_only_if_missing);
@@ -66,7 +66,7 @@ impl<'c> Run<'c, '_> {
     /// Stops managing a resource that has never converged, if its failed change left nothing on the host. Otherwise the
     /// resource could become an orphan, and pruning could remove an object that another program has created since.
     pub(super) fn forget_if_untouched(&mut self, change: &Change<'c>, result: &Result<()>) {
-        // An unknowable result is not a failure.
+        // `Unknowable` only means that the system cannot determine the result, so do not count it as a failure.
         let has_failed = !matches!(result, Ok(()) | Err(Error::System(SystemError::Unknowable { .. })));
         if has_failed && matches!(self.is_untouched(change), Ok(true)) {
             let id = change.entry.id.clone();
@@ -74,7 +74,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Returns whether a resource has never converged, and neither this change nor an earlier one left a trace.
+    /// Returns whether a resource has never converged, and no attempt to change it has left anything on the host.
     fn is_untouched(&self, change: &Change<'c>) -> Result<bool> {
         let (entry, system) = (change.entry, self.system);
         let owned = self.store.ledger().owned.get(&entry.id);

@@ -13,9 +13,9 @@ use std::time::Instant;
 /// Removes packages in one transaction, and then installs packages in another one. `versions` contains the exact
 /// package versions that a saved plan requires.
 ///
-/// Each result is read from the package database, even if the transaction failed, because dpkg also fails when an
-/// unrelated package cannot be configured. If all packages reach the desired state despite an error, the error is
-/// returned separately.
+/// A failed transaction does not mean that its packages failed: dpkg also fails when an unrelated package cannot be
+/// configured. Each package's result is therefore read from the package database. If all packages reach the desired
+/// state despite an error, the error is returned separately.
 pub(super) fn transact<'c>(
     system: &dyn System,
     changes: Vec<Change<'c>>,

@@ -13,7 +13,8 @@ const TIME_ALONE: Duration = Duration::from_millis(5);
 
 /// The indices of the unprocessed items, as one range per worker.
 ///
-/// Workers stay far apart, because neighbouring resources often wait for the answer of the same program.
+/// Separate ranges keep the workers on items that are far apart. Neighbouring resources often need the output of the
+/// same program, so workers on such resources would wait for each other.
 struct Shares(Vec<Range<usize>>);
 
 impl Shares {
@@ -56,7 +57,7 @@ pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: 
     std::thread::scope(|scope| {
         let (working, finished) = channel::<()>();
         // Let a separate thread wait for `TIME_ALONE` and then start the other workers. The calling thread cannot watch
-        // the time, because a single item may block it for long.
+        // the time, because it may spend a long time on a single item.
         scope.spawn(move || {
             if finished.recv_timeout(TIME_ALONE) == Err(RecvTimeoutError::Timeout) {
                 for worker in 2..workers {

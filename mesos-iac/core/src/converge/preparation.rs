@@ -92,9 +92,9 @@ impl<'c> Run<'c, '_> {
         log.remember(&steps).map_err(|error| error.to_string())
     }
 
-    /// With `--confirm`, saves the undo steps for the refresh of `target`, if `target` uses observed values. These
-    /// steps cannot be saved earlier, with the change that triggers the refresh, because the values are still unknown
-    /// then.
+    /// With `--confirm`, saves the undo steps for the refresh of `target`, if `target` uses observed values. Undo steps
+    /// are normally saved with the change that triggers the refresh, but observed values are still unknown at that
+    /// point.
     pub(super) fn record_late_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
         match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
             Some(log) if target.depends_on_values() => log

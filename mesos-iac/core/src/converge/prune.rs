@@ -90,8 +90,8 @@ fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed
     }
 }
 
-/// Paths that could not be removed, with the users and groups that own them. Pruning must keep these accounts, because
-/// a later account with the same numeric ID would otherwise own the files.
+/// Paths that could not be removed, with the users and groups that own them. Pruning must keep these accounts.
+/// Otherwise, a new account could get the same numeric ID and would then own the files.
 #[derive(Default)]
 struct RemainingPaths {
     paths: Vec<AbsPath>,

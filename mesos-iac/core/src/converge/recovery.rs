@@ -68,8 +68,8 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Reverts an earlier unconfirmed run, if there is one. A background process normally does that, so this is needed
-    /// only if that process has exited early.
+    /// Reverts an earlier unconfirmed run, if there is one. The guard process normally reverts such a run, so this
+    /// function is a fallback in case the guard has exited early.
     fn revert_unconfirmed(&mut self) {
         let (Some(_), Some(log)) = (self.store.unconfirmed(), self.store.undo_log()) else {
             return;

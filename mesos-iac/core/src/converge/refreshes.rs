@@ -196,8 +196,8 @@ impl<'c> Run<'c, '_> {
             if let LedgerRecord::Owed { timing: when, .. } = &mut record
                 && timing == Timing::Delayed
             {
-                // Delay a refresh that is caused by a delayed refresh, because the run has already performed the
-                // immediate refreshes by then.
+                // If the triggering refresh is delayed, delay its follow-up refresh too, because the time for immediate
+                // refreshes has already passed.
                 *when = Timing::Delayed;
             }
             records.push(record);

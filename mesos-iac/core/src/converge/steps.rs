@@ -160,7 +160,7 @@ impl<'c> Run<'c, '_> {
         None
     }
 
-    /// Applies a resource without a record in the journal, so that it causes no refresh.
+    /// Applies a resource without writing to the journal, so that the change triggers no refresh.
     fn apply_uncounted(&mut self, entry: &'c Entry) -> Result<(), Error> {
         let Check::Change(diff) = self.check_step(entry)? else {
             return Ok(());

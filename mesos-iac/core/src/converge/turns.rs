@@ -1,4 +1,4 @@
-//! Takes part in rolling updates on a host: requests turns, carries them out, and answers the scheduler.
+//! The host's side of rolling updates: requests turns, carries them out, and answers the scheduler.
 //!
 //! The executor defers each change that needs a turn, and calls [`Run::advance_turns`] when no other work is left. A
 //! host that holds a turn never waits for another host.
@@ -79,7 +79,7 @@ impl Turns<'_> {
         short_role_name(&self.updates[role].role).to_owned()
     }
 
-    /// Describes the wait for the scheduler, or returns `None` if the updates are over.
+    /// Returns the reason why the host waits for the scheduler, or `None` if the rolling updates are over.
     pub(super) fn wait(&self) -> Option<Wait> {
         let own = self.updates.iter().map(|update| &update.role);
         let mut roles = self.drain_rules.iter().map(|rule| &rule.target.role).chain(own);
@@ -339,8 +339,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Postpones to a later run the deferred resources of roles that get no further turn. Returns whether there were
-    /// any such resources.
+    /// If a role gets no further turn, postpones its deferred resources to a later run. Returns whether any resource
+    /// was postponed.
     fn postpone_abandoned(&mut self) -> bool {
         let deferred = self.turns.gate.deferred.clone();
         for (&index, &entry) in &deferred {

@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread::sleep;
 use std::time::Duration;
 
-/// Returns the steps that restore the current state of everything that the resource owns or the change affects. Returns
-/// no steps if the change cannot be reverted.
+/// Returns the undo steps for a change. They capture the current state of everything that the resource owns or the
+/// change affects. Returns no steps if the change cannot be reverted.
 pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: Option<&Diff>) -> Result<Vec<UndoStep>> {
     let behavior = resource.behavior();
     let mut steps = Vec::new();
@@ -211,7 +211,7 @@ pub fn undo_log(
     lines.chain(unreadable).chain(unsynced).collect()
 }
 
-/// For each unit: its name, `true` if it was running, and the state of its unit file.
+/// Saved states of systemd units, as `(name, was running, state of the unit file)`.
 type Units<'s> = Vec<(&'s str, bool, &'s str)>;
 
 /// Returns the state of each path and unit before its first change, in the order of the changes.
@@ -297,8 +297,8 @@ impl Rollback<'_> {
                 true
             }
             Err(error) => {
-                // Mark the revert as incomplete, unless the error is a missing secret. Another attempt would not help
-                // in that case, because secrets are never available during a revert.
+                // Mark the revert as incomplete, so that it is tried again. A missing secret is the exception, because
+                // secrets are never available during a revert.
                 self.is_incomplete |= !matches!(error, Error::System(SystemError::NoSecret(_)));
                 self.failed.push(format!("cannot {infinitive} {object}: {error}"));
                 false
@@ -308,8 +308,8 @@ impl Rollback<'_> {
 
     fn restore(&mut self, path: &AbsPath, before: &PathBefore) {
         let result = restore(self.system, path, before);
-        // During boot, make systemd reload its units whenever a file is restored, because systemd's generators have
-        // already derived units from the changed files, such as `ssh.socket` on Ubuntu.
+        // During boot, any restored file may affect units, so make systemd reload them. Its generators have already
+        // derived units (such as `ssh.socket` on Ubuntu) from the changed files.
         let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
         self.needs_unit_reload |= self.record(("restored", "restore"), path.as_str(), result) && affects_units;
     }

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 pub(super) struct RunValues<'c> {
     catalog: &'c Catalog,
     pub(super) readings: Readings<'c>,
-    /// Storage for entries with inserted values, by their index in the catalog.
+    /// Copies of the entries into which observed values were inserted, by catalog index.
     storage: &'c [OnceCell<Box<Entry>>],
     pub(super) resolved: HashMap<&'c ResourceId, &'c Entry>,
     /// Entries whose condition is false.
@@ -89,8 +89,8 @@ impl<'c> RunValues<'c> {
 
 impl<'c> Run<'c, '_> {
     /// Inserts the observed values into an entry whose dependencies have finished, and returns the resulting entry.
-    /// Returns `None` if the entry waits for another host, or if this call finishes the entry, for example because its
-    /// condition is false.
+    /// Returns `None` if the entry must wait for another host. Also returns `None` if this call finishes the entry, for
+    /// example because the entry's condition is false.
     pub(super) fn resolve_values(&mut self, index: usize, entry: &'c Entry) -> Option<&'c Entry> {
         if let Some(RemoteValue { value }) = entry.as_kind() {
             self.values.awaited.push((index, entry, value));
@@ -160,7 +160,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Reads the value of each resource that is an observation. Returns the other resources.
+    /// Reads the values of the observations among `resources`. Returns the other resources.
     pub(super) fn observe(&mut self, mut resources: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
         resources.retain(|&(index, entry)| {
             let Some(reader) = entry.as_kind::<ValueReader>() else {

@@ -35,10 +35,11 @@ pub(super) struct HostRole {
     pub(super) group: usize,
     pub(super) target: DrainTarget,
     pub(super) drainers: BTreeSet<usize>,
-    /// Hosts in `drainers` that drain this member with a resource of its own. Only these drains show that this
-    /// particular member is out of service. A shared resource, such as one muted alert for all members, does not.
+    /// Hosts in `drainers` that use a separate resource to drain only this member. Such a drain shows that this
+    /// particular member is out of service. A drain that all members share, such as one muted alert, does not show
+    /// that.
     exclusive_drainers: BTreeSet<usize>,
-    /// True if this run has granted the role a turn (permission to change) on this host.
+    /// True if this host has received a turn (permission to change) for the role during this run.
     pub(super) had_turn: bool,
 }
 
@@ -54,8 +55,8 @@ pub(super) struct Member {
 pub(super) struct UpdateGroup {
     pub(super) name: String,
     pub(super) members: Vec<Member>,
-    /// Limits on unavailable hosts, as declared by the members. Each inner list is one distinct declaration, with one
-    /// limit per batch. The strictest limit applies.
+    /// Limits on unavailable hosts, as declared by the members. Each inner list is one declaration and holds one limit
+    /// per batch. The strictest limit applies.
     limits: Vec<Vec<MaxUnavailable>>,
     predecessors: BTreeSet<usize>,
     /// Groups that share a host with this group or are linked to it by a drain. Neighbors are not updated in the same
@@ -209,8 +210,8 @@ impl UpdateState {
         });
     }
 
-    /// Records which members a host drains. Also marks each of the host's groups as a neighbor of the host's other
-    /// groups and of the groups that the host drains.
+    /// Records which members a host drains. Also marks the host's groups as neighbors of each other, and as neighbors
+    /// of the groups that the host drains.
     fn record_drains_and_neighbors(&mut self, host: usize, updates: &HostUpdates) {
         let mut targets = BTreeMap::<_, BTreeSet<_>>::new();
         for rule in &updates.drains {
@@ -251,8 +252,8 @@ impl UpdateState {
             .collect()
     }
 
-    /// Returns the hosts that must take part in the run. These are the selected hosts, the hosts of every group that a
-    /// selected host belongs to or drains, and the hosts that drain a member of such a group.
+    /// Returns the hosts that must take part in the run. Besides the selected hosts, the run needs every group that a
+    /// selected host belongs to or drains. It also needs the hosts that drain a member of those groups.
     pub(super) fn needed_hosts(&self) -> BTreeSet<usize> {
         let selected = (0..self.hosts.len()).filter(|host| self.hosts[*host].is_selected);
         let groups: BTreeSet<usize> = selected.clone().flat_map(|host| self.related_groups(host)).collect();
@@ -371,8 +372,9 @@ impl UpdateState {
         }
     }
 
-    /// Returns the hosts that request a turn and whose preceding updates are complete. If no host qualifies, returns
-    /// all requesting hosts: the preceding updates must then be waiting for values from a later update.
+    /// Returns the hosts that request a turn and whose preceding updates are complete. If no host qualifies, the
+    /// preceding updates are waiting for values from a later update. In that case, returns all hosts that request a
+    /// turn.
     pub(super) fn candidates(&self) -> Vec<usize> {
         let is_pending = |group: &UpdateGroup| group.members.iter().any(|member| self.is_pending(*member));
         let pending: Vec<bool> = self.groups.iter().map(is_pending).collect();

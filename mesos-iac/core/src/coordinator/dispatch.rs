@@ -67,7 +67,7 @@ pub(crate) struct Coordinator {
     /// keeps the number of open connections low.
     woken: VecDeque<usize>,
     queue: VecDeque<usize>,
-    /// Mirror servers that each host with the status `Held` is waiting for.
+    /// Hosts with the status `Held`, each with the mirror servers that it waits for.
     held: BTreeMap<usize, BTreeSet<usize>>,
     values: ValueRelay,
     turns: TurnScheduler,
@@ -107,8 +107,8 @@ impl Coordinator {
     }
 
     /// Delays the start of a supporting host until a rolling update needs it. By then, this run has locked its selected
-    /// hosts. So if two concurrent runs select different hosts of one role, at least one of the runs finds the other
-    /// run's hosts locked.
+    /// hosts. If two concurrent runs select different hosts of one role, at least one run therefore sees the other
+    /// run's locks.
     pub(super) fn put_on_standby(&mut self, host: usize) {
         self.queue.retain(|queued| *queued != host);
         self.set_status(host, Status::Standby);
@@ -156,10 +156,10 @@ impl Coordinator {
                 self.set_status(host, Status::Queued);
                 self.queue.push_back(host);
             }
-            // None of these messages changes the host's status. A `Waiting` with an outdated count was sent while a
-            // message was in transit, and that message wakes the host. A `Waiting` or `Yield` from a host without a
-            // slot means that the host was stopped, and the host needs no slot to end its run. A host that reboots or
-            // confirms its changes still counts as working, so that it keeps its turn.
+            // None of these messages changes the host's status. If `Waiting` has an outdated count, a message is
+            // already on its way to the host and will wake it. If a host without a slot sends `Waiting` or `Yield`, it
+            // was stopped and can end its run without a slot. A host that reboots or confirms its changes still counts
+            // as working, so that it keeps its turn.
             HostMessage::Waiting { .. }
             | HostMessage::Yield
             | HostMessage::Detach

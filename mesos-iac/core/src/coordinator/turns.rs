@@ -353,8 +353,8 @@ impl TurnScheduler {
             .pause_after
             .is_some_and(|batches| self.started_batches >= batches);
         let mut members = state.groups.iter().flat_map(|group| &group.members);
-        // If the run is paused and no host has failed, tell the waiting hosts that the run is paused. Do not tell them
-        // that an update is incomplete, because that is only a consequence of the pause.
+        // If the run is paused and no host has failed, give the pause as the reason for the denial. A preceding update
+        // may be incomplete too, but only because of the pause.
         let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
         for host in state.requesters() {
             let reason = state
@@ -392,8 +392,8 @@ impl TurnScheduler {
             return is_in_place;
         }
         let (is_open, is_healthy) = (state.status(member).is_open, state.is_healthy(member));
-        // An unfinished turn is a reason for a new drain only if the member is also unhealthy or stopped. A healthy
-        // member may have been updated with `--no-rolling` in the meantime, and be serving correctly.
+        // If a member has an unfinished turn, start a new drain only if the member is also unhealthy or stopped. A
+        // healthy member may be serving correctly, because a run with `--no-rolling` may have updated it since.
         let is_broken = is_open && matches!(state.status(member).health, Health::Unhealthy | Health::Stopped);
         let has_turn = self
             .batch

@@ -5,10 +5,10 @@ use crate::model::exchange::{CoordinatorMessage, Phase, Reading, ValueId};
 use crate::words::HostName;
 use std::collections::BTreeMap;
 
-/// Map from each value that one host produces, identified by phase and key, to the hosts that wait for the value.
+/// Hosts that wait for the values of one producer, by the phase and key of each value.
 type Consumers = BTreeMap<(Phase, String), Vec<HostName>>;
 
-/// Map from each producing host to the values that it has not sent yet, and to the hosts that wait for those values.
+/// Values that have not been sent yet, by producing host. Each value lists the hosts that wait for it.
 #[derive(Debug, Default)]
 pub(super) struct ValueRelay(BTreeMap<HostName, Consumers>);
 

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Maximum number of bytes captured from each of standard output and standard error.
+/// Maximum number of bytes captured per stream (standard output or standard error).
 const MAX_OUTPUT: usize = 1024 * 1024;
 
 /// Extra time to wait for a command that has timed out. Covers the five seconds until SIGKILL, plus the delay of a slow
@@ -53,7 +53,7 @@ pub(crate) fn run_command_with(
     capture_command(tasks, command, options, access, time_out, MAX_OUTPUT)
 }
 
-/// Does the same as [`run_command_with`], but keeps up to `max_output` bytes each of standard output and standard error.
+/// Does the same as [`run_command_with`], but captures up to `max_output` bytes per output stream.
 pub(crate) fn capture_command(
     tasks: Vec<HostTask>,
     command: &CommandLine,

@@ -18,7 +18,8 @@ use serde_json::json;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-/// Runs `deploy`: updates apps and jobs through the APIs of their schedulers. Hosts of the cluster send the requests.
+/// Runs `deploy`: updates apps and jobs through the APIs of their schedulers. The API requests are sent from the
+/// cluster's hosts.
 pub(in super::super) fn deploy(
     session: &Session<'_>,
     target: &TargetArguments,
@@ -170,8 +171,7 @@ impl DeployRun<'_> {
         }
         if !prune && !removed.is_empty() {
             self.print_removed(&candidate.catalog.host, &removed)?;
-            // A workload that still runs after its removal from the definition counts as a difference, even without
-            // `--prune`.
+            // If a workload was removed from the definition but still runs, report a difference, even without `--prune`.
             verdict.add(Grade::Changed);
         }
         Ok(())

@@ -16,7 +16,7 @@ use std::process::ExitCode;
 
 /// Runs `forget`: stops managing orphaned resources without removing them from the hosts.
 ///
-/// Queries all hosts first, and changes nothing unless each resource is orphaned on at least one host.
+/// Queries all hosts first. Makes changes only if each given resource is orphaned on at least one host.
 pub(in super::super) fn forget(
     session: &Session<'_>,
     target: &TargetArguments,

@@ -96,7 +96,7 @@ pub(in super::super) fn lab(
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns the selected hosts. An exact name also matches a lab host that is no longer in the definition.
+/// Returns the selected hosts. A lab host that was removed from the definition can still be selected by its exact name.
 fn select_in_lab(lab: &Lab, cluster: &Cluster, patterns: &HostPatterns) -> Result<Vec<HostName>, CliError> {
     let existing: Vec<HostName> = lab.hosts()?.into_iter().map(|host| host.name).collect();
     if patterns.hosts.is_empty() {

@@ -83,7 +83,7 @@ pub(in super::super) fn launch(
             change.write_files()?;
             for name in change.files.keys() {
                 let path = change.request.directory.join(name).display().to_string();
-                print(
+                print_event(
                     terminal,
                     &format!("wrote {path}"),
                     json!({ "event": "wrote", "path": path }),
@@ -122,7 +122,7 @@ pub(in super::super) fn terminate(
         .transpose()?;
     let Some(mut store) = store.filter(|store| !store.records.is_empty()) else {
         let text = format!("no launched machines in {}", parent.join(cluster.name()).display());
-        print(terminal, &text, json!({ "event": "unchanged" }))?;
+        print_event(terminal, &text, json!({ "event": "unchanged" }))?;
         return Ok(ExitCode::SUCCESS);
     };
     let hosts = select_machines(&store, arguments.hosts.as_deref().or(arguments.limit.as_deref()))?;
@@ -179,7 +179,7 @@ fn desired_machines(
         .collect()
 }
 
-/// Returns the launched machines that match the patterns, including those that are no longer defined.
+/// Returns the launched machines that match the patterns, even if a machine is no longer in the definition.
 fn select_machines(store: &Store, patterns: Option<&str>) -> Result<BTreeSet<HostName>, CliError> {
     let mut selected = BTreeSet::new();
     for text in split(patterns.unwrap_or("*")) {
@@ -203,7 +203,7 @@ fn review_changes(terminal: &Terminal<'_>, changes: &[Change<'_>], approval: &Ap
         has_changes |= !change.actions.is_empty() || !preview.is_empty();
         for line in preview {
             let event = json!({ "event": "preview", "provider": provider, "change": line });
-            print(terminal, &format!("{provider}: {line}"), event)?;
+            print_event(terminal, &format!("{provider}: {line}"), event)?;
         }
         for (action, host, summary) in &change.actions {
             let (sign, verb) = match action {
@@ -213,7 +213,7 @@ fn review_changes(terminal: &Terminal<'_>, changes: &[Change<'_>], approval: &Ap
                 Action::Forget => ('-', "forget"),
             };
             let event = json!({ "event": "planned", "provider": provider, "host": host, "action": verb });
-            print(
+            print_event(
                 terminal,
                 &format!("{sign} {verb} {host} ({provider}): {summary}"),
                 event,
@@ -221,7 +221,7 @@ fn review_changes(terminal: &Terminal<'_>, changes: &[Change<'_>], approval: &Ap
         }
     }
     if !has_changes {
-        print(
+        print_event(
             terminal,
             "no machines to create, update or destroy",
             json!({ "event": "unchanged" }),
@@ -252,14 +252,14 @@ fn apply_changes(terminal: &Terminal<'_>, changes: &[Change<'_>], store: &mut St
     for change in changes {
         let (provider, directory) = (change.provider.name(), change.request.directory.display().to_string());
         let event = json!({ "event": "applying", "provider": provider, "directory": directory });
-        print(terminal, &format!("{provider}: working in {directory}"), event)?;
+        print_event(terminal, &format!("{provider}: working in {directory}"), event)?;
         change.apply(store)?;
         let manual_step = change
             .provider
             .manual_step()
             .filter(|_| !change.request.added.is_empty());
         let event = json!({ "event": "applied", "provider": provider, "manual_step": manual_step });
-        print(
+        print_event(
             terminal,
             &format!("{provider}: {}", manual_step.unwrap_or("done")),
             event,
@@ -296,17 +296,17 @@ fn wait_for_logins(
             match outcomes.get(name) {
                 Some(Ok(key)) => {
                     let event = json!({ "event": "ready", "host": name, "connect": address, "key": key.to_string() });
-                    print(terminal, &format!("{name}  ready at {address}, host key {key}"), event)?;
+                    print_event(terminal, &format!("{name}  ready at {address}, host key {key}"), event)?;
                 }
                 Some(Err(obstacle)) if obstacle.is_final || remaining.is_zero() => {
                     verdict.add(Grade::Unreachable);
                     let (error, hint) = (&obstacle.message, &obstacle.hint);
                     let event = json!({ "event": "unreachable", "host": name, "error": error, "hint": hint });
-                    print(terminal, &format!("{name}  UNREACHABLE {error}; hint: {hint}"), event)?;
+                    print_event(terminal, &format!("{name}  UNREACHABLE {error}; hint: {hint}"), event)?;
                 }
                 Some(Err(obstacle)) if shown.insert((name, obstacle.message.clone())) => {
                     let event = json!({ "event": "waiting", "host": name, "error": obstacle.message });
-                    print(terminal, &format!("{name}  waiting: {}", obstacle.message), event)?;
+                    print_event(terminal, &format!("{name}  waiting: {}", obstacle.message), event)?;
                 }
                 _ => {}
             }
@@ -321,7 +321,7 @@ fn wait_for_logins(
 
 /// Prints one line in the selected format. Ignores a broken pipe, so that a closed output cannot end the command early
 /// with exit code 0.
-fn print(terminal: &Terminal<'_>, text: &str, event: Json) -> Result<(), CliError> {
+fn print_event(terminal: &Terminal<'_>, text: &str, event: Json) -> Result<(), CliError> {
     let written = match terminal.format {
         Format::Human => writeln!(std::io::stdout(), "{}", visible(text)),
         Format::Json => writeln!(std::io::stdout(), "{event}"),

@@ -16,14 +16,14 @@ struct RenderedFile<'s> {
     host: &'s HostName,
     file: &'s File,
     text: String,
-    /// Condition under which the file is written, if the condition depends on values observed on the host.
+    /// Condition for writing the file. Set only if the condition depends on values observed on the host.
     condition: Option<String>,
     /// Index of this variant, if the file is declared several times under mutually exclusive conditions.
     branch: usize,
 }
 
 impl<'s> RenderedFile<'s> {
-    fn all_in(catalog: &'s Catalog) -> impl Iterator<Item = Self> {
+    fn from_catalog(catalog: &'s Catalog) -> impl Iterator<Item = Self> {
         let variants = catalog
             .resources()
             .flat_map(|entry| catalog.variants(entry).into_iter().enumerate());
@@ -80,7 +80,7 @@ pub(in super::super) fn render(
 ) -> Result<ExitCode, CliError> {
     let mut files = Vec::new();
     for host in select(session, selection.limit.as_deref())? {
-        files.extend(RenderedFile::all_in(&host.catalog));
+        files.extend(RenderedFile::from_catalog(&host.catalog));
     }
     let mut workloads = Vec::new();
     // Render no workloads if `--limit` is given, because `--limit` selects hosts and workloads belong to no host.

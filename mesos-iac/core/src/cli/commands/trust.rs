@@ -56,8 +56,8 @@ pub(in super::super) fn trust(
     Ok(verdict.exit(false))
 }
 
-/// Fetches the host key at the end of a route and lets the user review it. Returns whether the host is trusted. If it
-/// is not, records the failure in `verdict`.
+/// Fetches the host key at the end of a route and lets the user review it. Returns whether the host is trusted. For an
+/// untrusted host, records the failure in `verdict`.
 fn scan_and_review_key(
     out: &mut impl Write,
     route: &Route,
