@@ -25,7 +25,7 @@ pub struct Request<'a> {
     pub target: &'a str,
     /// Value of the `Accept` header.
     pub accept: &'a str,
-    /// Name and password, separated by a colon. They are sent without waiting for a challenge.
+    /// User name and password, separated by a colon. They are sent without waiting for a challenge.
     pub credentials: Option<&'a SecretText>,
     /// JSON to send.
     pub body: Option<&'a [u8]>,
@@ -40,7 +40,7 @@ pub struct Response {
     pub status: u16,
     /// Value of the `Location` header.
     pub location: Option<String>,
-    /// Body without its chunk boundaries.
+    /// Response body, with any chunked transfer encoding removed.
     pub body: Vec<u8>,
 }
 

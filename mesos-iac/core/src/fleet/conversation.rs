@@ -127,7 +127,8 @@ impl Answers {
         Err(HostError::Lost("the agent exited before the end of the run".into()))
     }
 
-    /// Waits up to `limit` for the agent to exit, so that it can read all requests before the connection is closed.
+    /// Waits up to `limit` for the agent to exit, so that the agent can read all requests before the connection is
+    /// closed.
     pub(super) async fn wait_for_exit(&mut self, limit: Duration) {
         let end = async { while matches!(self.read_more().await, Ok(1..)) {} };
         // Ignore a timeout: the run is complete even if the agent does not exit in time.
@@ -185,7 +186,7 @@ pub(super) async fn send(channel_stdin: &mut (impl tokio::io::AsyncWrite + Unpin
     }
 }
 
-/// Returns standard error, exit code and transport error of a command that did not start an agent.
+/// Returns the standard error, the exit code and the transport error of a command that failed to start an agent.
 pub(super) async fn capture_failure(
     channel: Channel,
 ) -> (String, Option<u32>, Option<crate::transport::TransportError>) {

@@ -23,11 +23,11 @@ pub enum HostError {
         /// Next step for the user.
         hint: Option<String>,
     },
-    /// The password was rejected by `sudo` on the named host. The password is not sent to further hosts, unless another
-    /// host has already accepted it.
+    /// The password was rejected by `sudo` on the named host. Unless another host has already accepted the password, it
+    /// is not sent to any further host.
     #[error("cannot become root: sudo on {0} rejected the password")]
     PasswordRejected(HostName),
-    /// A login with a sudo password failed to become root, for a reason other than a wrong password.
+    /// A login that uses a sudo password could not become root, for a reason other than a wrong password.
     #[error("cannot become root: {why}")]
     NotRoot {
         /// Description of the problem, followed by the host's output.
@@ -68,7 +68,7 @@ pub enum HostError {
     /// The run stopped after a failure on another host, before it reached this host.
     #[error("not started: the run stopped after a failure on {0}")]
     StoppedAfter(HostName),
-    /// A command did not end after its timeout.
+    /// A command was still running after its timeout had expired.
     #[error("cannot stop the command, which timed out after {0}: it may still be running")]
     NotEnded(HumanDuration),
     /// A request could not be encoded.

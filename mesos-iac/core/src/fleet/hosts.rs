@@ -239,7 +239,8 @@ struct HostRun<'a> {
     events: &'a Sender<FleetEvent>,
     relay: &'a Relay,
     sent: &'a Rc<SentBytes>,
-    /// Notified when the host asks the controller to test a new connection, in order to confirm the changes of its turn.
+    /// Notified when the host asks the controller to test a new connection. A successful test confirms the changes that
+    /// the host made in its turn.
     test_request: &'a Notify,
     /// True if the run has produced events that the controller must acknowledge. Without an acknowledgement, the host
     /// stores these events for the next run.
@@ -312,7 +313,8 @@ impl<'a> HostRun<'a> {
         let mut requests = Cow::Borrowed(self.task.requests.as_slice());
         let (mut is_uploaded, mut has_switched) = (false, false);
         loop {
-            // Check for a stop once more before the agent starts, while the host is still untouched.
+            // Check once more whether the run was stopped. The agent has not started yet, so the host is still
+            // untouched.
             if self.suspensions == 0 {
                 self.options.stop.check()?;
             }
@@ -544,8 +546,8 @@ async fn send_requests(
     let mut has_stopped = false;
     loop {
         let (request, is_last) = tokio::select! {
-            // Poll the branches in order, so that the host receives a stop before any message that the stop caused. For
-            // example, the host must not start a turn that another host gave up because of the stop.
+            // Poll the branches in order, so that the host receives a stop request before any message that results from
+            // the stop. Otherwise, the host could start a turn that only became free because another host stopped.
             biased;
             () = tokio::time::sleep(HEARTBEAT_INTERVAL) => (Request::Heartbeat, false),
             () = stop.stopping(), if !has_stopped => (Request::Stop, false),

@@ -31,8 +31,8 @@ struct MirrorHost {
 }
 
 impl Mirrors {
-    /// Finds the mirrors in catalogs, and checks each directory from which a host may request packages against its lock
-    /// file.
+    /// Finds the mirrors in the catalogs. For each directory from which a host may request packages, checks that the
+    /// contents match the directory's lock file.
     pub(crate) fn prepare<'c>(catalogs: impl Iterator<Item = &'c Catalog>) -> Result<Self, DirectoryError> {
         let (mut all, mut verified) = (Self::default(), Vec::new());
         for catalog in catalogs {
@@ -56,7 +56,7 @@ impl Mirrors {
         Ok(all)
     }
 
-    /// Returns the mirror servers that a host uses and that are part of this run.
+    /// Returns the mirror servers that a host uses. Omits servers that are not part of this run.
     pub(super) fn servers(&self, host: &HostName) -> impl Iterator<Item = &HostName> {
         let servers = self.hosts.get(host).into_iter().flat_map(|host| &host.servers);
         servers.filter(|server| self.hosts.contains_key(*server))
@@ -65,8 +65,8 @@ impl Mirrors {
     /// Returns whether an event from a mirror server means that its client hosts may start. Clients start as soon as
     /// the server listens, because the rest of the server's run may depend on its clients.
     ///
-    /// With `--fail-fast`, the clients of a failed server keep waiting until its run ends. The failure then stops the
-    /// whole run, so these clients never start.
+    /// With `--fail-fast`, the clients of a failed server keep waiting until the server's run ends. The failure then
+    /// stops the whole run, so these clients never start.
     pub(super) fn releases_clients(event: &Event, stop: &Stop) -> bool {
         let Event::ResourceFinished { id, outcome, .. } = event else {
             return false;

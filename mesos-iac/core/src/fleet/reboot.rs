@@ -41,8 +41,8 @@ impl<'a> HostReboot<'a, '_> {
         if self.options.stop.is_stopping() {
             return Err("cannot reboot: the run was stopped".into());
         }
-        // Reboot only if the boot ID is still that of the suspended run. This prevents a second reboot, and a reboot of
-        // another machine behind the same address.
+        // Reboot only if the boot ID has not changed since the run was suspended. This avoids rebooting the host twice,
+        // or rebooting a different machine that has the same address.
         let boot = quote(&self.suspension.boot);
         let script = format!(
             "[ \"$(cat {BOOT_ID})\" = {boot} ] || exit 0; PATH=$PATH:/usr/sbin:/sbin; \
@@ -69,14 +69,15 @@ impl<'a> HostReboot<'a, '_> {
         result.map_err(|_| HostError::Rebooting(format!("timed out after {limit}; last answer: {last_answer}")))?
     }
 
-    /// Returns whether the host is the machine that runs this program. Also detects this if the connection uses SSH.
+    /// Returns whether the host is the machine that runs this program. The machine is recognized even if the program
+    /// connects to it over SSH.
     fn is_own_machine(&self) -> bool {
         self.access.local.as_ref() == Some(&self.task.host)
             || std::fs::read_to_string(BOOT_ID).is_ok_and(|own| own.trim() == self.suspension.boot)
     }
 
-    /// Returns whether the host has begun to shut down. `systemctl reboot` can report a failure despite a successful
-    /// start, because the shutdown closes its D-Bus connection.
+    /// Returns whether the host has begun to shut down. `systemctl reboot` can report a failure even though the reboot
+    /// has started, because the shutdown closes its D-Bus connection.
     async fn is_going_down(&self, login: &Login<'_>) -> bool {
         !self
             .read_boot_state(login)

@@ -37,8 +37,8 @@ pub(super) struct Relay {
 }
 
 enum Mailbox {
-    /// The agent has not started yet, so its messages are buffered. Messages sent right away would be lost if the first
-    /// start fails because the host lacks the agent.
+    /// The agent has not started yet, so messages for it are buffered. The first attempt to start the agent fails if it
+    /// is not installed, and any messages sent during that attempt would be lost.
     Closed(Vec<CoordinatorMessage>),
     Open(mpsc::UnboundedSender<CoordinatorMessage>),
 }
@@ -94,8 +94,8 @@ impl Relay {
         self.mailboxes.borrow_mut()[host].put(vec![message]);
     }
 
-    /// Sends `Detached` as the last message to the current agent of a host, which is about to reboot. Later messages
-    /// are buffered for the agent that starts after the reboot.
+    /// Sends `Detached` as the last message to the current agent before its host reboots. Later messages are buffered
+    /// for the agent that starts after the reboot.
     pub(super) fn detach(&self, host: usize) {
         let mut previous = std::mem::replace(&mut self.mailboxes.borrow_mut()[host], Mailbox::Closed(Vec::new()));
         previous.put(vec![CoordinatorMessage::Detached]);

@@ -10,7 +10,7 @@ use crate::words::{HostName, SecretSource, SecretText};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Plans or applies catalogs in directories below `directory`, one at a time, and emits the same events as a run
+/// Plans or applies the catalogs one at a time, each in a sandbox below `directory`. Emits the same events as a run
 /// over SSH. Needs neither hosts nor root privileges.
 pub fn run_sandboxes(
     catalogs: &[Catalog],

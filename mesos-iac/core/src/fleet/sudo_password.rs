@@ -1,8 +1,8 @@
 //! Answers the password prompt of `sudo`.
 //!
 //! `sudo` and the script that it starts share one standard input. The password is therefore sent only after the prompt,
-//! and the script's input only after the script has reported its start. This way, the script never reads the password,
-//! and `sudo` never reads the script's input.
+//! and the script's input is sent only after the script has reported its start. This way, the script never reads the
+//! password, and `sudo` never reads the script's input.
 
 use super::bootstrap::{IS_ROOT, PROMPT};
 use super::conversation::{capture_failure, find, last_lines, send};
@@ -43,7 +43,7 @@ enum Attempt {
 }
 
 /// The next event on standard error: `sudo` prompts, the script starts as root, or the stream ends.
-enum Response {
+enum SudoResponse {
     Prompt,
     IsRoot,
     Ended,
@@ -74,7 +74,7 @@ impl SudoPassword {
     ) -> Result<Channel, HostError> {
         let mut output = Vec::new();
         let mut response = read_response(&mut channel, &mut output, timeout).await?;
-        if matches!(response, Response::Prompt) {
+        if matches!(response, SudoResponse::Prompt) {
             let attempt = self.first_attempt.lock().await;
             if let Attempt::RejectedBy(other) = &*attempt {
                 return Err(HostError::PasswordRejected(other.clone()));
@@ -89,11 +89,11 @@ impl SudoPassword {
             send(&mut channel.stdin, &[self.text.expose(), b"\n"].concat()).await;
             response = read_response(&mut channel, &mut output, timeout).await?;
             let outcome = match response {
-                Response::IsRoot => Attempt::Accepted,
+                SudoResponse::IsRoot => Attempt::Accepted,
                 _ if NON_PASSWORD_ERRORS.iter().any(|cause| find(&output, cause).is_some()) => Attempt::Pending,
-                // If `sudo` asks again, it has rejected the password. The same holds if its output ends, because with
-                // `passwd_tries=1`, `sudo` exits instead of asking again.
-                Response::Prompt | Response::Ended => Attempt::RejectedBy(host.clone()),
+                // After a wrong password, `sudo` asks again, or exits if `passwd_tries=1` is set. So both a second
+                // prompt and the end of the output mean that the password was rejected.
+                SudoResponse::Prompt | SudoResponse::Ended => Attempt::RejectedBy(host.clone()),
             };
             let is_rejected = matches!(outcome, Attempt::RejectedBy(_));
             if let Some(attempt) = &mut first_attempt {
@@ -103,7 +103,7 @@ impl SudoPassword {
                 return Err(HostError::PasswordRejected(host.clone()));
             }
         }
-        if matches!(response, Response::IsRoot) {
+        if matches!(response, SudoResponse::IsRoot) {
             channel.stderr = Box::pin(Cursor::new(output).chain(channel.stderr));
             return Ok(channel);
         }
@@ -116,18 +116,22 @@ impl SudoPassword {
 
 /// Reads standard error until `sudo` asks for the password, the script starts, or the stream ends.
 ///
-/// Collects error messages in `output`, without the password prompt. Messages from before the start of the script are
-/// discarded when it starts.
-async fn read_response(channel: &mut Channel, output: &mut Vec<u8>, timeout: Duration) -> Result<Response, HostError> {
+/// Collects error messages in `output`, without the password prompt. When the script starts, the messages collected so
+/// far are discarded.
+async fn read_response(
+    channel: &mut Channel,
+    output: &mut Vec<u8>,
+    timeout: Duration,
+) -> Result<SudoResponse, HostError> {
     let mut chunk = [0; 1024];
     loop {
         if let Some(index) = find(output, IS_ROOT) {
             output.drain(..index + IS_ROOT.len());
-            return Ok(Response::IsRoot);
+            return Ok(SudoResponse::IsRoot);
         }
         if let Some(index) = find(output, PROMPT) {
             output.drain(index..index + PROMPT.len());
-            return Ok(Response::Prompt);
+            return Ok(SudoResponse::Prompt);
         }
         if output.len() > MAX_OUTPUT {
             return Err(HostError::Garbage(format!(
@@ -136,7 +140,7 @@ async fn read_response(channel: &mut Channel, output: &mut Vec<u8>, timeout: Dur
         }
         match tokio::time::timeout(timeout, channel.stderr.read(&mut chunk)).await {
             Ok(Ok(length @ 1..)) => output.extend_from_slice(&chunk[..length]),
-            Ok(_) => return Ok(Response::Ended),
+            Ok(_) => return Ok(SudoResponse::Ended),
             Err(_) => {
                 return Err(not_root_error(
                     &format!("timed out after {}", HumanDuration(timeout)),
@@ -166,7 +170,7 @@ mod tests {
     use crate::transport::{exec_locally, run_on_ssh_thread};
 
     const ASK: &str = "printf mesos-iac%%password: >&2; read -r password || exit";
-    const START: &str = "printf 'mesos-iac is root\\nlater' >&2; cat";
+    const FAKE_ROOT_SCRIPT: &str = "printf 'mesos-iac is root\\nlater' >&2; cat";
 
     fn password(text: &str) -> Result<SudoPassword, String> {
         SudoPassword::new(SecretText::new(text.into()))
@@ -192,8 +196,8 @@ mod tests {
     fn script_never_reads_the_password() {
         let password = password("a b").unwrap();
         run_on_ssh_thread(async || {
-            assert_eq!(fake_sudo(&password, "a", START).await, "input later");
-            let asking = format!("echo lecture >&2; {ASK}; [ \"$password\" = 'a b' ] || exit; {START}");
+            assert_eq!(fake_sudo(&password, "a", FAKE_ROOT_SCRIPT).await, "input later");
+            let asking = format!("echo lecture >&2; {ASK}; [ \"$password\" = 'a b' ] || exit; {FAKE_ROOT_SCRIPT}");
             assert_eq!(fake_sudo(&password, "a", &asking).await, "input later");
         })
         .unwrap();
@@ -222,7 +226,7 @@ mod tests {
             )
             .await;
             assert!(
-                fake_sudo(&password, "b", &format!("{ASK}; {START}"))
+                fake_sudo(&password, "b", &format!("{ASK}; {FAKE_ROOT_SCRIPT}"))
                     .await
                     .contains("on a rejected")
             );
@@ -233,7 +237,7 @@ mod tests {
     #[test]
     fn accepted_password_survives_a_later_rejection() {
         let password = password("right").unwrap();
-        let (accepts, rejects) = (format!("{ASK}; {START}"), format!("{ASK}; {ASK}"));
+        let (accepts, rejects) = (format!("{ASK}; {FAKE_ROOT_SCRIPT}"), format!("{ASK}; {ASK}"));
         run_on_ssh_thread(async || {
             assert_eq!(fake_sudo(&password, "a", &accepts).await, "input later");
             assert!(fake_sudo(&password, "b", &rejects).await.contains("on b rejected"));

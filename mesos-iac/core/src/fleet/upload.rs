@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// Maximum number of bytes kept from each of standard output and standard error.
+/// Maximum number of bytes to keep per stream (standard output and standard error).
 const MAX_OUTPUT: usize = 4096;
 
 /// Sends an agent to the upload script on a host, and waits until it is installed.
@@ -50,7 +50,8 @@ pub(super) async fn upload(channel: Channel, compressed: &[u8], response_timeout
     )))
 }
 
-/// Reads the output of the script without its progress reports. Returns `None` if the file stops growing.
+/// Returns the output of the upload script, with the progress reports removed. Returns `None` if the uploaded file
+/// stops growing.
 async fn read_script_output(mut stdout: impl AsyncRead + Unpin, response_timeout: Duration) -> Option<Vec<u8>> {
     let (mut output, mut line, mut chunk) = (Vec::new(), Vec::new(), [0; 1024]);
     let (mut size, mut last_progress) = (0, Instant::now());

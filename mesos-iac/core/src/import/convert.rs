@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 #[derive(Clone)]
 pub(super) struct Converted {
     pub(super) value: Value,
-    /// Explanation for a warning, if Ansible would interpret the imported text as something other than `value`.
+    /// Text of a warning. Set if Ansible would interpret the imported text as something other than `value`.
     pub(super) difference: Option<String>,
 }
 

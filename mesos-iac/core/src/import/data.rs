@@ -101,8 +101,8 @@ impl Data {
         })
     }
 
-    /// Describes the part of the value that cannot be assigned to an attribute, as either `a Jinja template` or
-    /// `an encrypted value`. Returns `None` if the value has no such part.
+    /// Returns `a Jinja template` or `an encrypted value` if the value contains either, because neither can be assigned
+    /// to an attribute. Returns `None` otherwise.
     #[must_use]
     pub fn unsupported(&self) -> Option<&'static str> {
         self.find_leaf(&|leaf| match leaf {

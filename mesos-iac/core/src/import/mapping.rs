@@ -30,7 +30,7 @@ pub(super) struct Section<'a> {
 
 /// Policy for an imported variable that is not mapped to an attribute.
 pub(super) enum Usage {
-    /// The variable needs an attribute, so the missing mapping is reported as an error.
+    /// The variable must be mapped to an attribute, so a missing mapping is an error.
     Attribute,
     /// The variable is accepted without a mapping, because the importer has built-in support for the variable, or
     /// because the variable has no effect on a run.
@@ -42,8 +42,8 @@ pub(super) enum Usage {
 /// A mapping of imported variables to attributes.
 ///
 /// A variable sets the attribute with the same name, unless [`Mapping::named`] selects another attribute. A variable
-/// without an attribute is an error, and so is a host that is not in the cluster, unless the mapping ignores that
-/// variable or host.
+/// without an attribute is an error, and so is a host that is not in the cluster. To avoid these errors, ignore the
+/// variable or the host.
 #[derive(Debug, Clone)]
 #[must_use = "a mapping has no effect until `.apply_to(cluster)` is called"]
 pub struct Mapping<'a> {
@@ -229,8 +229,8 @@ impl<'a> Import<'a> {
         }
     }
 
-    /// Warns if the mapping names a variable that no imported file sets. Without this warning, a misspelled name would
-    /// go unnoticed when `.ignore(["*"])` skips the real variable.
+    /// Warns if the mapping names a variable that no imported file sets. The name is probably misspelled, and with
+    /// `.ignore(["*"])`, the intended variable would be skipped silently.
     fn warn_about_unknown_variables(&mut self) {
         let variables = self.mapping.sections.iter().flat_map(|section| &section.variables);
         let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect();

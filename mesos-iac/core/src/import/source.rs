@@ -112,7 +112,8 @@ pub(super) fn report(problems: &mut Problems, problem: Problem) {
     problems.push(problem_or_limit_notice(problems, problem));
 }
 
-/// Returns `problem`, or a notice that further problems are omitted if `earlier` has reached `MAX_PROBLEMS`.
+/// Returns `problem`. If `earlier` has already reached `MAX_PROBLEMS`, instead returns a notice that further problems
+/// are omitted.
 fn problem_or_limit_notice(earlier: &Problems, problem: Problem) -> Problem {
     match earlier.len() < MAX_PROBLEMS {
         true => problem,
@@ -123,7 +124,7 @@ fn problem_or_limit_notice(earlier: &Problems, problem: Problem) -> Problem {
     }
 }
 
-/// Creates a host named `name`, and records the line `at` of an imported file as its place of declaration.
+/// Creates a host named `name`, and records that it is declared at the location `at` in an imported file.
 pub(super) fn declare_host(name: &str, at: &Location) -> Result<Host, Problem> {
     match HostName::new(name) {
         Ok(name) => Ok(Host::new(name, at.clone())),

@@ -23,7 +23,7 @@ const OWNING_GROUP: Qualifier = (0x04, NO_ID);
 const GROUP_TAG: u16 = 0x08;
 const MASK: Qualifier = (0x10, NO_ID);
 const OTHERS: Qualifier = (0x20, NO_ID);
-const LETTERS: [(char, u16); 3] = [('r', 4), ('w', 2), ('x', 1)];
+const PERMISSION_LETTERS: [(char, u16); 3] = [('r', 4), ('w', 2), ('x', 1)];
 
 /// An entry of a POSIX access control list; see [`acl()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -72,7 +72,7 @@ pub struct AclBuilder {
 ///
 /// The entry uses the syntax of `setfacl`, but the host does not need that program. The path must exist, and a link is
 /// followed. Existing files in a directory are not changed. New files inherit the default entries of their directory,
-/// so declare the files `.after(…)` these entries. Sandboxes report the result as unknown.
+/// so use `.after(…)` to order the files after these entries. Sandboxes report the result as unknown.
 ///
 /// The permissions are `r`, `w` and `x`. The conditional `X` of `setfacl` is not supported.
 ///
@@ -80,8 +80,9 @@ pub struct AclBuilder {
 /// gains only the permissions that the entry needs. `check` rejects a `file` or `directory` whose mode would remove
 /// these permissions from the mask.
 ///
-/// New files ignore the umask while their directory has default entries. Removing the last named default entry also
-/// removes the other default entries, if they only repeat the mode of the directory.
+/// New files ignore the umask while their directory has default entries. When the last default entry for a named user
+/// or group is removed, the remaining default entries are removed too, provided that they only repeat the mode of the
+/// directory.
 pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
     AclBuilder {
         path: path.into(),
@@ -122,7 +123,9 @@ impl AclBuilder {
         if letters.contains(|c| !"rwx-".contains(c)) {
             return Err(invalid("permissions from `rwx-`"));
         }
-        let granted = LETTERS.iter().filter(|(letter, _)| letters.contains(*letter));
+        let granted = PERMISSION_LETTERS
+            .iter()
+            .filter(|(letter, _)| letters.contains(*letter));
         let path = AbsPath::new(&self.path)?;
         Ok(Acl {
             key: format!("{path}: {}{word}:{name}", if is_default { "default:" } else { "" }),
@@ -149,7 +152,7 @@ impl Declare for AclBuilder {
 
 fn format_permissions(permissions: Option<u16>) -> Option<String> {
     permissions.map(|bits| {
-        let letters = LETTERS.iter();
+        let letters = PERMISSION_LETTERS.iter();
         letters
             .map(|(letter, bit)| if bits & bit == 0 { '-' } else { *letter })
             .collect()
@@ -223,8 +226,8 @@ impl Acl {
         Ok(id.or_else(|| name.parse().ok()).map(|id| (tag, id)))
     }
 
-    /// Returns the ACL of the path and `true`. If the path has no ACL yet, returns the entries that correspond to its
-    /// mode, and `false`.
+    /// Returns the entries of the path's ACL, and whether that ACL exists. If the path has no ACL yet, the entries are
+    /// derived from its mode.
     fn read_list(&self, system: &dyn ReadSystem) -> Result<(List, bool)> {
         let entry = system.entry(&system.resolve(&self.path)?)?;
         let entry = entry.ok_or_else(|| missing(&self.path, system))?;
@@ -240,7 +243,7 @@ impl Acl {
         Ok((self.base_entries(system)?, false))
     }
 
-    /// Returns the entries for the owner, the owning group and others that correspond to the mode of the path.
+    /// Converts the mode of the path to three ACL entries: for the owner, for the owning group and for others.
     fn base_entries(&self, system: &dyn ReadSystem) -> Result<List> {
         let mode = system.entry(&system.resolve(&self.path)?)?.and_then(|entry| entry.mode);
         let bits = |shift: u32| u16::from(mode.map_or(0, |mode| mode.bits() >> shift & 7).to_le_bytes()[0]);
@@ -289,15 +292,16 @@ impl Converge for Acl {
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         // Several resources may change the same list in parallel. The lock keeps them from overwriting each other's
         // entries.
-        static CHANGING: Mutex<()> = Mutex::new(());
-        let _changing = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
+        static UPDATE_LOCK: Mutex<()> = Mutex::new(());
+        let _guard = UPDATE_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut list, _) = self.read_list(system)?;
         let qualifier = self.qualifier(system)?.ok_or_else(|| SystemError::Missing {
             what: if self.class == Class::User { "user" } else { "group" }.to_owned(),
             name: self.name.clone().unwrap_or_default(),
         })?;
         update_entry(&mut list, qualifier, self.permissions);
-        // Remove a default list that only repeats the mode, because new files ignore the umask while the list exists.
+        // New files ignore the umask as long as their directory has a default list. So remove the list if it only
+        // repeats the directory's mode.
         let is_obsolete = self.is_default && self.permissions.is_none() && list == self.base_entries(system)?;
         let value = (!is_obsolete).then(|| encode(&list));
         Ok(system.set_extended_attribute(&self.path, self.attribute_name(), value.as_deref())?)

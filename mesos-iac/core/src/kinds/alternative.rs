@@ -167,8 +167,9 @@ struct Choice {
 }
 
 impl Group {
-    /// Parses the file of a group. Its lines are the mode, the generic link, and the name and link of each follower.
-    /// After an empty line, each alternative has lines for its path, its priority and the target of each follower.
+    /// Parses the file that describes a group. The file starts with the mode, the generic link, and the name and link
+    /// of each follower, one value per line. The alternatives follow after an empty line. Each alternative lists its
+    /// path, its priority and the target of each follower.
     fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         let (is_manual, link) = (lines.next()? == "manual", lines.next()?.to_owned());
@@ -243,8 +244,8 @@ impl Alternative {
         }
     }
 
-    /// Registers the path as an alternative. An existing registration keeps the priority and the followers that the
-    /// definition does not set.
+    /// Registers the path as an alternative. If the path is already registered, keeps its priority and followers unless
+    /// the definition overrides them.
     fn register(&self, system: &dyn System, link: &AbsPath) -> Result<()> {
         let old = self.read_group(system)?.choices.remove(self.path.as_str());
         let priority = self.priority.or(old.as_ref().map(|old| old.priority));
@@ -282,7 +283,7 @@ impl Converge for Alternative {
             (State::Absent | State::Unselected, _) => {}
             (_, Some(choice)) => self.compare_registration(&mut diff, &group, choice),
             (_, None) if self.link.is_some() => diff.push(REGISTERED, Shown::Absent, path),
-            // The packages of a simulated host register no alternatives, so an unknown path is not an error there.
+            // On a simulated host, packages register no alternatives, so an unregistered path is not an error.
             (_, None) if system.is_simulated() && group.choices.is_empty() => {}
             (_, None) => {
                 let known: Vec<&str> = group.choices.keys().map(String::as_str).collect();

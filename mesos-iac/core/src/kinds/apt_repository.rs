@@ -17,7 +17,7 @@ use std::fmt::Write as _;
 const KEYRINGS: &str = "/etc/apt/keyrings";
 
 /// Name of the diff property for the package lists that apt downloads from the repository.
-const LISTS: &str = "lists";
+const LISTS_PROPERTY: &str = "lists";
 
 /// An apt repository with its signing key and package lists; see [`apt_repository()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -27,12 +27,12 @@ pub struct AptRepository {
     name: String,
     present: bool,
     sources: File,
-    /// The file for the signing key, if the definition contains the key. If the repository must be absent, the list has
-    /// both possible key files (`.asc` and `.gpg`), so that they are removed.
+    /// The file for the signing key, if the definition contains the key. If the repository must be absent, this field
+    /// lists both possible key files (`.asc` and `.gpg`) for removal.
     keys: Vec<File>,
     /// The key file that another resource or package provides.
     signed_by: Option<AbsPath>,
-    /// Prefixes of the file names under which apt stores the package lists of the repository.
+    /// File name prefixes that apt uses for the repository's package lists.
     lists: Vec<String>,
 }
 
@@ -109,7 +109,7 @@ pub fn apt_repository(name: impl Into<String>) -> AptRepositoryBuilder {
     }
 }
 
-/// Defines a builder method that checks that its argument is a single word, and appends it to the field `$list`.
+/// Defines a builder method that appends its argument to the field `$list`. The argument must be a single word.
 macro_rules! word_method {
     ($(#[$doc:meta])* $method:ident, $list:ident, $label:literal) => {
         $(#[$doc])*
@@ -233,7 +233,7 @@ impl AptRepositoryBuilder {
     }
 }
 
-/// Returns the prefix of the file names under which apt stores the package lists of a suite in `/var/lib/apt/lists`.
+/// Returns the file name prefix that apt uses for a suite's package lists in `/var/lib/apt/lists`.
 /// The prefix is the URI of the suite without scheme and credentials, with `_` instead of `/`.
 fn list_prefix(uri: &str, suite: &str) -> String {
     let location = match uri.split_once("://") {
@@ -398,7 +398,7 @@ impl Converge for AptRepository {
             } else {
                 Shown::from("outdated")
             };
-            diff.push(LISTS, current, "up to date");
+            diff.push(LISTS_PROPERTY, current, "up to date");
         }
         if self.present {
             let text = self.sources.bytes(system)?;

@@ -19,10 +19,11 @@ struct Source {
     options: BTreeMap<String, String>,
 }
 
-/// Checks that apt will accept the source file `own`, with the content `text`, alongside the host's other source files.
+/// Checks that the source file `own` does not conflict with the host's other source files. `text` is the content of
+/// `own`.
 ///
 /// # Errors
-/// Another file configures the same repository with another key or option.
+/// Another file configures the same repository with a different key or different options.
 pub(super) fn check_others(system: &dyn ReadSystem, own: &AbsPath, text: &str) -> Result<()> {
     let directory = AbsPath::new(DIRECTORY)?;
     let mut files = vec![(AbsPath::new("/etc/apt/sources.list")?, None)];

@@ -61,10 +61,10 @@ pub struct ArchiveFilesBuilder {
 /// The name identifies the resource, so several archives can share a directory. Use [`archive`](super::archive()) if
 /// the directory belongs to one archive.
 ///
-/// The archive is unpacked to `/var/cache/mesos-iac-archives/NAME`, and its files are copied from there as by
-/// [`copy`](super::copy()). Every run compares the copies with the unpacked files and repairs any differences. Existing
-/// directories keep their owner, group and mode. Nothing is ever removed: neither files that a newer archive lacks, nor
-/// the files of an orphaned resource. Sandboxes report the result as unknown.
+/// The archive is unpacked to `/var/cache/mesos-iac-archives/NAME`, and its files are copied from there, in the same
+/// way as with [`copy`](super::copy()). Every run compares the copies with the unpacked files and repairs any
+/// differences. Existing directories keep their owner, group and mode. Nothing is ever removed: neither files that a
+/// newer archive lacks, nor the files of an orphaned resource. Sandboxes report the result as unknown.
 pub fn archive_files(name: impl Into<String>) -> ArchiveFilesBuilder {
     ArchiveFilesBuilder {
         name: name.into(),

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 /// Patterns of the file names that are never fragments: hidden files, and the leftovers of editors and package
 /// managers.
-const IGNORED: &str = ".* *~ *.bak *.dpkg-* *.ucf-* *.rpmnew *.rpmsave *.rpmorig";
+const IGNORED_NAME_PATTERNS: &str = ".* *~ *.bak *.dpkg-* *.ucf-* *.rpmnew *.rpmsave *.rpmorig";
 
 /// A file that consists of the fragments in a directory; see [`assembled_file()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -57,12 +57,12 @@ pub struct AssembledFileBuilder {
 /// are followed. Directories, hidden files and leftovers such as `*~`, `*.bak`, `*.dpkg-old` and `*.rpmnew` are
 /// ignored.
 ///
-/// Resources that write or remove fragments are applied first. `--prune` removes a fragment at the end of a run, so only
-/// the next run updates the file. To avoid this delay, make the directory exclusive.
+/// Resources that write or remove fragments are applied first. `--prune` removes orphaned fragments at the end of a
+/// run, so the file is not updated until the next run. To avoid this delay, make the directory exclusive.
 ///
-/// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644, or 0600 if the
-/// directory or a fragment is not readable by all users. In that case, an existing file that all users can read
-/// is an error, unless a mode is declared. If no fragment matches, the run fails instead of emptying an existing file.
+/// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644. If the
+/// directory or a fragment is not world-readable, a new file has mode 0600 instead, and an existing world-readable file
+/// is an error unless a mode is declared. If no fragment matches, the run fails instead of emptying an existing file.
 pub fn assembled_file(path: impl Into<String>) -> AssembledFileBuilder {
     let path = path.into();
     AssembledFileBuilder {
@@ -141,7 +141,7 @@ impl Declare for AssembledFileBuilder {
 }
 
 fn is_fragment(pattern: &str, name: &str) -> bool {
-    matches(pattern, name) && !IGNORED.split(' ').any(|ignored| matches(ignored, name))
+    matches(pattern, name) && !IGNORED_NAME_PATTERNS.split(' ').any(|ignored| matches(ignored, name))
 }
 
 /// The concatenated content of the fragments, with their names.
@@ -186,7 +186,7 @@ impl AssembledFile {
         Ok(assembly)
     }
 
-    /// Fails if the file would expose private fragments, or lose its content because no fragment matches.
+    /// Fails if writing the file would expose private fragments, or would empty the file because no fragment matches.
     fn require_safe_write(&self, assembly: &Assembly, current: &[u8], system: &dyn ReadSystem) -> Result<()> {
         let (path, from) = (&self.path, &self.from);
         if assembly.names.is_empty() && !current.is_empty() && current != assembly.content {

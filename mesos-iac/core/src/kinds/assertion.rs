@@ -155,7 +155,8 @@ impl Assertion {
             if system.entry(&system.resolve(path)?)?.is_some() {
                 continue;
             }
-            // A simulated host lacks the files of the operating system, so the path may still exist on the real host.
+            // A simulated host lacks the files of the operating system, so a path that is missing here may exist on the
+            // real host.
             if system.is_simulated() {
                 return Err(Error::System(SystemError::Unknowable {
                     system: "a simulated host".into(),
@@ -190,8 +191,8 @@ impl Converge for Assertion {
         )))
     }
 
-    /// Schedules the assertion like a `wait_for` resource with a timeout of zero. A run then restarts the dependencies
-    /// that have a pending restart before it checks the assertion.
+    /// Schedules the assertion like a `wait_for` resource with a timeout of zero. As a result, a run first performs any
+    /// pending restarts of the assertion's dependencies, and then checks the assertion.
     fn step(&self) -> Option<Step> {
         Some(Step::Wait {
             timeout: Duration::ZERO,

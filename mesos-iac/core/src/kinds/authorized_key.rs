@@ -29,8 +29,8 @@ pub struct AuthorizedKeyBuilder {
 /// ```
 ///
 /// The key is a line of a `.pub` file. If the same key exists with other options or another comment, its line is
-/// replaced. To remove all undeclared keys, use [`authorized_keys`](super::authorized_keys()), whose documentation also
-/// covers the key file.
+/// replaced. To remove all undeclared keys, use [`authorized_keys`](super::authorized_keys()). Its documentation also
+/// describes how the key file is created.
 pub fn authorized_key(user: impl Into<String>, key: impl Into<String>) -> AuthorizedKeyBuilder {
     AuthorizedKeyBuilder {
         user: user.into(),

@@ -24,8 +24,7 @@ pub struct AuthorizedKeys {
     scope: Scope,
 }
 
-/// The desired state of the key file: it contains only the declared keys, at least the declared keys, or none of the
-/// declared keys.
+/// The keys that the key file must contain: exactly the declared keys, at least the declared keys, or none of them.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(super) enum Scope {
     Exact,
@@ -132,7 +131,8 @@ impl AuthorizedKeys {
         }
     }
 
-    /// Validates the user name and the literal keys. Keys that come from observed values are not known yet.
+    /// Validates the user name and the literal keys. Skips keys that come from observed values, because those keys are
+    /// not known yet.
     pub(super) fn validated(self) -> Result<Self> {
         account_name(&self.user)?;
         let mut literal = self.lines.iter().filter(|line| placeholders(line).next().is_none());
@@ -175,8 +175,8 @@ impl AuthorizedKeys {
         let content = file.as_ref().map(|file| system.read(file)).transpose()?.flatten();
         let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
         let desired = self.desired_keys();
-        // Decode only the lines that may contain a declared key. If each single-key resource decoded the whole file,
-        // the time would be quadratic. The Base64 text of a key starts with `AAAA`.
+        // Decode only the lines that may contain a declared key. With one resource per key, decoding the whole file
+        // each time would take quadratic time. A key is recognized by its Base64 text, which starts with `AAAA`.
         let words = self.lines.iter().flat_map(|line| line.split_whitespace());
         let encoded = words.filter(|word| word.starts_with("AAAA")).collect::<Vec<_>>();
         let is_exact = self.scope == Scope::Exact;

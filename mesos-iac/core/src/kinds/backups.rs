@@ -6,7 +6,7 @@ use crate::words::{AbsPath, Mode};
 
 /// Directory of all backups. A backup is not stored beside its original, because some programs read every file in a
 /// directory.
-const BACKUPS: &str = "/var/backups/mesos-iac";
+const BACKUP_DIRECTORY: &str = "/var/backups/mesos-iac";
 
 /// Backs up the file at `path`, runs `change`, and then removes all but the newest `limit` backups. If `path` is not an
 /// existing file, only runs `change`.
@@ -20,15 +20,15 @@ pub(super) fn with_backup(
     if system.entry(&source)?.is_none_or(|entry| entry.kind != PathKind::File) {
         return change();
     }
-    let top = AbsPath::new(BACKUPS)?;
+    let top = AbsPath::new(BACKUP_DIRECTORY)?;
     let directory = top.join(path.as_str())?;
     let backup = |number: u64| directory.join(&number.to_string());
     let names = system.list(&directory)?.unwrap_or_default();
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| name.parse().ok()).collect();
     numbers.sort_unstable();
     let newest = numbers.last().copied().unwrap_or(0);
-    // Skip the backup if the newest backup has the same content as the file. Otherwise a change that fails repeatedly
-    // would displace the older backups.
+    // Skip the backup if the newest backup has the same content as the file. Otherwise, each retry of a failing change
+    // would add an identical backup and push out an older one.
     if system.digest(&backup(newest)?)? != system.digest(&source)? {
         let number = newest.saturating_add(1);
         let private = PathAttributes {

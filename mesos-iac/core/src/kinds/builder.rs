@@ -80,8 +80,8 @@ pub(super) fn validate_owners(attributes: &PathAttributes) -> Result<()> {
         .try_for_each(|name| owner_name(name).map(drop))
 }
 
-/// Returns the user or group ID from `declared`, or else parses it from `observed`. `observed` holds a placeholder
-/// until the value has been read from a host, and the placeholder parses as `None`.
+/// Returns the user or group ID from `declared`, or else parses it from `observed`. Until the observed value has been
+/// read from a host, `observed` holds a placeholder, which yields `None`.
 pub(super) fn account_id(declared: Option<u32>, observed: Option<&str>) -> Option<u32> {
     declared.or_else(|| observed?.parse().ok())
 }
@@ -92,7 +92,8 @@ fn parse_numeric_id(name: &str) -> Option<u32> {
     name.parse().ok().filter(|id| is_number && *id != u32::MAX)
 }
 
-/// Adds the differences of the managed attributes to the diff. An unknown current value counts as different.
+/// Compares the current and desired values of each managed attribute, and adds any difference to the diff. An unknown
+/// current value counts as different.
 ///
 /// Two owners or groups are the same if their numeric IDs are equal, because several names can have the same ID.
 ///
@@ -246,7 +247,7 @@ macro_rules! profile_methods {
 }
 pub(super) use profile_methods;
 
-/// Defines the method `verify` of an edit's builder, which has the field `options`.
+/// Defines the method `verify` for the builder of a file edit. The builder needs the field `options`.
 macro_rules! verify_method {
     () => {
         /// Sets a command that validates the edited file before the old file is replaced. `{}` is the path of the new
@@ -260,7 +261,7 @@ macro_rules! verify_method {
 }
 pub(super) use verify_method;
 
-/// Defines the method `create` of an edit's builder, which has the field `options`.
+/// Defines the method `create` for the builder of a file edit. The builder needs the field `options`.
 macro_rules! create_method {
     () => {
         /// Creates the file if it is missing. The new file belongs to root and has mode 0644, or 0600 if this edit

@@ -21,7 +21,7 @@ pub struct Certificate {
     /// The path of the private key, or of the signing request if `is_requested` is set.
     source: AbsPath,
     is_requested: bool,
-    /// The certificate and the private key of the authority. `None`: the certificate is self-signed.
+    /// The certificate and the private key of the authority. `None` for a self-signed certificate.
     issuer: Option<(AbsPath, AbsPath)>,
     profile: Profile,
     valid_days: u16,
@@ -61,8 +61,8 @@ pub struct CertificateBuilder {
 ///
 /// The certificate is renewed if its key, subject or names differ, if the issuer's key or subject has changed, or if it
 /// expires soon. Renewal happens only during a run, so the time between two runs must be shorter than the renewal
-/// period. The new certificate is verified before it replaces the old one. A file that contains a private key, or
-/// other data instead of a PEM certificate, is never replaced.
+/// period. The new certificate is verified before it replaces the old one. An existing file is never replaced if it
+/// contains a private key, or if it contains data that is not a PEM certificate.
 ///
 /// By default, a certificate is valid for 365 days, and is renewed in its last 30 days.
 ///
@@ -165,8 +165,9 @@ impl Certificate {
         std::iter::once(&self.source).chain(issuer)
     }
 
-    /// Returns the arguments for `openssl` that verify the certificate. If an issuer is declared, only that issuer is
-    /// trusted, and it need not be a root authority. Otherwise the self-signed certificate at `path` is trusted.
+    /// Returns the arguments for `openssl` that verify the certificate. If an issuer is declared, the arguments trust
+    /// only that issuer, even if it is not a root authority. Without an issuer, they trust the self-signed certificate
+    /// at `path`.
     fn verify_arguments<'a>(&'a self, path: &'a str) -> [&'a str; 4] {
         match &self.issuer {
             Some((issuer, _)) => ["verify", "-partial_chain", "-trusted", issuer.as_str()],
@@ -239,8 +240,8 @@ impl Converge for Certificate {
             true => Ok(()),
             false => Err(missing(input, system)),
         };
-        // Require the certificate's own key or request, and the certificate of the authority. Skip the third input, the
-        // private key of the authority, which may be kept offline between renewals.
+        // Only the first two input files must exist: the key or signing request, and the authority's certificate. The
+        // third file is the authority's private key, which may be kept offline between renewals.
         self.input_paths().take(2).try_for_each(require)?;
         if let Some(current) = current {
             current.compare(&self.desired_description(system)?, &mut diff);

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// The directory with one [`Record`] per project. Only root can read it, because the digests in the records are
 /// computed from data that includes secrets.
-const RECORDS: &str = "/var/lib/mesos-iac-compose";
+const RECORD_DIRECTORY: &str = "/var/lib/mesos-iac-compose";
 
 /// A project of Docker Compose; see [`compose_project()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -198,7 +198,8 @@ impl ComposeProject {
     fn digest(&self, system: &dyn ReadSystem) -> Result<String> {
         let call = self.compose_command(system, &["config"])?;
         let mut digest = Sha256::new_with_prefix(call.read(system)?);
-        // Hash the input files and variables too, because only the end of a long `compose config` output is kept.
+        // Long output of `compose config` is truncated to its end, which could hide a change. So hash the input files
+        // and variables too.
         for file in &self.inputs.files {
             digest.update(system.read(file)?.unwrap_or_default());
         }
@@ -208,7 +209,7 @@ impl ComposeProject {
     }
 
     fn record_path(&self) -> Result<AbsPath> {
-        Ok(AbsPath::new(RECORDS)?.join(short_id(&hex(&Sha256::digest(&self.key))))?)
+        Ok(AbsPath::new(RECORD_DIRECTORY)?.join(short_id(&hex(&Sha256::digest(&self.key))))?)
     }
 
     /// Returns the state of a container that should be running but is not. Returns `None` for all other containers.
@@ -271,7 +272,7 @@ impl ComposeProject {
             mode: Some(Mode::try_from(0o700)?),
             ..PathAttributes::default()
         };
-        system.create_directory(&AbsPath::new(RECORDS)?, &private)?;
+        system.create_directory(&AbsPath::new(RECORD_DIRECTORY)?, &private)?;
         let record = serde_json::json!(record).to_string();
         system.write_file(&self.record_path()?, &FileWrite::new(record.as_bytes()))?;
         match containers
@@ -287,7 +288,7 @@ impl ComposeProject {
         }
     }
 
-    fn down(&self, system: &dyn System) -> Result<()> {
+    fn tear_down(&self, system: &dyn System) -> Result<()> {
         for container in self.list_project_objects(system, "/containers/json")? {
             self.engine.remove_container(system, text(&container["Id"]))?;
         }
@@ -322,7 +323,8 @@ impl Converge for ComposeProject {
                 diff.push("exists", true, Shown::Absent);
             }
         } else if containers.is_empty() {
-            // Compute the digest only to run `compose config`, so that an invalid Compose file already fails the plan.
+            // Computing the digest runs `compose config`, so an invalid Compose file already fails the plan. The digest
+            // itself is not needed.
             self.digest(system)?;
             diff.push("exists", Shown::Absent, true);
         } else {
@@ -335,7 +337,7 @@ impl Converge for ComposeProject {
         if self.present {
             self.up(system)
         } else {
-            self.down(system)
+            self.tear_down(system)
         }
     }
 

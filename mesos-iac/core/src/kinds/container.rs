@@ -13,15 +13,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// The container label that records the declared settings. Checks compare the definition with this label, because the
-/// settings that an engine reports include defaults, which would appear as differences.
-const DECLARATION: &str = "mesos-iac.declaration";
+/// The container label that records the declared settings. `check` compares the definition with this label. The
+/// settings that the engine reports are unsuitable, because they include defaults that would show up as differences.
+const DECLARATION_LABEL: &str = "mesos-iac.declaration";
 
 /// Time for which a container must keep running before its start counts as successful.
 const WATCH_TIME: Duration = Duration::from_millis(500);
 
-/// The values of each declared option, by the option's name in diffs. Existing containers store these names in a label,
-/// so the names must not change.
+/// A map from option names to their declared values. The names appear in diffs. They must not change, because existing
+/// containers store them in a label.
 type Settings = BTreeMap<String, Vec<String>>;
 
 /// A container of Docker or Podman; see [`container()`].
@@ -339,7 +339,8 @@ impl Container {
 
     /// Compares the container with its declaration. Any difference that this function finds requires a new container.
     fn compare(&self, system: &dyn ReadSystem, current: &Value, diff: &mut Diff) -> Result<()> {
-        let Ok(recorded) = serde_json::from_str::<Settings>(text(&current["Config"]["Labels"][DECLARATION])) else {
+        let Ok(recorded) = serde_json::from_str::<Settings>(text(&current["Config"]["Labels"][DECLARATION_LABEL]))
+        else {
             diff.push("created by", "another program", "mesos-iac");
             return Ok(());
         };
@@ -429,7 +430,7 @@ impl Container {
         {
             body["Labels"][name] = value.into();
         }
-        body["Labels"][DECLARATION] = json!(self.settings).to_string().into();
+        body["Labels"][DECLARATION_LABEL] = json!(self.settings).to_string().into();
         for port in self.option_values("ports").iter().filter_map(|port| parse_port(port)) {
             let inner = format!("{}/{}", port.inner, port.protocol);
             body["ExposedPorts"][&inner] = json!({});
@@ -462,8 +463,8 @@ impl Container {
         Ok(())
     }
 
-    /// Removes the new container and fails if the engine has discarded its memory limit. Otherwise, every run would
-    /// recreate the container.
+    /// Checks that the engine has applied the memory limit of the new container. If not, removes the container and
+    /// fails. Without this check, every run would see the missing limit and recreate the container.
     fn require_memory_limit(&self, system: &dyn System) -> Result<()> {
         if self.option_value("memory").is_none_or(|limit| limit == "0") {
             return Ok(());
@@ -653,8 +654,8 @@ impl Converge for Container {
         match self.state {
             State::Absent => self.remove(system, &self.name),
             _ if current.is_none() || is_interrupted || diff.has("container") => {
-                // Treat the old container as running after an interrupted replacement, because the interrupted run may
-                // have stopped it.
+                // An interrupted replacement may have stopped the old container, so in that case assume that the
+                // container was running before.
                 let was_running =
                     current.as_ref().is_some_and(is_running) || is_interrupted && self.state == State::Running;
                 self.replace(system, current.as_ref(), was_running)

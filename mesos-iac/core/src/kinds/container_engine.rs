@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// Time limit of an API request that only reads.
+/// Time limit for a read-only API request.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time limit of an API request that makes a change. Such a request may download an image or wait for a container to
@@ -18,7 +18,7 @@ pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Default grace period, in seconds, between the request to stop a container and `SIGKILL`.
 const DEFAULT_STOP_SECONDS: i64 = 10;
 
-/// Docker or Podman, with its socket.
+/// A container engine (Docker or Podman) and the socket of its API.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Engine {
@@ -256,7 +256,8 @@ pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// Returns the items of a JSON array. Any other value has no items, because the API writes an empty array as `null`.
+/// Returns the items of a JSON array. Returns an empty slice for any other value, because the API writes an empty array
+/// as `null`.
 pub(super) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }

@@ -139,18 +139,19 @@ impl ContainerImage {
         Ok(Some(URL_SAFE.encode(login.to_string())))
     }
 
-    fn tool() -> Tool {
+    fn tool_with_long_timeout() -> Tool {
         Tool {
             timeout: HumanDuration(CHANGE_TIMEOUT),
             ..Tool::default()
         }
     }
 
-    /// Returns whether an archive contains the image with this ID. Depending on the image store, the ID is the digest
-    /// of the configuration or of the manifest. Only newer archives list the digest of the manifest, in `index.json`.
+    /// Returns whether an archive contains the image with this ID. Depending on the engine's image store, the ID is the
+    /// digest of either the image's configuration or its manifest. The manifest's digest is in `index.json`, which only
+    /// newer archives contain.
     fn is_in_archive(system: &dyn ReadSystem, archive: &AbsPath, id: &str) -> Result<bool> {
         let words = ["tar", "-xOf", archive.as_str(), "manifest.json", "index.json"];
-        let call = Self::tool().call(system, "tar", &words)?;
+        let call = Self::tool_with_long_timeout().call(system, "tar", &words)?;
         let output = call.probe(system)?;
         if output.stdout.is_empty() {
             call.text(&output, system)?;
@@ -159,8 +160,8 @@ impl ContainerImage {
     }
 
     fn load(&self, system: &dyn System, archive: &AbsPath) -> Result<()> {
-        // Use the command-line client instead of the API, because the client streams the archive, which may not fit in
-        // memory.
+        // Use the command-line client instead of the API, because the archive may not fit in memory and the client
+        // streams it.
         let program = self.engine.program();
         let address = format!(
             "--{}=unix://{}",
@@ -168,7 +169,7 @@ impl ContainerImage {
             self.engine.socket()
         );
         let words = [program, &address, "load", "--quiet", "--input", archive.as_str()];
-        Self::tool()
+        Self::tool_with_long_timeout()
             .call(system, &format!("{program} load"), &words)?
             .run(system)?;
         match self.check(system)? {

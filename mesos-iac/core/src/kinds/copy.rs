@@ -142,8 +142,8 @@ impl CopiedPath {
         self.existing == Existing::Keep
     }
 
-    /// Returns whether the copy will contain `path`, because the source has a matching entry that is not excluded. A
-    /// source entry that cannot be read counts as present.
+    /// Returns whether the copy will contain `path`. That is the case if the source has a matching entry that is not
+    /// excluded. A source entry that cannot be read counts as present.
     pub(crate) fn contains(&self, path: &AbsPath, system: &dyn ReadSystem) -> bool {
         tree::name_in(path, &self.path).is_some_and(|name| {
             let is_missing = |source: AbsPath| matches!(system.entry(&source), Ok(None));

@@ -114,7 +114,7 @@ fn validate_user(user: &str) -> Result<String> {
 }
 
 /// Validates a command and escapes it for the crontab. cron ends the command at `%`, and removes the backslash from `\%`
-/// and `\\`. It keeps all other backslashes.
+/// and `\\`. cron keeps all other backslashes.
 fn escape_command(line: &str) -> Result<String> {
     let line = one_line("cron command", line)?;
     let mut escaped = String::with_capacity(line.len());

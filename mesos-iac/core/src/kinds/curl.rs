@@ -12,7 +12,7 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-/// Maximum number of bytes in which the response to a read-only request is searched for the expected text.
+/// Maximum number of response bytes that are searched for the expected text. Applies to read-only requests.
 const MAX_CHECKED_BYTES: usize = 16 * 1024 * 1024;
 
 /// Maximum number of response bytes for a request that makes a change. [`System::run_with`] keeps only this much output.
@@ -31,7 +31,7 @@ pub(super) struct Request {
     pub(super) body: Option<Content>,
     pub(super) login: Option<(String, Content)>,
     pub(super) ca_certificate: Option<AbsPath>,
-    /// The certificate and its key.
+    /// Paths of the client certificate and its private key.
     pub(super) client_certificate: Option<(AbsPath, AbsPath)>,
     pub(super) verifies_server: bool,
     pub(super) follows_redirects: bool,
@@ -93,7 +93,7 @@ impl Request {
         let url = &self.url;
         let server = host_and_port(url);
         if server.contains('@') {
-            // The message omits the URL, which contains a password.
+            // Omit the URL from the error message, because the URL contains a password.
             return Err(Error::message(
                 "invalid URL of an HTTP request: expected no user or password; use `.basic_auth(…)`",
             ));
@@ -137,8 +137,8 @@ impl Request {
         Err(Error::message(format!("invalid request {self}: {problem}")))
     }
 
-    /// Returns the header values and the password, which must not contain line breaks. Each value comes with its name
-    /// for error messages.
+    /// Returns the header values and the password, which must not contain line breaks. Each value is paired with a name
+    /// that error messages can show.
     fn single_line_values(&self) -> impl Iterator<Item = (&str, &Content)> {
         let headers = self.headers.iter().map(|(name, value)| (name.as_str(), value));
         headers.chain(self.login.iter().map(|(_, password)| ("the password", password)))
@@ -182,13 +182,14 @@ impl Request {
         }
     }
 
-    /// Converts a plain `GET` request to a loopback address for the built-in client, which is much faster than starting
-    /// `curl`. Returns `None` for any other request.
+    /// Converts the request for use with the built-in HTTP client, which is much faster than starting `curl`. Returns
+    /// `None` unless the request is a plain `GET` to a loopback address.
     fn to_local_question(&self) -> Option<HttpQuestion> {
         let server = host_and_port(&self.url);
         let target = self.url.strip_prefix("http://")?.strip_prefix(server)?;
         let address: SocketAddr = server.parse().ok()?;
-        // `curl` would encode other characters, and remove fragments and segments such as `..`.
+        // Accept only paths that `curl` would send unchanged, so that both clients behave the same. `curl` encodes
+        // special characters, and removes fragments and segments such as `..`.
         let is_literal =
             target.starts_with('/') && target.is_ascii() && !target.contains('#') && !target.contains("/.");
         let has_options =
@@ -348,7 +349,7 @@ fn loopback_host(url: &str) -> Option<&str> {
     (is_loopback || host.eq_ignore_ascii_case("localhost")).then_some(host)
 }
 
-/// Removes the part of a URL that may be a user name and password, so that an error message can show the URL.
+/// Removes anything that may be a user name and password from a URL, so that an error message can show the URL.
 pub(super) fn without_login(url: &str) -> String {
     url.rsplit_once('@')
         .map_or_else(|| url.to_owned(), |(_, rest)| format!("…@{rest}"))
@@ -399,8 +400,8 @@ pub(super) fn reason(output: &Output, system: &dyn ReadSystem) -> String {
     stderr.lines().next().map_or_else(|| output.ended.to_string(), visible)
 }
 
-/// Formats a text for the end of an error message: a colon, followed by the start of the text on one line. Returns `""`
-/// for an empty text.
+/// Formats `text` as a suffix for an error message. The suffix is a colon, followed by the start of `text` on one line.
+/// Returns `""` for an empty text.
 pub(super) fn quote(text: &str, system: &dyn ReadSystem) -> String {
     let text = system.redacted(text.to_owned());
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");

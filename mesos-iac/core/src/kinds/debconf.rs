@@ -26,7 +26,7 @@ pub struct Debconf {
 #[serde(deny_unknown_fields)]
 struct Answer {
     question: String,
-    /// The type of the question in debconf, such as `select`.
+    /// The debconf type of the question, such as `select`.
     kind: String,
     value: String,
 }
@@ -59,23 +59,23 @@ pub fn debconf(package: impl Into<String>) -> DebconfBuilder {
 impl DebconfBuilder {
     /// Answers a question with free text.
     pub fn string(self, question: &str, value: impl Into<String>) -> Self {
-        self.answer(question, "string", value.into())
+        self.add_answer(question, "string", value.into())
     }
 
     /// Answers a yes-or-no question.
     pub fn boolean(self, question: &str, value: bool) -> Self {
-        self.answer(question, "boolean", value.to_string())
+        self.add_answer(question, "boolean", value.to_string())
     }
 
     /// Answers a question with one of its choices.
     pub fn select(self, question: &str, choice: impl Into<String>) -> Self {
-        self.answer(question, "select", choice.into())
+        self.add_answer(question, "select", choice.into())
     }
 
     /// Answers a question with several of its choices.
     pub fn multiselect<C: AsRef<str>>(self, question: &str, choices: impl IntoIterator<Item = C>) -> Self {
         let choices = choices.into_iter().map(|choice| choice.as_ref().replace(',', "\\,"));
-        self.answer(question, "multiselect", choices.collect::<Vec<_>>().join(", "))
+        self.add_answer(question, "multiselect", choices.collect::<Vec<_>>().join(", "))
     }
 
     /// Answers a question with a secret. If the installed package has erased the password, the resource does not store
@@ -85,7 +85,7 @@ impl DebconfBuilder {
         self
     }
 
-    fn answer(mut self, question: &str, kind: &str, value: String) -> Self {
+    fn add_answer(mut self, question: &str, kind: &str, value: String) -> Self {
         let (question, kind) = (question.to_owned(), kind.to_owned());
         self.0.answers.push(Answer { question, kind, value });
         self
@@ -135,7 +135,7 @@ fn check_value(question: &str, value: &str) -> Result<()> {
     }
 }
 
-/// The answers in a database of debconf, by question.
+/// The answers in a debconf database, keyed by question.
 struct Database(HashMap<String, String>);
 
 impl Database {

@@ -11,7 +11,7 @@ use std::collections::HashMap;
 const DATABASE: &str = "/var/lib/dpkg/diversions";
 
 /// The package name that marks a local diversion in the database of dpkg.
-const LOCAL: &str = ":";
+const LOCAL_DIVERSION_MARKER: &str = ":";
 
 /// A diversion of a packaged file; see [`dpkg_divert()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -87,7 +87,7 @@ impl DpkgDivertBuilder {
     }
 }
 
-/// Rejects a resource on a host whose declared operating system has no dpkg.
+/// Fails if the host's declared operating system does not use dpkg. `resource` names the resource in the error.
 pub(super) fn require_dpkg(host: &HostView<'_>, resource: &str) -> Result<()> {
     match host.family().is_some_and(Family::uses_rpm) {
         false => Ok(()),
@@ -169,10 +169,11 @@ impl Converge for DpkgDivert {
                 diff.push("diverted to", Shown::Absent, self.to.as_str());
             }
             Some((to, package))
-                if package != self.package.as_deref().unwrap_or(LOCAL) || self.present && to != self.to.as_str() =>
+                if package != self.package.as_deref().unwrap_or(LOCAL_DIVERSION_MARKER)
+                    || self.present && to != self.to.as_str() =>
             {
                 let owner = match package {
-                    LOCAL => "locally".to_owned(),
+                    LOCAL_DIVERSION_MARKER => "locally".to_owned(),
                     package => format!("by the package {package}"),
                 };
                 return Err(Error::message(format!(

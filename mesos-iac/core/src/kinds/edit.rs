@@ -55,7 +55,7 @@ impl fmt::Display for Target {
     }
 }
 
-/// The way in which an edit finds and changes its part.
+/// The way in which an edit finds and changes the part of the file that it manages.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Rule {
@@ -116,8 +116,8 @@ impl EditOptions {
                 "invalid edit: `.absent()` cannot be combined with `.create()`",
             ));
         }
-        // If an edit removes lines whose content it does not know, hide these lines in diffs. They may contain a former
-        // secret.
+        // If an edit removes lines without knowing their content, hide these lines in diffs, because they may contain a
+        // secret from an earlier definition.
         let removes_unknown = self.absent && content.is_none() && !matches!(rule, Rule::Host(_));
         let edit = Edit {
             target: self.target(part)?,
@@ -175,7 +175,7 @@ impl Edit {
         }
     }
 
-    /// Returns the content with the values of its secrets.
+    /// Returns the content, with each secret replaced by its actual value.
     fn reveal_content(&self, system: &dyn ReadSystem) -> Result<Option<Vec<u8>>> {
         let reveal = |content: &Content| match self.has_back_references() {
             true => content.reveal_with_doubled_backslashes(system),
@@ -289,8 +289,8 @@ impl Edit {
         Ok(diff.into())
     }
 
-    /// Returns an edit that removes the lines of this edit, and that needs no secrets or observed values. Returns
-    /// `None` if this edit is itself a removal, or uses back references.
+    /// Returns an edit that removes the lines that this edit writes. The returned edit needs no secrets or observed
+    /// values. Returns `None` if this edit is itself a removal, or uses back references.
     fn removal_edit(&self) -> Option<Self> {
         if self.absent || self.has_back_references() {
             return None;
@@ -316,8 +316,8 @@ impl Edit {
         })
     }
 
-    /// Returns whether a file cannot be edited because `owner`, the resource that manages the file, removes it or sets
-    /// its whole content.
+    /// Returns whether `owner`, the resource that manages a file, rules out edits of that file. This is the case if
+    /// `owner` removes the file or sets its whole content.
     pub(crate) fn is_excluded_by(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
         let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
@@ -346,8 +346,8 @@ impl Edit {
         catalog.resources().find(is_successor).map(|entry| &entry.id)
     }
 
-    /// Finds two edits of one file that contradict each other, by applying all edits to sample content. Returns the
-    /// index of an edit and the index of a later edit that undoes it.
+    /// Finds two edits of one file that contradict each other, by applying all edits to sample content. Returns two
+    /// indexes: first the edit that is undone, then the later edit that undoes it.
     pub(crate) fn contradiction(edits: &[&Self]) -> Option<(usize, usize)> {
         let samples: Vec<_> = edits.iter().map(|edit| edit.sample_content()).collect();
         let changes = |index: usize, lines: &mut Lines<'_>| {
@@ -388,8 +388,8 @@ impl Converge for Edit {
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         // Edits of the same path run in order, but two paths can be links to the same file. The lock keeps such edits
         // from overwriting each other.
-        static EDITING: Mutex<()> = Mutex::new(());
-        let _editing = EDITING.lock().unwrap_or_else(PoisonError::into_inner);
+        static EDIT_LOCK: Mutex<()> = Mutex::new(());
+        let _editing = EDIT_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let current = system.read(self.path())?;
         let Some(edited) = self.edit(current.as_deref(), system)? else {
             return Ok(());

@@ -144,7 +144,8 @@ impl<'t> Lines<'t> {
         for operation in line_changes(&old, &new) {
             let (tag, from, to) = operation.as_tag_tuple();
             if tag != DiffTag::Equal {
-                // If one side has several lines, end both sides with a newline, so that the diff reports no missing newline.
+                // If the old or the new text has several lines, end both texts with a newline. Otherwise, the diff
+                // would report a missing final newline.
                 let is_multiline = from.len().max(to.len()) > 1;
                 let property = format!("line {}", to.start + 1);
                 diff.push(&property, show(&old[from], is_multiline), show(&new[to], is_multiline));
@@ -253,7 +254,9 @@ fn invalid_pattern(text: &str, reason: &dyn std::fmt::Display) -> Error {
     Error::message(format!("invalid pattern `{text}`: {reason}"))
 }
 
-/// Returns the longest literal that every match contains and that has no line break. The literal may be empty.
+/// Returns the longest literal that occurs in every match of the pattern. Literals are split at line breaks, so the
+/// result never spans two lines.
+/// The literal may be empty.
 fn required_bytes(syntax: &Hir) -> &[u8] {
     let longest = match syntax.kind() {
         HirKind::Literal(literal) => literal.0.split(is_line_break).max_by_key(|bytes| bytes.len()),
@@ -313,7 +316,8 @@ pub(super) enum Position {
 }
 
 impl Position {
-    /// Returns the index of the first new line. Without a matching line, this is the end of the file.
+    /// Returns the index at which new lines are inserted. If no line matches the pattern, they go at the end of the
+    /// file.
     pub(super) fn index(&self, lines: &Lines<'_>) -> Result<usize> {
         let found = match self {
             Self::Start => Some(0),
@@ -331,7 +335,7 @@ impl Position {
     }
 }
 
-/// Returns the index of the first or last line that passes a test.
+/// Returns the index of the first line that passes `test`, or of the last such line if `is_first` is false.
 pub(super) fn find(lines: &Lines<'_>, is_first: bool, test: impl Fn(&[u8]) -> Result<bool>) -> Result<Option<usize>> {
     for step in 0..lines.len() {
         let index = if is_first { step } else { lines.len() - 1 - step };

@@ -142,7 +142,7 @@ pub(super) fn push_removal(diff: &mut Diff, name: &str, kind: &PathKind) {
     diff.push(&format!("{PROPERTY_PREFIX}{name}"), describe(kind), Shown::Absent);
 }
 
-/// Returns the paths that a diff removes, with the contents of a directory before the directory itself.
+/// Returns the paths that a diff removes. The contents of a directory are listed before the directory itself.
 pub(super) fn removed(directory: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
     let names = diff
         .changes
@@ -160,8 +160,9 @@ pub(super) fn remove(directory: &AbsPath, diff: &Diff, system: &dyn System) -> R
     Ok(())
 }
 
-/// Rejects an archive's target directory if packages, users or the system keep files there. Subdirectories such as
-/// `/usr/lib/jvm/jdk-17` are allowed, because unpacking replaces only directories that came from an archive.
+/// Rejects an archive's target directory if it is shared with packages, users or the system. Subdirectories such as
+/// `/usr/lib/jvm/jdk-17` are allowed, because unpacking never replaces a non-empty directory unless it came from an
+/// archive.
 pub(super) fn reject_archive_directory(path: &AbsPath) -> Result<()> {
     let depth = path.as_str().split('/').filter(|part| !part.is_empty()).count();
     let is_packaged = ["/lib/", "/lib64/", "/usr/"]
@@ -183,7 +184,7 @@ pub(super) fn reject_shared_directory(label: &str, path: &AbsPath) -> Result<()>
     })
 }
 
-/// Rejects a directory that must not be removed with its content.
+/// Fails if the directory is protected from recursive removal.
 pub(super) fn reject_removal(path: &AbsPath) -> Result<()> {
     let reason = shared_directory_reason(path).or_else(|| system_state_reason(path));
     reason.map_or(Ok(()), |reason| {
@@ -214,8 +215,8 @@ pub(super) fn reject_system_tree(path: &AbsPath) -> Result<()> {
     })
 }
 
-/// Returns the reason for rejecting a path that holds system state, such as the package database, or `None` for other
-/// paths.
+/// If the path holds system state, such as the package database, returns the reason for rejecting the path. Returns
+/// `None` otherwise.
 fn system_state_reason(path: &AbsPath) -> Option<&'static str> {
     const STATE_DIRECTORIES: [&str; 4] = ["/run/systemd", "/var/lib/dpkg", "/var/lib/mesos-iac", "/var/lib/rpm"];
     let is_state = STATE_DIRECTORIES.iter().any(|state| path.as_path().starts_with(state));

@@ -8,13 +8,13 @@ use crate::words::{AbsPath, Mode};
 const SYSTEMD_DIRECTORIES: [&str; 3] = ["/etc/systemd/network", "/etc/systemd/system", "/etc/systemd/user"];
 
 /// Directories whose files belong to packages. `/usr/local` is an exception.
-const PACKAGED: [&str; 7] = ["/bin", "/lib", "/lib32", "/lib64", "/libx32", "/sbin", "/usr"];
+const PACKAGE_DIRECTORIES: [&str; 7] = ["/bin", "/lib", "/lib32", "/lib64", "/libx32", "/sbin", "/usr"];
 
 /// Directories that are empty after a boot.
-const VOLATILE: [&str; 3] = ["/run", "/var/run", "/var/lock"];
+const VOLATILE_DIRECTORIES: [&str; 3] = ["/run", "/var/run", "/var/lock"];
 
 /// Mount points of the kernel's virtual file systems.
-const KERNEL: [&str; 3] = ["/dev", "/proc", "/sys"];
+const KERNEL_DIRECTORIES: [&str; 3] = ["/dev", "/proc", "/sys"];
 
 /// Returns whether a path is within one of the directories.
 fn is_in(path: &AbsPath, directories: &[&str]) -> bool {
@@ -34,16 +34,17 @@ pub(super) fn is_defined_by_name(path: &AbsPath) -> bool {
     path.as_str() == "/etc/localtime" || is_named(&parent) || is_drop_in
 }
 
-/// Returns an error if the link `path` points to a `target` that belongs to a package or the kernel, or is lost at
-/// boot. Changes to such a target would not last, so the definition must declare the target's path explicitly.
+/// Checks the `target` of the link `path`, and fails if changes to the target would not last. This is the case if the
+/// target belongs to a package or the kernel, or is lost at boot. To change such a target, the definition must declare
+/// its path explicitly.
 /// `way_out` is an alternative fix to include in the error message.
 pub(super) fn require_own_target(path: &AbsPath, target: &AbsPath, way_out: &str) -> Result<()> {
     let leads_to = |directories: &[&str]| is_in(target, directories) && !is_in(path, directories);
-    let reason = if leads_to(&PACKAGED) && !is_in(target, &["/usr/local"]) {
+    let reason = if leads_to(&PACKAGE_DIRECTORIES) && !is_in(target, &["/usr/local"]) {
         "belongs to a package"
-    } else if leads_to(&VOLATILE) {
+    } else if leads_to(&VOLATILE_DIRECTORIES) {
         "is lost at the next boot"
-    } else if leads_to(&KERNEL) {
+    } else if leads_to(&KERNEL_DIRECTORIES) {
         "belongs to the kernel"
     } else {
         return Ok(());
@@ -94,7 +95,8 @@ pub(super) fn path_conflict(path: &AbsPath, current: &PathKind, desired: &str) -
     conflict_error(path, current, desired, "remove it, or use another path")
 }
 
-/// Does the same as [`path_conflict`] for kinds with the option `replace_existing`, and suggests this option.
+/// Returns the same error as [`path_conflict`], but suggests the option `replace_existing`. Only for kinds that have
+/// this option.
 pub(super) fn replaceable_conflict(path: &AbsPath, current: &PathKind, desired: &str) -> SystemError {
     match current {
         PathKind::File | PathKind::Symlink(_) | PathKind::Directory => {

@@ -77,15 +77,15 @@ impl FileAttributesBuilder {
 
     /// Sets attributes by their letters, from `aACdDiS`.
     pub fn with(self, letters: &str) -> Self {
-        self.manage(letters, true)
+        self.set_desired_state(letters, true)
     }
 
     /// Clears attributes by their letters, from `aACdDiS`.
     pub fn without(self, letters: &str) -> Self {
-        self.manage(letters, false)
+        self.set_desired_state(letters, false)
     }
 
-    fn manage(mut self, letters: &str, is_set: bool) -> Self {
+    fn set_desired_state(mut self, letters: &str, is_set: bool) -> Self {
         for letter in letters.chars() {
             let problem = if ATTRIBUTES.iter().all(|(known, ..)| *known != letter) {
                 "expected one of the letters `aACdDiS`"

@@ -138,7 +138,7 @@ impl Declare for FileCapabilitiesBuilder {
     }
 }
 
-/// Describes the extended attribute in the notation of `setcap`.
+/// Formats the capabilities in the extended attribute, using the notation of `setcap`.
 fn format_capabilities(bytes: &[u8]) -> String {
     let has = |offset: usize, bit: usize| {
         let byte = bytes.get(offset + bit / 32 * 8 + bit % 32 / 8);

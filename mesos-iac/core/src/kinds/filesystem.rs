@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 struct Tools {
     fstype: &'static str,
     package: &'static str,
-    /// Command that creates the file system without asking.
+    /// Command that creates the file system without asking for confirmation.
     create: &'static [&'static str],
     label_option: &'static str,
     max_label: usize,
-    /// Command that changes the label, with `DEVICE` and `LABEL` in place of the values.
+    /// Command that changes the label. The words `DEVICE` and `LABEL` are placeholders.
     relabel: &'static [&'static str],
 }
 
@@ -220,8 +220,8 @@ impl Converge for Filesystem {
         words.extend(self.options.iter().map(String::as_str));
         words.push(&self.device);
         run(system, &words)?;
-        // Wait until udev has created the link that a mount by label needs. Ignore a failure: without udev, `mount`
-        // reads the labels from the devices.
+        // Mounting by label needs a device link from udev, so wait until udev has created that link. Ignore a failure:
+        // without udev, `mount` reads the labels from the devices.
         drop(run(system, &["udevadm", "settle", "--timeout=30"]));
         Ok(())
     }

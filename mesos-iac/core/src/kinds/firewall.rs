@@ -86,7 +86,7 @@ pub(super) fn read(system: &dyn ReadSystem, path: &str) -> Result<Option<String>
     Ok(content.map(|content| String::from_utf8_lossy(&content).into_owned()))
 }
 
-/// Returns the value of the last assignment `NAME=VALUE` in a file, without quotes.
+/// Finds the last assignment `NAME=VALUE` for `name` in a file, and returns the value without its quotes.
 pub(super) fn setting(system: &dyn ReadSystem, path: &str, name: &str) -> Result<Option<String>> {
     let text = read(system, path)?.unwrap_or_default();
     let mut settings = text.lines().filter_map(|line| line.split_once('='));

@@ -141,8 +141,8 @@ impl FirewalldRuleBuilder {
             ));
         };
         let (item, zone) = (item.clone()?, self.zone.as_deref().map(zone_name).transpose()?);
-        // Require an explicit zone for a source. A source can belong to only one zone, so the rule could not be added
-        // to the new default zone if the default zone changed.
+        // Require an explicit zone for a source. Otherwise, a change of the default zone would break the rule: the
+        // source would still be in the old zone, and firewalld allows a source in only one zone.
         if let Item::Source(source) = &item
             && self.present
             && zone.is_none()
@@ -288,7 +288,8 @@ impl FirewalldRule {
         !self.present && matches!(self.item, Item::Port((first, last), _) if first < last)
     }
 
-    /// Closes each open part of the range, because firewalld may ignore a range that is not open as a whole.
+    /// Closes each open part of the range separately. firewalld may ignore a request to close a range that is only
+    /// partly open.
     fn close_range(&self, system: &dyn System, zone: &str, is_running: bool) -> Result<()> {
         let close = |program: &[&str], parts: Vec<Item>| {
             parts.iter().try_for_each(|part| {
@@ -324,8 +325,8 @@ impl FirewalldRule {
         };
         let (what, name) = (what.to_owned(), name.to_owned());
         Err(match self.item {
-            // Report a missing service as a plain message instead of `SystemError::Missing`. Only for a plain message
-            // does a plan assume that any earlier change may create the service's file.
+            // An earlier change may still create the service's file. A plan allows for this only if the error is a
+            // plain message, so convert `SystemError::Missing` to a message.
             Item::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
             _ => SystemError::Missing { what, name }.into(),
         })
@@ -382,8 +383,8 @@ impl Converge for FirewalldRule {
             && is_running
             && read(system, &custom_service_path(name))?.is_some()
         {
-            // Reload the daemon if it does not know the custom service yet, because it reads new service files only on
-            // a reload.
+            // Reload the daemon if it does not know the custom service yet, because the daemon reads new service files
+            // only on a reload.
             let known = query(system, &["firewall-cmd", "--get-services"], |_, _| false)?.unwrap_or_default();
             if !known.split_whitespace().any(|known| known == name) {
                 run(system, &["firewall-cmd", "--reload"])?;

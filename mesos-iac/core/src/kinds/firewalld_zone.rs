@@ -272,7 +272,8 @@ impl Converge for FirewalldZone {
         let effects = prerequisites().write(zone_effect(Some(&self.name)));
         match self.present {
             true => effects,
-            // Another zone must become the default before this one is deleted.
+            // Delete the zone only after the default zone has been set, because the current default zone cannot be
+            // deleted.
             false => effects.read(zone_effect(None)).removing(true),
         }
     }

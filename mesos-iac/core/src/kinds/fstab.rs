@@ -108,7 +108,8 @@ pub(super) fn compare(
     Ok(())
 }
 
-/// Replaces the entries that the filter accepts. The new entry keeps the last trailing comment of the replaced entries.
+/// Replaces the entries that the filter accepts. If the replaced entries have trailing comments, the new entry keeps
+/// the last of these comments.
 pub(super) fn write(system: &dyn System, is_own: Filter<'_>, entry: Option<&FstabEntry>) -> Result<()> {
     let text = read_text(system, FSTAB)?;
     let replaced = text.lines().filter(|line| FstabEntry::parse(line, is_own).is_some());

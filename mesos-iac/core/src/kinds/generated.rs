@@ -1,4 +1,5 @@
-//! Helpers for files whose content the host computes. A [`File`] without content manages their owner, group and mode.
+//! Helpers for files whose content the host computes. The owner, group and mode of such a file are managed by a
+//! [`File`] resource that has no content.
 
 use super::File;
 use super::existing::require_own_target;
@@ -6,7 +7,7 @@ use super::file::location;
 use crate::model::{Check, Converge as _, Diff, FileWrite, PathChange, ReadSystem, Result, System};
 
 /// The diff properties that can be fixed without generating new content.
-const ATTRIBUTES: [&str; 4] = ["mode", "owner", "group", "real path"];
+const ATTRIBUTE_PROPERTIES: [&str; 4] = ["mode", "owner", "group", "real path"];
 
 /// Adds the differences in owner, group and mode to `diff`. The caller has already put the differences in content into
 /// `diff`.
@@ -28,7 +29,7 @@ pub(super) fn compare(file: &File, mut diff: Diff, system: &dyn ReadSystem) -> R
 pub(super) fn needs_content(diff: &Diff) -> bool {
     diff.changes
         .iter()
-        .any(|change| !ATTRIBUTES.contains(&change.property.as_str()))
+        .any(|change| !ATTRIBUTE_PROPERTIES.contains(&change.property.as_str()))
 }
 
 /// Returns a request to write `content` with the owner, group and mode of `file`.

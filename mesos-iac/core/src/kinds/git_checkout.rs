@@ -7,12 +7,12 @@ use crate::words::{AbsPath, ResourceId, Secret};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// The Git reference that records the last commit that a run checked out. If a forced push removes that commit
-/// upstream, the reference shows that the commit came from upstream and is not local work.
-const APPLIED: &str = "refs/mesos-iac/applied";
+/// The Git reference that records the commit most recently checked out by a run. Without this reference, the commit
+/// would look like local work once a forced push has removed it upstream.
+const APPLIED_REFERENCE: &str = "refs/mesos-iac/applied";
 
 /// The Git reference that records the last fetched commit.
-const FETCHED: &str = "refs/mesos-iac/fetched";
+const FETCHED_REFERENCE: &str = "refs/mesos-iac/fetched";
 
 /// Arguments of `git rev-list` that exclude all commits that came from the remote repository.
 const NOT_REMOTE: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/mesos-iac/*"];
@@ -22,7 +22,8 @@ const NOT_REMOTE: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/meso
 const CREDENTIAL_HELPER: &str = r#"!printf 'username=%s\npassword=%s\n' "$MESOS_IAC_LOGIN" "$MESOS_IAC_TOKEN"; :"#;
 
 /// A shell script that starts Git with the SSH key in the file `$0`, which is an inherited file descriptor. `ssh`
-/// closes inherited descriptors, so the script makes `ssh` open Git's copy of the descriptor through `/proc`.
+/// closes the descriptors that it inherits. The script therefore gives `ssh` a path in `/proc` that refers to the same
+/// descriptor in the Git process.
 const GIT_WITH_KEY_SCRIPT: &str =
     r#"GIT_SSH_COMMAND="$GIT_SSH_COMMAND -o IdentitiesOnly=yes -i /proc/$$/fd/${0##*/}" exec git "$@""#;
 
@@ -323,15 +324,15 @@ impl GitCheckout {
             Revision::Branch(name) => (format!("refs/heads/{name}"), Some(name.as_str())),
             Revision::Tag(name) => (format!("refs/tags/{name}"), None),
         };
-        // Write the suffix `^{}` as the equivalent pattern `^[{]}`, because `{}` in a command would be replaced with
-        // the path of the SSH key.
+        // Any `{}` in a command is replaced with the path of the SSH key. To avoid that, write the suffix `^{}` as the
+        // equivalent pattern `^[{]}`.
         let peeled = format!("{reference}^[{{]}}");
         let listed = self.read(system, &["ls-remote", "--symref", &self.url, &reference, &peeled])?;
         let values = |name: &str| -> Vec<&str> {
             let lines = listed.lines().filter_map(|line| line.split_once('\t'));
             lines.filter(|line| line.1 == name).map(|line| line.0).collect()
         };
-        // Prefer the line with the suffix `^{}`, which lists the commit of an annotated tag.
+        // Prefer the line with the suffix `^{}`, because for an annotated tag, only that line has the ID of the commit.
         let commit = values(&format!("{reference}^{{}}"))
             .pop()
             .or_else(|| values(&reference).pop());
@@ -362,7 +363,8 @@ impl GitCheckout {
         Ok(files.trim_matches('\n').to_owned())
     }
 
-    /// Returns the status lines of the submodules that are missing or at another commit.
+    /// Returns the status lines of the submodules that are missing, or are not at the commit that the repository
+    /// records.
     fn outdated_submodules(&self, system: &dyn ReadSystem) -> Result<Vec<String>> {
         if !self.options.submodules {
             return Ok(Vec::new());
@@ -412,7 +414,7 @@ impl GitCheckout {
             (_, Some(name)) => (format!("refs/heads/{name}"), format!("refs/remotes/origin/{name}")),
             (Revision::Tag(name), _) => (format!("refs/tags/{name}"), format!("refs/tags/{name}")),
             _ => {
-                if fetch(depth.as_deref(), &[&format!("+{}:{FETCHED}", target.commit)]).is_ok() {
+                if fetch(depth.as_deref(), &[&format!("+{}:{FETCHED_REFERENCE}", target.commit)]).is_ok() {
                     return Ok(());
                 }
                 // Old servers cannot send a commit by its ID, so fetch the whole history of all branches and tags
@@ -427,10 +429,10 @@ impl GitCheckout {
                 {
                     return Err(Error::message(format!("{} has no commit {}", self.url, target.commit)));
                 }
-                return self.run(system, &["update-ref", FETCHED, &target.commit]);
+                return self.run(system, &["update-ref", FETCHED_REFERENCE, &target.commit]);
             }
         };
-        let references = [format!("+{source}:{copy}"), format!("+{source}:{FETCHED}")];
+        let references = [format!("+{source}:{copy}"), format!("+{source}:{FETCHED_REFERENCE}")];
         fetch(depth.as_deref(), &references.each_ref().map(String::as_str))
     }
 
@@ -447,9 +449,12 @@ impl GitCheckout {
                 let start = format!("refs/remotes/origin/{name}");
                 self.run(system, &["checkout", "--quiet", overwriting, "-B", name, &start, "--"])?;
             }
-            None => self.run(system, &["checkout", "--quiet", overwriting, "--detach", FETCHED, "--"])?,
+            None => self.run(
+                system,
+                &["checkout", "--quiet", overwriting, "--detach", FETCHED_REFERENCE, "--"],
+            )?,
         }
-        self.run(system, &["update-ref", APPLIED, "HEAD"])
+        self.run(system, &["update-ref", APPLIED_REFERENCE, "HEAD"])
     }
 
     fn update_submodules(&self, system: &dyn System) -> Result<()> {
@@ -459,7 +464,7 @@ impl GitCheckout {
         words.extend(depth.as_deref());
         words.extend(self.options.discards.then_some("--force"));
         self.run(system, &words)?;
-        let record = format!("git update-ref {APPLIED} HEAD");
+        let record = format!("git update-ref {APPLIED_REFERENCE} HEAD");
         self.run(system, &["submodule", "--quiet", "foreach", "--recursive", &record])
     }
 }

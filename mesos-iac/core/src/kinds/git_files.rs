@@ -1,5 +1,5 @@
-//! Reads the state of a Git checkout from its files, which is much faster than starting Git. Each function returns `None`
-//! unless the files have their usual form; the caller then asks Git.
+//! Reads the state of a Git checkout from its files, which is much faster than starting Git. If the files have an
+//! unusual form, the functions return `None`, and the caller falls back to running Git.
 
 use super::tool::read_text;
 use crate::model::ReadSystem;
@@ -8,7 +8,7 @@ use crate::words::AbsPath;
 /// The commit that is checked out.
 pub(super) struct Head {
     pub(super) commit: String,
-    /// The reference that `HEAD` names, such as `refs/heads/main`. `None`: `HEAD` is detached.
+    /// The reference that `HEAD` names, such as `refs/heads/main`. `None` if `HEAD` is detached.
     pub(super) reference: Option<String>,
 }
 

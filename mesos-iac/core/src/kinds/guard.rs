@@ -1,4 +1,4 @@
-//! Guards, and the parts of commands whose values are known only on the host.
+//! Command guards, and command inputs (such as secrets) whose values are known only on the host.
 
 use crate::model::{
     Content, ContentSource, Effects, Ended, Error, HostView, Output, PrivateData, Probe, ReadSystem, Result,
@@ -8,7 +8,7 @@ use crate::words::{CommandLine, visible};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A command that answers a yes-or-no question, with its secrets and observed values.
+/// A command that answers a yes-or-no question. Includes the secrets and observed values that the command uses.
 #[derive(Debug, Clone)]
 pub struct Guard {
     pub(super) probe: Probe,
@@ -168,7 +168,7 @@ impl Private {
         format_command_line(command, self.arguments.iter().map(Content::to_string))
     }
 
-    /// Returns the data with the actual values of its secrets.
+    /// Returns the data, with each secret replaced by its actual value.
     pub(super) fn reveal(&self, system: &dyn ReadSystem) -> Result<PrivateData> {
         let reveal = |content: &Content| content.reveal(system);
         let variables = self.variables.iter();

@@ -16,7 +16,7 @@ pub(super) fn is_missing(system: &dyn ReadSystem, home: &str) -> Result<bool> {
 }
 
 /// Returns the path of the file that marks a home directory as incomplete. The marker is next to the directory, so that
-/// it can be created before the directory exists.
+/// the marker can be created before the directory exists.
 fn marker_path(home: &AbsPath) -> Result<AbsPath> {
     Ok(AbsPath::new(format!("{home}.mesos-iac-incomplete"))?)
 }

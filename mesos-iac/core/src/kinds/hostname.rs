@@ -7,7 +7,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
 /// Name of the diff property for the host name of the running kernel.
-const NOW: &str = "now";
+const RUNNING_NAME_PROPERTY: &str = "now";
 
 /// The name that a machine uses for itself; see [`hostname()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -68,14 +68,14 @@ impl Converge for Hostname {
         parts::compare(&self.file, &mut diff, system)?;
         if is_real(system)? {
             let current = read_text(system, "/proc/sys/kernel/hostname")?;
-            diff.compare(NOW, Some(current.trim()), Some(&self.name));
+            diff.compare(RUNNING_NAME_PROPERTY, Some(current.trim()), Some(&self.name));
         }
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         parts::apply(&self.file, diff, system)?;
-        match diff.has(NOW) {
+        match diff.has(RUNNING_NAME_PROPERTY) {
             false => Ok(()),
             // Prefer `hostname`, because `hostnamectl` needs D-Bus. Fall back to `hostnamectl`, because minimal rpm
             // systems lack `hostname`.

@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
 /// Pause between two attempts.
-const INTERVAL: Duration = Duration::from_millis(500);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Name of a diff property that is set if the guard's URL already had an object before the change. Pruning must not
 /// delete that object.
-const OBJECT: &str = "object";
+const OBJECT_PROPERTY: &str = "object";
 
 /// An HTTP request that checks or changes a server; see [`http_request()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -49,7 +49,7 @@ struct RequestGuard {
     is_only_if: bool,
 }
 
-/// The facts that the response to a guard request reveals about the server.
+/// The state of the server, according to the response to a guard request.
 struct GuardResult {
     /// True if the change is needed.
     is_due: bool,
@@ -67,7 +67,7 @@ pub struct HttpRequestBuilder {
     body: Option<ContentSource>,
     login: Option<(String, ContentSource)>,
     purposes: Vec<Purpose>,
-    /// The guards, each with `true` if it was added with `only_if` and `false` if it was added with `unless`.
+    /// The guards. The flag is `true` for an `only_if` guard and `false` for an `unless` guard.
     guards: Vec<(Self, bool)>,
     until: Option<HumanDuration>,
     undo: Option<Box<Self>>,
@@ -201,8 +201,8 @@ impl HttpRequestBuilder {
 
     /// Sends the change unless `guard` gets its expected response. Plans send the guard too.
     ///
-    /// The guard fails on an unexpected status other than 200-299, 404 and 410. After the change, the guard is sent
-    /// again and must confirm that the change took effect.
+    /// An unexpected status in the guard's response is an error, unless that status is 200-299, 404 or 410. After the
+    /// change, the guard is sent again and must confirm that the change took effect.
     pub fn unless(mut self, guard: Self) -> Self {
         self.guards.push((guard, false));
         self
@@ -365,13 +365,13 @@ impl HttpRequest {
         }
     }
 
-    /// Returns whether the undo request deletes the object that the guard reads.
+    /// Returns whether the undo request is a `DELETE` of the guard's URL.
     fn undo_deletes_guarded_object(&self) -> bool {
         let pair = self.undo.as_ref().zip(self.guard.as_ref());
         pair.is_some_and(|(undo, guard)| undo.method == "DELETE" && undo.url == guard.request.url)
     }
 
-    /// Waits until the guard confirms the change. Fails without a confirmation, because every run would then send the
+    /// Waits until the guard confirms the change. Fails if the guard never does, because every later run would send the
     /// change again.
     fn confirm(&self, system: &dyn ReadSystem) -> Result<()> {
         let started = Instant::now();
@@ -387,7 +387,7 @@ impl HttpRequest {
                     )));
                 }
                 Err(error) if is_last => return Err(error),
-                _ => std::thread::sleep(INTERVAL),
+                _ => std::thread::sleep(RETRY_INTERVAL),
             }
         }
     }
@@ -415,7 +415,7 @@ impl Converge for HttpRequest {
                 if guard.is_due {
                     diff.push("sends", Shown::Absent, self.request.to_string());
                     if guard.exists && self.undo_deletes_guarded_object() {
-                        diff.push(OBJECT, "exists", "changed");
+                        diff.push(OBJECT_PROPERTY, "exists", "changed");
                     }
                     if let Some(body) = &self.request.body {
                         diff.push("body", Shown::Absent, Shown::content(body.to_string().as_bytes()));
@@ -438,7 +438,7 @@ impl Converge for HttpRequest {
         match self.purpose {
             Purpose::Check => Some(Step::Wait {
                 timeout: self.until.map_or(self.request.timeout.0, |limit| limit.0),
-                interval: INTERVAL,
+                interval: RETRY_INTERVAL,
             }),
             Purpose::EveryApply => Some(Step::EveryApply { is_change: true }),
             Purpose::Change | Purpose::RefreshOnly => None,
@@ -469,7 +469,7 @@ impl Converge for HttpRequest {
     }
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(!diff.has(OBJECT))
+        Ok(!diff.has(OBJECT_PROPERTY))
     }
 
     fn programs(&self) -> Vec<&str> {

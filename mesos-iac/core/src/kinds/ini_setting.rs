@@ -223,7 +223,8 @@ fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     for &index in indices {
         reject_backslash_before(lines, index)?;
         let line = lines.get(index);
-        // An indented line with `=` is usually another setting. After an empty value, it is an item of a list.
+        // If the next line is indented and contains `=`, it is usually another setting. But if this setting's value is
+        // empty, that line is a list item and continues this setting.
         let mut parts = line.splitn(2, |byte| *byte == b'=');
         let has_empty_value = parts.nth(1).is_some_and(|value| value.trim_ascii().is_empty());
         let next = lines.iter().skip(index + 1).find(|next| !is_comment(next));
@@ -239,7 +240,8 @@ fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     Ok(())
 }
 
-/// Fails if a line at `index` would continue the setting before it, because that setting ends with a backslash.
+/// Fails if the setting before `index` ends with a backslash. A line inserted at `index` would become part of that
+/// setting.
 fn reject_backslash_before(lines: &Lines<'_>, index: usize) -> Result<()> {
     let previous = (0..index).rfind(|previous| !is_comment(lines.get(*previous)));
     match previous {

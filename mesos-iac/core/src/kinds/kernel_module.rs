@@ -20,7 +20,8 @@ const LOADED: &str = "loaded";
 #[resource(kind = "core.kernel-module", key = name)]
 pub struct KernelModule {
     name: String,
-    /// The desired state in the running kernel: `true` for loaded, or `None` if that state is unmanaged.
+    /// The desired state in the running kernel: `true` for loaded, `false` for unloaded, or `None` if that state is
+    /// unmanaged.
     loaded: Option<bool>,
     /// The files in `/etc/modprobe.d` and `/etc/modules-load.d`.
     files: [File; 2],

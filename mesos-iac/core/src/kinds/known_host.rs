@@ -28,7 +28,7 @@ type Keys = BTreeMap<String, BTreeSet<String>>;
 pub struct KnownHost {
     key: String,
     path: AbsPath,
-    /// The name as `ssh` looks it up: `HOST` or `[HOST]:PORT`, in lower case.
+    /// The server's name in the form that `ssh` looks up: `HOST` or `[HOST]:PORT`, in lower case.
     name: String,
     /// The declared public keys. If the list is empty, all keys of the server are removed.
     keys: Vec<Content>,

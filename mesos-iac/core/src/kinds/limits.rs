@@ -5,7 +5,7 @@ use crate::words::AbsPath;
 use std::fmt::Write as _;
 
 /// Resources that `pam_limits` can limit.
-const ITEMS: [&str; 19] = [
+const LIMIT_NAMES: [&str; 19] = [
     "chroot",
     "core",
     "cpu",
@@ -105,10 +105,10 @@ fn format_limit(domain: &str, kind: &str, item: &str, value: &str) -> Result<Str
             "invalid limit domain {domain:?}: expected a user, a `@group` or `*`"
         )));
     }
-    if !ITEMS.contains(&item) {
+    if !LIMIT_NAMES.contains(&item) {
         return Err(Error::message(format!(
             "unknown limit {item:?} of {domain}: expected one of {}",
-            ITEMS.join(", ")
+            LIMIT_NAMES.join(", ")
         )));
     }
     if !is_value {

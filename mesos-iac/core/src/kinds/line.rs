@@ -181,8 +181,8 @@ impl Line {
         Ok(())
     }
 
-    /// Fails if the pattern does not match `text`, a new line that contains a secret. The pattern must match, because
-    /// the line could not be found otherwise after the secret has changed.
+    /// Fails unless the pattern matches `text`, which is a line that contains a secret. Once the secret changes, the
+    /// pattern is the only way to find the old line.
     pub(super) fn require_match(&self, text: &[u8]) -> Result<()> {
         match &self.pattern {
             Some(pattern) if !self.backrefs && !pattern.matcher()?.is_match(strip_line_ending(text))? => {

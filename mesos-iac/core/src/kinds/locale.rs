@@ -16,7 +16,7 @@ const DEBIAN_DEFAULT: &str = "/etc/default/locale";
 const SYSTEMD_DEFAULT: &str = "/etc/locale.conf";
 
 /// Name of the diff property for the compiled locale.
-const GENERATED: &str = "generated";
+const GENERATED_PROPERTY: &str = "generated";
 
 /// A locale; see [`locale()`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
@@ -145,8 +145,8 @@ impl Locale {
     }
 
     fn compare_generated(&self, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
-        diff.compare(GENERATED, Some(self.is_generated(system)?), Some(self.present));
-        if diff.has(GENERATED) && self.present {
+        diff.compare(GENERATED_PROPERTY, Some(self.is_generated(system)?), Some(self.present));
+        if diff.has(GENERATED_PROPERTY) && self.present {
             let source = format!("/usr/share/i18n/locales/{}", split_name(&self.name).0);
             if !exists(system, &source)? {
                 return Err(Error::message(format!(
@@ -184,7 +184,12 @@ impl Converge for Locale {
         let mut diff = Diff::new();
         match is_real(system)? {
             true => self.compare_generated(&mut diff, system)?,
-            false => compare_simulated(self, self.present.then(|| GENERATED.to_owned()), &mut diff, system)?,
+            false => compare_simulated(
+                self,
+                self.present.then(|| GENERATED_PROPERTY.to_owned()),
+                &mut diff,
+                system,
+            )?,
         }
         if self.system_default {
             let file = default_file(system)?;
@@ -200,13 +205,13 @@ impl Converge for Locale {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         apply_simulated(self, diff, system)?;
-        if diff.has(GENERATED) && self.present {
+        if diff.has(GENERATED_PROPERTY) && self.present {
             let (name, charset) = self.name_and_charset(system)?;
             run(
                 system,
                 &["localedef", "-i", &split_name(&name).0, "-f", &charset, &name],
             )?;
-        } else if diff.has(GENERATED) {
+        } else if diff.has(GENERATED_PROPERTY) {
             let names = query(system, &["localedef", "--list-archive"])?;
             for name in names.lines().filter(|name| self.is_named_in(name)) {
                 run(system, &["localedef", "--delete-from-archive", name])?;
@@ -230,7 +235,7 @@ impl Converge for Locale {
     }
 
     fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(self.present && (diff.has(GENERATED) || !is_real(system)?))
+        Ok(self.present && (diff.has(GENERATED_PROPERTY) || !is_real(system)?))
     }
 
     /// Returns the resource that removes the locale. The default locale is never removed, because logins need it until

@@ -39,8 +39,8 @@ pub struct LogicalVolumeBuilder(LogicalVolume);
 /// # }
 /// ```
 ///
-/// A smaller volume is extended, together with an ext or XFS file system on it. A larger volume stays as it is. Pruning
-/// never removes a volume.
+/// A smaller volume is extended. If it holds an ext or XFS file system, that file system is extended too. A larger
+/// volume stays as it is. Pruning never removes a volume.
 pub fn logical_volume(name: impl Into<String>) -> LogicalVolumeBuilder {
     LogicalVolumeBuilder(LogicalVolume {
         name: name.into(),
@@ -122,8 +122,8 @@ impl LogicalVolume {
         let current = volume.map(|row| row.numbers[0]);
         let extents = match self.size()? {
             Size::Bytes(bytes) => bytes.div_ceil(extent.max(1)),
-            // If there are `lvcreate` options, use a percentage only to create the volume, never to extend it. With
-            // RAID, for example, the percentage includes mirrors and parity, but the size of the volume does not.
+            // If `lvcreate` options are set, never extend the volume to match a percentage. The options may select
+            // RAID, where the percentage includes mirrors and parity, so the volume would always look too small.
             Size::PercentOfGroup(_) if current.is_some() && !self.options.is_empty() => 0,
             Size::PercentOfGroup(percent) => total * percent / 100,
             Size::PercentOfFree(_) if current.is_some() => 0,

@@ -40,8 +40,9 @@ pub struct LogrotateBuilder {
 /// files. A later directive overrides an earlier one. Other defaults come from `/etc/logrotate.conf`. Does not install
 /// logrotate.
 ///
-/// The file is not validated with logrotate, so an unknown directive, or a log file that another configuration file also
-/// names, fails only at the next rotation. To find such errors, run `logrotate --debug /etc/logrotate.conf` on the host.
+/// The file is not validated with logrotate, so some errors appear only at the next rotation. Examples are an unknown
+/// directive, and a log file that is also listed in another configuration file. To find such errors, run
+/// `logrotate --debug /etc/logrotate.conf` on the host.
 pub fn logrotate(name: impl Into<String>) -> LogrotateBuilder {
     LogrotateBuilder {
         name: name.into(),
@@ -160,7 +161,7 @@ impl LogrotateBuilder {
     }
 
     fn with_script(mut self, directive: &str, script: &str) -> Self {
-        // The lines are not indented, because that would change here-documents.
+        // Do not indent the lines of the script, because indentation would change its here-documents.
         self.directives
             .push(format!("{directive}\n{}\n    endscript", script.trim_end()));
         let is_valid = !script.lines().any(|line| line.trim_start().starts_with("endscript"));

@@ -174,7 +174,7 @@ impl Declare for MountBuilder {
 }
 
 /// A line of the kernel's mount table.
-struct Mounted {
+struct MountTableEntry {
     source: String,
     fstype: String,
     /// The flags of the mount point.
@@ -183,7 +183,7 @@ struct Mounted {
     options: String,
 }
 
-impl Mounted {
+impl MountTableEntry {
     /// Returns the topmost mount at a path.
     fn find(table: &str, path: &str) -> Option<Self> {
         table.lines().rev().find_map(|line| {
@@ -253,11 +253,11 @@ impl Mount {
         }
     }
 
-    fn current_mount(&self, system: &dyn ReadSystem) -> Result<Option<Mounted>> {
+    fn current_mount(&self, system: &dyn ReadSystem) -> Result<Option<MountTableEntry>> {
         let table = read_text(system, "/proc/self/mountinfo")?;
         // Resolve links only if the path is not in the mount table, because resolving blocks if a file server does not respond.
-        let below_link = || Mounted::find(&table, &real_path(system, self.path.as_str()));
-        Ok(Mounted::find(&table, self.path.as_str()).or_else(below_link))
+        let below_link = || MountTableEntry::find(&table, &real_path(system, self.path.as_str()));
+        Ok(MountTableEntry::find(&table, self.path.as_str()).or_else(below_link))
     }
 
     /// Returns the path that the source refers to, or `None` for a source such as `server:/export`.
@@ -272,9 +272,15 @@ impl Mount {
         }
     }
 
-    /// Returns whether the mounted file system certainly differs from the declared source. Returns `false` if in doubt:
-    /// the kernel has its own names for many sources, and a wrong `true` would unmount the file system in each run.
-    fn has_other_source(&self, current: &Mounted, old: Option<&FstabEntry>, system: &dyn ReadSystem) -> Result<bool> {
+    /// Returns whether the source of the current mount is known to differ from the declared source. The kernel has its
+    /// own names for many sources, so the result is `false` if in doubt. A wrong `true` would unmount the file system
+    /// in every run.
+    fn has_other_source(
+        &self,
+        current: &MountTableEntry,
+        old: Option<&FstabEntry>,
+        system: &dyn ReadSystem,
+    ) -> Result<bool> {
         if self.is_bind() {
             let same = inspect(system, &["test", &self.source, "-ef", self.path.as_str()])?;
             return Ok(same.ended != Ended::Exit(0));
@@ -305,7 +311,7 @@ impl Mount {
         last.map(|option| option == set)
     }
 
-    fn needs_remount(&self, current: &Mounted, old: Option<&FstabEntry>) -> bool {
+    fn needs_remount(&self, current: &MountTableEntry, old: Option<&FstabEntry>) -> bool {
         let is_read_only = ["iso9660", "squashfs", "udf", "erofs"].contains(&current.fstype.as_str());
         let flag_differs = FLAGS.into_iter().any(|flag| {
             let default = (flag.0 == "ro" && !self.is_bind() && !is_read_only).then_some(false);
@@ -315,7 +321,8 @@ impl Mount {
         // Ignore small differences in size, because the kernel rounds sizes up to whole pages.
         let sizes = size_option(&self.options).zip(size_option(&current.options));
         let size_differs = sizes.is_some_and(|(desired, current)| desired.abs_diff(current) >= 64 * 1024);
-        // The kernel rewrites or hides the remaining options, so they cause a remount only if they change in `/etc/fstab`.
+        // The kernel's mount table rewrites or omits the remaining options, so compare them with the old entry in
+        // `/etc/fstab` instead.
         let old = old.map_or("", |old| &old.options);
         let is_added = |option| !has(old, option) && !current.has(option);
         let is_dropped = |option: &str| !option.is_empty() && !has(&self.options, option);
@@ -520,8 +527,8 @@ impl Converge for Mount {
         if let Some(change) = diff.change(MOUNTED) {
             let was_mounted = change.from != Shown::Absent;
             if was_mounted {
-                // Call `sync` before unmounting. Until `sync` is called, the run keeps a directory open on each changed
-                // file system, which would make `umount` fail.
+                // The run keeps a directory open on each file system that it has changed, which would make `umount`
+                // fail. `sync` closes these directories, so call it first.
                 system.sync()?;
                 run(system, &["umount", self.path.as_str()])?;
             }
@@ -606,7 +613,7 @@ mod tests {
     fn remounts_only_if_an_effective_option_changes() {
         let table = "1 0 8:1 / /a\\040b rw - ext4 /dev/sda rw\n\
                      2 1 0:5 / /a\\040b rw,nosuid,relatime shared:3 - tmpfs shm rw,size=65536k,mode=700\n";
-        let current = Mounted::find(table, "/a b").unwrap();
+        let current = MountTableEntry::find(table, "/a b").unwrap();
         for (old, new, expected) in [
             ("size=64m,mode=0700", "size=64m,mode=0700", false),
             ("size=64m", "size=64m,nofail,x-systemd.after=a", false),

@@ -64,8 +64,8 @@ fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Pr
     }
 }
 
-/// Returns the policy for a variable that is not mapped to an attribute. Supported or irrelevant `ansible_*` settings
-/// are accepted, and all other variables are reported as errors.
+/// Returns the policy for a variable that is not mapped to an attribute. An `ansible_*` setting is accepted if it is
+/// supported or has no effect on a run. All other variables are reported as errors.
 pub(super) fn usage(variable: &Variable) -> Usage {
     let Some(name) = variable.name.strip_prefix("ansible_") else {
         return Usage::Attribute;

@@ -34,7 +34,7 @@ pub struct InventoryHost {
     pub name: String,
     /// Location at which the inventory first mentions the host.
     pub at: Location,
-    /// Indexes of all groups of the host except `all`, from lowest to highest precedence.
+    /// Indexes of the groups that contain the host (except `all`), from lowest to highest precedence.
     pub(super) groups: Vec<usize>,
     /// Variables set directly on the host, from lowest to highest precedence. The `Arc` lets all hosts of a range such
     /// as `web[1:9]` share the same variables.
@@ -48,7 +48,7 @@ pub struct InventoryGroup {
     pub name: String,
     /// Location at which the inventory first mentions the group.
     pub at: Location,
-    /// Indexes of the hosts of the group and of its descendants, ascending.
+    /// Indexes of the hosts that belong to this group or to a descendant group, in ascending order.
     pub(super) members: Vec<usize>,
     pub(super) variables: Vec<Arc<Variable>>,
 }
@@ -105,8 +105,8 @@ impl Inventory {
         Ok(self)
     }
 
-    /// Removes the variable `name` from all hosts and groups. Use this, for example, to drop a connection variable that
-    /// the definition sets instead.
+    /// Removes the variable `name` from all hosts and groups. Use this, for example, to drop a connection variable if
+    /// the definition already provides that setting.
     #[must_use]
     pub fn without(mut self, name: &str) -> Self {
         let hosts = self.hosts.iter_mut().map(|host| &mut host.variables);

@@ -36,7 +36,8 @@ use std::path::Path;
 /// Reads an inventory file of any format, or a directory of such files, with its `group_vars` and `host_vars`.
 ///
 /// # Errors
-/// A file is unreadable or invalid, is a script or the configuration of a plugin, or the inventory has no hosts.
+/// A file is unreadable or invalid, or the inventory has no hosts. Inventory scripts and plugin configuration files are
+/// also rejected.
 pub fn read(path: impl AsRef<Path>) -> Result<Inventory, Problems> {
     let path = path.as_ref();
     let mut builder = Builder::new(&start_of(path));
@@ -71,8 +72,8 @@ pub fn yaml(name: &str, text: &str) -> Result<Inventory, Problems> {
     parse_with(structured::add_yaml, name, text)
 }
 
-/// Parses the output of `ansible-inventory --list` or of an inventory script, or JSON with the structure of a YAML
-/// inventory. `name` is the file name in messages.
+/// Parses an inventory in JSON format. Accepts the output of `ansible-inventory --list`, the output of an inventory
+/// script, and JSON with the structure of a YAML inventory. `name` is the file name in messages.
 ///
 /// # Errors
 /// The inventory is invalid or has no hosts.

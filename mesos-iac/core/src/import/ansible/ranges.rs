@@ -3,12 +3,12 @@
 use crate::import::source::MAX_HOSTS;
 
 const LETTERS: &str = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
-const MAX_LENGTH: usize = 512;
+const MAX_PATTERN_LENGTH: usize = 512;
 
 /// Expands a pattern into host names and an optional port.
 pub(super) fn expand(pattern: &str) -> Result<(Vec<String>, Option<u16>), String> {
-    if pattern.is_empty() || pattern.len() > MAX_LENGTH {
-        return Err(format!("invalid host name: expected 1-{MAX_LENGTH} bytes"));
+    if pattern.is_empty() || pattern.len() > MAX_PATTERN_LENGTH {
+        return Err(format!("invalid host name: expected 1-{MAX_PATTERN_LENGTH} bytes"));
     }
     split_port(pattern)
         .and_then(|(hosts, port)| Ok((expand_names(hosts)?, port)))
@@ -20,7 +20,7 @@ fn split_port(pattern: &str) -> Result<(&str, Option<u16>), String> {
     let Some((hosts, port)) = pattern.rsplit_once(':').filter(|(_, port)| is_number(port)) else {
         return Ok((pattern, None));
     };
-    // Detect an IPv6 address by a colon outside brackets. Such an address can have a port only in the form
+    // A colon outside brackets indicates an IPv6 address. An IPv6 address can have a port only in the form
     // `[ADDRESS]:PORT`.
     let is_ipv6 = hosts.split(['[', ']']).step_by(2).any(|part| part.contains(':'));
     let hosts = match hosts.strip_prefix('[').and_then(|hosts| hosts.strip_suffix(']')) {

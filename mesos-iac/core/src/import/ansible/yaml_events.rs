@@ -27,8 +27,8 @@ pub(super) enum Kind {
     Alias(usize),
 }
 
-/// Position and size of a YAML node: the index of its first event, and its number of values and bytes with all aliases
-/// expanded.
+/// Position and size of a YAML node. The position is the index of the node's first event. The size is counted in values
+/// and in bytes, as if all aliases were expanded.
 #[derive(Clone, Copy)]
 struct NodeExtent {
     position: usize,
@@ -40,8 +40,8 @@ struct NodeExtent {
 /// and rejects a document that is too large. The aliases are not actually expanded here, so a small file cannot exhaust
 /// memory.
 pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
-    // Append a missing final line break, because the YAML parser panics if the input ends in the middle of a block
-    // scalar's line. `next_event` removes the added line break from the value.
+    // The YAML parser panics if the input ends inside a block scalar without a line break, so append a line break if it
+    // is missing. `next_event` removes the added line break from the value.
     let padding = if source.text.ends_with('\n') { "" } else { "\n" };
     let mut parser = Parser::new();
     parser.set_input(source.text.as_bytes().chain(padding.as_bytes()));

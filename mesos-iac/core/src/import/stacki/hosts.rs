@@ -119,7 +119,7 @@ impl HostTable {
         self.declare(self.hosts.iter())
     }
 
-    /// Declares the hosts that have this name in the column `APPLIANCE` or `GROUPS`.
+    /// Declares the hosts whose column `APPLIANCE` or `GROUPS` contains `name`.
     #[track_caller]
     pub fn group(&self, name: &str) -> Hosts {
         fn names(host: &TableHost) -> impl Iterator<Item = &str> {
@@ -247,7 +247,8 @@ fn describe_addresses(row: &Row) -> Result<Vec<String>, Problem> {
     Ok(addresses)
 }
 
-/// Returns the cells of all interfaces of a host, named as in [`TableHost::variables`].
+/// Converts the cells in a host's interface rows to variables. See [`TableHost::variables`] for how the variables are
+/// named.
 fn interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<Variable>, Problem> {
     let mut defaults = Vec::new();
     for (index, row) in interfaces.iter_mut().enumerate() {

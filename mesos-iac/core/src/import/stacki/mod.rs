@@ -1,4 +1,4 @@
-//! Stacki's CSV tables: the files of `stack load hostfile` and `stack load attrfile`.
+//! Stacki's CSV tables: the input files of the commands `stack load hostfile` and `stack load attrfile`.
 
 mod attributes;
 mod csv;
