@@ -96,7 +96,7 @@ impl MysqlPrivileges {
         format!("{}@{} on {}.{table}", self.user, self.host, self.database)
     }
 
-    /// Returns the privileges that can be granted on the selected table or database in any server version. Returns
+    /// Returns the privileges that at least one server version allows on the selected table or database. Returns
     /// `None` for the global level, where all privileges can be granted.
     fn possible_privileges(&self) -> Option<&'static [&'static str]> {
         match self.table {
@@ -105,8 +105,8 @@ impl MysqlPrivileges {
         }
     }
 
-    /// Returns the privileges that the account has, and their level in the syntax of `GRANT`. Returns `None` if the
-    /// account is missing and nothing is to be granted.
+    /// Returns the privileges that the account has, and the target to write after `ON` in a `GRANT` statement. Returns
+    /// `None` if the account is missing and nothing is to be granted.
     fn read_held_privileges(&self, system: &dyn ReadSystem) -> Result<Option<(Held, String)>> {
         let rows = self.server.account_rows(system)?;
         if !rows.has(&["user", &self.user, &self.host]) {
@@ -200,8 +200,8 @@ impl Converge for MysqlPrivileges {
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let mut privileges = self.privileges.inverse()?;
-        // Revoke the grant option explicitly. MySQL stores it per server, database or table, not per privilege, so
-        // revoking the privileges does not remove it.
+        // Revoke the grant option explicitly. Revoking the privileges does not remove the option, because MySQL stores
+        // it per server, database or table, not per privilege.
         privileges.revoke_option = self.privileges.grant_option;
         Some(Box::new(Self {
             privileges,

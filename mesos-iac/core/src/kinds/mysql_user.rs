@@ -184,8 +184,8 @@ impl Converge for MysqlUser {
         let mut statements = Vec::new();
         match quoted {
             _ if !diff.has("plugin") && !diff.has("password") => {}
-            // Unlike `ALTER USER`, `SET PASSWORD` keeps additional login methods, such as the socket login of MariaDB's
-            // root.
+            // Unlike `ALTER USER`, `SET PASSWORD` keeps additional login methods, such as the socket login that `root`
+            // has in MariaDB.
             Some(hash) if !diff.has("plugin") && plugin == NATIVE && is_mariadb(&rows) => {
                 statements.push(format!("SET PASSWORD FOR {account} = {hash}"));
             }
@@ -201,8 +201,8 @@ impl Converge for MysqlUser {
         client
             .execute(system, &statements)
             .map_err(|error| without_hash(error, hash.as_deref()))?;
-        // Skip the verification if the client logs in with this account, because the option file may still have the old
-        // password.
+        // Check the account again, unless the `mysql` client itself logs in with this account. In that case the login
+        // could fail, because the client's option file may still have the old password.
         match rows.first(&["login"]) == Some([&self.key]) {
             true => Ok(()),
             false => require_converged(self, system, "inspect the account with `SHOW CREATE USER`"),

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 const DIRECTORY: &str = "/etc/mesos-iac-nftables";
 
 /// Name of the diff property for the table in the running kernel.
-const NOW: &str = "now";
+const RUNNING_TABLE: &str = "now";
 
 /// Name of the diff property for the link that enables the unit.
 const AT_BOOT: &str = "loaded at boot";
@@ -242,10 +242,10 @@ WantedBy=sysinit.target
         query(system, &words, |_, error| error.contains("No such file or directory"))
     }
 
-    /// Builds the first line of the `.loaded` file, with the digest of the current rule file. The rest of the `.loaded`
-    /// file is the output of `nft list table` after the last load. The check compares the running table with that
-    /// output instead of the declared rules, because `nft` reformats rules.
-    fn record_header(&self, system: &dyn ReadSystem) -> Result<String> {
+    /// Returns the first line of the `.loaded` file. This line contains the digest of the current rule file; the other
+    /// lines hold the output of `nft list table` after the last load. Because `nft` reformats rules, the check cannot
+    /// compare the running table with the declared rules, and uses that saved output instead.
+    fn loaded_file_header(&self, system: &dyn ReadSystem) -> Result<String> {
         let digest = system.digest(&AbsPath::new(self.path("nft"))?)?;
         let digest = digest.map(|digest| digest.to_string()).unwrap_or_default();
         Ok(format!(
@@ -256,7 +256,7 @@ WantedBy=sysinit.target
     fn check_absent(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if let Some(listing) = self.read_kernel_table(system)? {
-            diff.push(NOW, listing, Shown::Absent);
+            diff.push(RUNNING_TABLE, listing, Shown::Absent);
         }
         for path in self.all_paths()? {
             if system.entry(&path)?.is_some() {
@@ -267,7 +267,7 @@ WantedBy=sysinit.target
     }
 
     fn remove(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if diff.has(NOW) {
+        if diff.has(RUNNING_TABLE) {
             run(system, &["nft", &format!("delete table {}", self.table)])?;
         }
         for path in self.all_paths()?.iter().rev() {
@@ -277,7 +277,7 @@ WantedBy=sysinit.target
     }
 }
 
-/// Creates the directory of a path if it is missing.
+/// Creates the parent directory of `path` if that directory is missing.
 fn create_parent(system: &dyn System, path: &AbsPath) -> Result<()> {
     if let Some(directory) = path.parent()
         && system.entry(&directory)?.is_none()
@@ -303,9 +303,9 @@ impl Converge for NftablesTable {
         if !system.is_simulated() && !diff.has(&format!("{} content", self.path("nft"))) {
             let current = self.read_kernel_table(system)?.as_deref().map(without_dynamic_elements);
             let record = read(system, &self.path("loaded"))?.unwrap_or_default();
-            match record.strip_prefix(&self.record_header(system)?) {
-                Some(loaded) => diff.compare(NOW, current, Some(loaded.to_owned())),
-                None => diff.push(NOW, "unknown rules", "the declared rules"),
+            match record.strip_prefix(&self.loaded_file_header(system)?) {
+                Some(loaded) => diff.compare(RUNNING_TABLE, current, Some(loaded.to_owned())),
+                None => diff.push(RUNNING_TABLE, "unknown rules", "the declared rules"),
             }
         }
         Ok(diff.into())
@@ -321,12 +321,12 @@ impl Converge for NftablesTable {
                 create_parent(system, file.path())?;
                 parts::apply(file, diff, system)?;
             }
-            if system.is_simulated() || !diff.has(NOW) && !diff.has(&format!("{rules} content")) {
+            if system.is_simulated() || !diff.has(RUNNING_TABLE) && !diff.has(&format!("{rules} content")) {
                 return Ok(());
             }
             run(system, &["nft", "-f", &rules])?;
             let listing = without_dynamic_elements(&self.read_kernel_table(system)?.unwrap_or_default());
-            let record = self.record_header(system)? + &listing;
+            let record = self.loaded_file_header(system)? + &listing;
             let path = AbsPath::new(self.path("loaded"))?;
             Ok(system.write_file(&path, &FileWrite::new(record.as_bytes()))?)
         })?;

@@ -1,4 +1,4 @@
-//! Runs `openssl`, and describes the subject and the extensions that requests and certificates share.
+//! Helpers that run `openssl`, and types for the subject and extensions of a certificate or signing request.
 
 use super::tool::{is_word, require};
 use crate::model::{Diff, Effect, Effects, Ended, Error, PrivateData, ReadSystem, Result, System, invoke, probe};
@@ -80,7 +80,7 @@ pub(super) fn effects(effects: Effects) -> Effects {
     effects.read(Effect::Package(PROGRAM.to_owned()))
 }
 
-/// The properties of a request or certificate that a definition determines.
+/// The properties of a signing request or certificate that the check compares with the declared values.
 #[derive(Default)]
 pub(super) struct Description {
     pub(super) subject: String,
@@ -101,7 +101,8 @@ impl Description {
     }
 
     /// Reads the existing request or certificate at `path`. If the file is missing, blank or damaged, records that
-    /// difference in `diff` and returns `None`. Fails if the file contains other data, which a new file would destroy.
+    /// difference in `diff` and returns `None`. Fails if the file contains unrelated data, so that this data is not
+    /// overwritten.
     pub(super) fn current(
         system: &dyn ReadSystem,
         subcommand: &str,

@@ -86,8 +86,8 @@ impl Converge for PackageAutoremove {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        // Refuse to remove a declared package. A plan cannot check this, because during planning the packages that are
-        // applied earlier are not yet marked as manually installed.
+        // Refuse to remove a declared package. This test runs in `apply`, not in `check`, because during a plan the
+        // preceding package resources have not yet marked their packages as manually installed.
         let changes = system.foresee_package_maintenance(self.maintenance())?;
         let is_declared = |name: &&String| self.declared.iter().any(|declared| is_same_package(declared, name));
         if let Some(name) = changes.iter().map(|change| &change.name).find(is_declared) {

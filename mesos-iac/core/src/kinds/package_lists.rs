@@ -6,8 +6,8 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, SystemTime};
 
-/// File that records the time of the last download. The lists cannot show that time, because they keep the modification
-/// times from the server.
+/// File that records the time of the last download. The modification times of the package lists cannot be used, because
+/// they are copied from the server.
 const STAMP: &str = "/var/cache/mesos-iac-package-lists";
 
 /// The package lists of a host; see [`package_lists()`].

@@ -1,5 +1,5 @@
-//! Helpers for resources that consist of several files. Their diffs are merged into one, and each property is prefixed
-//! with the path of its file.
+//! Helpers for resources that consist of several files. The diffs of the files are merged into one diff, in which each
+//! property is prefixed with the path of its file.
 
 use super::File;
 use super::file::path_digest;

@@ -216,8 +216,8 @@ fn parse_metadata_name(entry: &str) -> Option<(String, String)> {
     Some((normalize_name(name), parts.next().unwrap_or("unknown").to_owned()))
 }
 
-/// Returns the package of a line of a requirements file, and its `==` version. Returns `None` for options, paths, URLs and
-/// lines with a condition.
+/// Parses a line of a requirements file into the package name and the version after `==`, if any. Returns `None` for
+/// options, paths, URLs and lines with a condition.
 fn parse_requirement(line: &str) -> Option<(String, Option<&str>)> {
     let line = line.split(" --").next()?.trim();
     let end = line.find(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c));
@@ -232,7 +232,7 @@ fn parse_requirement(line: &str) -> Option<(String, Option<&str>)> {
     (is_word(name, "._-") && has_specifier && !is_file && !rest.contains(';')).then(|| (normalize_name(name), version))
 }
 
-/// Returns the file that a line of a requirements file includes, and whether the file has only constraints.
+/// Parses a `-r` or `-c` line of a requirements file. Returns the included path, and `true` for `-c` (constraints).
 fn parse_include(line: &str) -> Option<(&str, bool)> {
     let options = [
         ("--requirement", false),
@@ -330,8 +330,8 @@ impl PipPackage {
             let read = |directories| self.read_versions(system, directories).map(Arc::new);
             directories.map(read).transpose()
         })?;
-        // For a requirements file, ask Python for the package directories even if they are already known. If a check
-        // runs a command, the plan assumes that earlier changes can affect the result of that check.
+        // For a requirements file, ask Python for the package directories even if they are already known. The purpose
+        // is to run a command: the plan then assumes that earlier changes can affect the result of this check.
         if let Some(installed) = &*from_files
             && (self.requirements.is_none() || !self.has_environment(system)?)
         {
@@ -353,7 +353,7 @@ impl PipPackage {
     fn read_versions(&self, system: &dyn ReadSystem, directories: Vec<AbsPath>) -> Result<Versions> {
         let mut installed = Versions::new();
         for directory in directories {
-            // Skip `lib64` if it is a link to `lib`, and the zip file of the standard library.
+            // Skip the zip file of the standard library. Also skip `lib64` if it is a link to `lib`.
             let is_link = |path: &AbsPath| -> Result<bool> {
                 Ok(system
                     .entry(path)?
@@ -406,8 +406,8 @@ impl PipPackage {
         words
     }
 
-    /// Asks the index for the latest release. `pip list --outdated` would cover all packages at once, but is not used
-    /// because it reports every package as up to date if the index is unreachable.
+    /// Asks the index for the latest release. The alternative, `pip list --outdated`, would cover all packages at once,
+    /// but it reports every package as up to date if the index is unreachable.
     fn latest_version(&self, system: &dyn ReadSystem) -> Result<String> {
         let mut words = vec!["-B", "-m", "pip", "index", "versions", "--no-cache-dir", &self.name];
         words.extend(self.index_options());

@@ -20,8 +20,8 @@ pub(super) const ATTRIBUTES: [(&str, &str); 7] = [
 const DATABASES: &str =
     "SELECT 'd'::text, ''::name, datname, coalesce(datacl, acldefault('d', datdba)) FROM pg_database";
 
-/// A query for the schemas, tables, sequences and default privileges of a database. The query substitutes `acldefault`
-/// for a null access list, which means that the list was never changed.
+/// A query for the schemas, tables, sequences and default privileges of a database. An access list that was never
+/// changed is null, so the query uses the result of `acldefault` in its place.
 const DATABASE_OBJECTS: &str = "\
     SELECT 'n'::text, ''::name, nspname, coalesce(nspacl, acldefault('n', nspowner)) FROM pg_namespace \
     UNION ALL SELECT 'r', nspname, relname, coalesce(relacl, acldefault('r', relowner)) \
@@ -43,7 +43,7 @@ fn select(tag: &str, columns: &[&str], source: &str) -> String {
 /// Returns the queries for the privileges on `objects`. `codes` are their type codes for `acldefault`. The rows are:
 /// - `object`, code, schema, name, access list;
 /// - `grant`, access list, grantee, privilege, grant option. The grantee is empty for `PUBLIC`;
-/// - `known`, code, privilege. The owner of a new object has all privileges that this version of the server knows.
+/// - `known`, code, privilege. These rows list all privileges that this server version supports.
 fn select_privileges(objects: &str, codes: &[char]) -> String {
     let list = select("object", &["code", "space", "name", "acl"], "objects");
     let grantee = "CASE grantee WHEN 0 THEN '' ELSE pg_get_userbyid(grantee) END";

@@ -149,8 +149,8 @@ impl PostgresDatabase {
         )
     }
 
-    /// Fails if a property that only `CREATE DATABASE` can set differs from the desired value. Different spellings,
-    /// such as `en_US.utf8` and `en_US.UTF-8`, count as equal.
+    /// Fails if `current` differs from `desired`. Used for properties that cannot change after `CREATE DATABASE`.
+    /// Different spellings, such as `en_US.utf8` and `en_US.UTF-8`, count as equal.
     fn require_same(&self, property: &str, current: &str, desired: Option<&str>) -> Result<()> {
         match desired {
             Some(desired) if normalize_spelling(desired) != normalize_spelling(current) => {
@@ -165,7 +165,8 @@ impl PostgresDatabase {
     }
 }
 
-/// Converts the name of an encoding or locale to lower case and removes hyphens, so that different spellings are equal.
+/// Converts the name of an encoding or locale to lower case and removes hyphens, so that different spellings compare
+/// equal.
 fn normalize_spelling(name: &str) -> String {
     name.to_lowercase().replace('-', "")
 }

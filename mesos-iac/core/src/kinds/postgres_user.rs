@@ -17,7 +17,7 @@ pub struct PostgresUser {
     name: String,
     present: bool,
     password: Option<Secret>,
-    /// The managed attributes, by their keywords.
+    /// The managed attributes of the role, by SQL keyword, such as `login`.
     attributes: BTreeMap<String, bool>,
     connection_limit: Option<i32>,
     /// The managed memberships: `true` for roles that the user must be a member of.

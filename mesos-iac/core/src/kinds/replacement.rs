@@ -66,8 +66,8 @@ impl Declare for ReplacementBuilder {
     }
 }
 
-/// Rejects invalid back references. Also rejects a constant replacement text that the pattern would change again in
-/// each run.
+/// Rejects invalid back references. Also rejects a constant replacement text that would be matched and changed again in
+/// every run.
 pub(super) fn validate(pattern: &Pattern, text: &[u8]) -> Result<()> {
     if pattern.matcher()?.has_references(text)? || text.contains(&b'\\') {
         // With back references or escapes, the result depends on the matched text, so the replacement can be tested

@@ -82,8 +82,8 @@ impl Declare for SelinuxContextBuilder {
     }
 }
 
-/// Returns the longest literal path at the start of a regular expression. Every match is at or below that path. Returns
-/// an empty string if that path is `/`.
+/// Returns the longest literal path at the start of a regular expression, or an empty string if that path is `/`. Every
+/// path that the expression matches is at or below the literal path.
 fn literal_prefix(pattern: &str) -> String {
     let pattern = pattern.strip_suffix("(/.*)?").unwrap_or(pattern);
     let is_fixed = |part: &&str| !part.replace("\\.", "").contains(|c| ".^$?*+|[](){}\\".contains(c));

@@ -42,8 +42,8 @@ pub(super) fn variable<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     })
 }
 
-/// Puts `new` in place of the first line that matches `is_own`, and removes all other matching lines. Appends `new` if
-/// no line matches. The rest of the content is unchanged.
+/// Puts `new` in place of the first line for which `is_own` returns `true`, and removes all other matching lines.
+/// Appends `new` if no line matches. The rest of the content is unchanged.
 fn replace_line(content: &[u8], is_own: &dyn Fn(&str) -> bool, mut new: Option<&str>) -> Vec<u8> {
     let mut edited = Vec::with_capacity(content.len());
     for line in content.split_inclusive(|byte| *byte == b'\n') {
@@ -152,7 +152,7 @@ impl Signature {
     }
 }
 
-/// Returns the error for a missing object that an earlier resource may still create.
+/// Returns the error for a missing object. During a plan, an earlier resource may still create the object.
 pub(super) fn missing(what: &str, name: &str) -> Error {
     let (what, name) = (what.to_owned(), name.to_owned());
     SystemError::Missing { what, name }.into()
@@ -208,7 +208,7 @@ pub(super) fn path_effect(path: &str) -> Option<Effect> {
     AbsPath::new(path).ok().map(Effect::Path)
 }
 
-/// Returns the files that a diff changes. Each such file is a property whose name is the path of the file.
+/// Returns the files that a diff changes. The diff has one property for each changed file, named after the file's path.
 pub(super) fn changed_files(diff: &Diff) -> Vec<AbsPath> {
     let properties = diff.changes.iter().map(|change| &change.property);
     properties.filter_map(|property| AbsPath::new(property).ok()).collect()
@@ -222,7 +222,7 @@ fn record_path(resource: &dyn Resource) -> Result<AbsPath> {
     Ok(AbsPath::new(format!("{SIMULATED}/{name}"))?)
 }
 
-/// Compares the state that a simulated host has recorded for a resource with the desired one.
+/// Compares the desired state of a resource with the state that a simulated host has recorded.
 pub(super) fn compare_simulated(
     resource: &dyn Resource,
     desired: Option<String>,

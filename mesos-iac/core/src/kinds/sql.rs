@@ -51,8 +51,8 @@ impl Rows {
         self.first::<0>(key).is_some()
     }
 
-    /// Returns the first column of the rows of `SHOW PRIVILEGES`. These rows have no tag, and are recognized by their
-    /// initial capital letter.
+    /// Returns the privilege names that `SHOW PRIVILEGES` listed. Unlike other rows, these rows do not start with a
+    /// lower-case tag, so they are recognized by their initial capital letter.
     pub(super) fn privilege_names(&self) -> impl Iterator<Item = &str> {
         let names = self.all(&[]).map(|[name]| name);
         names
@@ -124,14 +124,14 @@ impl Postgres {
     /// Name of the superuser, and also of the database in which server-wide statements run.
     pub(super) const ADMIN: &str = "postgres";
 
-    /// A command of psql that prints a row with the tag `client`, the version of psql, and the host and port of the server.
+    /// A psql command that prints one row with four columns: the tag `client`, psql's version, the host and the port.
     pub(super) const PRINT_CONNECTION: &str = r"\echo 'client\t':VERSION_NUM'\t':HOST'\t':PORT";
 
     pub(super) fn client(self, database: &str) -> Result<Client> {
         Self::psql("psql", self.port.map(|port| format!("--port={port}")), database)
     }
 
-    /// Returns a client for the server that printed `rows`, which contain the row of [`Self::PRINT_CONNECTION`].
+    /// Returns a client that reuses the connection settings that [`Self::PRINT_CONNECTION`] printed into `rows`.
     ///
     /// On Debian, `psql` is a slow Perl script that selects the program and the server. This client skips the script.
     pub(super) fn direct_client(self, system: &dyn ReadSystem, rows: &Rows, database: &str) -> Result<Client> {
@@ -180,7 +180,7 @@ impl Postgres {
         }
     }
 
-    /// Returns the key of a resource, which includes the port unless it is the default.
+    /// Returns the key of a resource. The key includes the server's port unless the server uses the default port.
     pub(super) fn key(self, name: &str) -> String {
         self.port
             .filter(|port| *port != 5432)
@@ -191,8 +191,8 @@ impl Postgres {
         Effect::Object(format!("PostgreSQL {noun}"), self.key(name))
     }
 
-    /// Returns the effect that each user declared with `.absent()` provides. Resources that read this effect are
-    /// applied before these users are dropped.
+    /// Returns the effect that orders resources before the removal of users. Every user with `.absent()` provides this
+    /// effect, and resources that read it are applied before those users are dropped.
     pub(super) fn dropped_users(self) -> Effect {
         self.object("users", "to drop")
     }
@@ -261,7 +261,7 @@ impl Mysql {
         name.replace('\\', "\\\\")
     }
 
-    /// Returns all databases. A server that ignores the case of their names lists them in lower case.
+    /// Returns all databases. If the server treats database names as case-insensitive, the names are in lower case.
     pub(super) fn database_rows(&self, system: &dyn ReadSystem) -> Result<Arc<Rows>> {
         let sql = "SELECT 'ignores case' FROM DUAL WHERE @@lower_case_table_names > 0; \
                    SELECT 'database', IF(@@lower_case_table_names > 0, LOWER(SCHEMA_NAME), SCHEMA_NAME), \
@@ -270,8 +270,8 @@ impl Mysql {
         system.ask_once(&key, || self.client(system)?.query(system, sql))
     }
 
-    /// Returns all accounts and their privileges. This query is separate from the query for databases, because a login
-    /// that only manages databases may not be allowed to run it.
+    /// Returns all accounts and their privileges. A login that only manages databases may lack the permission to read
+    /// accounts, so this query is separate from the query for databases.
     pub(super) fn account_rows(&self, system: &dyn ReadSystem) -> Result<Arc<Rows>> {
         system.ask_once(&format!("MySQL accounts {:?}", self.option_file), || {
             let levels = [

@@ -12,8 +12,8 @@ use sha2::{Digest as _, Sha256};
 const SCRAM: &str = "SCRAM-SHA-256$";
 const SCRAM_ITERATIONS: u32 = 4096;
 
-/// Maximum number of iterations for verifying a stored hash. Database users can store any hash, and a huge count would
-/// block the run.
+/// Maximum number of iterations for verifying a stored hash. A database user can store a hash with any iteration count,
+/// and verifying a hash with a huge count would block the run.
 const MAX_ITERATIONS: u32 = 1_000_000;
 
 const CRYPT_DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -123,7 +123,7 @@ impl Password {
     }
 }
 
-/// Removes a hash from an error, in case the server quotes it.
+/// Removes the password hash from an error message, because the server may quote the hash there.
 pub(super) fn without_hash(error: Error, hash: Option<&str>) -> Error {
     match (error, hash) {
         (Error::Message(text), Some(hash)) => Error::Message(text.replace(hash, "(secret)")),

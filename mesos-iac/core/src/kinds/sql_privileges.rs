@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const GRANT_OPTION: &str = "GRANT OPTION";
 const ALL: &str = "ALL";
 
-/// Alternative privilege names that some servers accept, each with the name that these servers report.
+/// Pairs of an alias that some servers accept for a privilege, and the name under which they report the privilege.
 const ALIASES: [(&str, &str); 4] = [
     ("TEMP", "TEMPORARY"),
     ("REPLICATION CLIENT", "BINLOG MONITOR"),
@@ -40,7 +40,7 @@ pub(super) struct Held {
 }
 
 impl Held {
-    /// Records that the user has the same `grants` on a number of further objects, given by `objects`. Each grant is
+    /// Adds objects on which the user has the same `grants`. `objects` is the number of these objects. Each grant is
     /// the name of a privilege, with `true` if the user may pass it on. Duplicate grants count once.
     pub(super) fn add<'g>(&mut self, grants: impl Iterator<Item = (&'g str, bool)>, objects: u64) {
         let mut merged = BTreeMap::<&str, bool>::new();

@@ -4,7 +4,7 @@ use super::{ContainerVolume, Filesystem, GitCheckout, Locale, LogicalVolume, Vol
 use crate::model::Kind as _;
 use crate::words::ResourceId;
 
-/// Returns the reason why pruning keeps an orphan that has no inverse.
+/// Returns the reason why pruning keeps an orphaned resource that has no inverse (no resource that undoes it).
 pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
     match id.kind.as_str() {
         ContainerVolume::KIND => "it may hold data; to delete the volume, declare it with `.absent()`",

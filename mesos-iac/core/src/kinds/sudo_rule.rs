@@ -114,7 +114,7 @@ fn format_account(prefix: &str, name: &str) -> Result<String> {
     }
 }
 
-/// Escapes the characters that would end the command, so that an argument cannot allow a second command.
+/// Escapes the characters that end a command in `sudoers`, so that an argument cannot add a second command to the rule.
 fn escape_command(command: &str) -> Result<String> {
     let command = one_line("sudo command", command)?;
     if command != "ALL" && !command.starts_with('/') && !command.starts_with("sudoedit /") {

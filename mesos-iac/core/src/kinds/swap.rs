@@ -11,7 +11,7 @@ use crate::words::{AbsPath, Mode, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// Path that selects all swap areas.
+/// Wildcard that selects all swap areas when it is passed as the path.
 const ALL: &str = "*";
 
 /// Name of the diff property for the swap file, or for the swap signature of a device.
@@ -123,7 +123,7 @@ impl Swap {
         Ok(entry.is_some_and(|entry| entry.kind == PathKind::File))
     }
 
-    /// Returns whether a source in `/etc/fstab` or `/proc/swaps` names this area.
+    /// Returns whether `source`, the first field of a line in `/etc/fstab` or `/proc/swaps`, refers to this swap area.
     fn matches_source(&self, source: &str, signature: Option<&Signature>, system: &dyn ReadSystem) -> bool {
         match source.split_once('=') {
             _ if self.path == ALL => true,
@@ -135,7 +135,7 @@ impl Swap {
         }
     }
 
-    /// Returns the path and priority of each active swap area in `/proc/swaps` that this resource manages.
+    /// Returns the path and priority of each active swap area that this resource manages. Reads `/proc/swaps`.
     fn active_areas(&self, system: &dyn ReadSystem) -> Result<Vec<(String, String)>> {
         let table = read_text(system, "/proc/swaps")?;
         let areas = table.lines().skip(1).filter_map(|line| {
@@ -147,9 +147,9 @@ impl Swap {
             .collect())
     }
 
-    /// Returns the desired `/etc/fstab` entry: the current entry with the declared priority. If the area is about to be
-    /// formatted (`is_formatted`), starts from a new entry, because formatting changes the UUID or label that the
-    /// current entry may use.
+    /// Returns the desired `/etc/fstab` entry, which is normally the current entry with the declared priority.
+    /// Formatting changes the UUID or label that the current entry may refer to. A new entry is therefore built if the
+    /// area is about to be formatted (`is_formatted`).
     fn desired_entry(&self, current: Option<&FstabEntry>, is_formatted: bool) -> Option<FstabEntry> {
         let mut entry = current
             .filter(|_| !is_formatted)

@@ -22,7 +22,7 @@ const MAX_MEBIBYTES: u64 = 8;
 /// Maximum number of entries.
 const MAX_ENTRIES: usize = 5_000;
 
-/// A directory with the files of a directory on the controller; see [`synchronized_directory()`].
+/// A directory on the host that is copied from a directory on the controller; see [`synchronized_directory()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.synchronized-directory", key = path)]
@@ -285,8 +285,8 @@ impl Converge for SynchronizedDirectory {
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         self.present.then(|| {
-            // Keep only the names of the entries, because the inverse is stored in the ledger and does not need their
-            // content.
+            // Keep only the names of the entries. The inverse resource is stored in the ledger, and it does not need
+            // the file contents to remove the entries.
             let names = self.entries.keys().map(|name| (name.clone(), Entry::Directory));
             Box::new(Self {
                 path: self.path.clone(),

@@ -36,7 +36,7 @@ impl Default for Tool {
     }
 }
 
-/// The options of a [`Tool`] in a builder.
+/// The options that a builder collects to create a [`Tool`].
 #[derive(Debug, Clone, Default)]
 pub(super) struct ToolOptions {
     tool: Tool,
@@ -133,8 +133,8 @@ impl Tool {
         })
     }
 
-    /// Returns a copy without the variables that contain secrets. An inverse uses this copy, because secrets are not
-    /// available during pruning.
+    /// Returns a copy without the variables that contain secrets. The inverse resource, which pruning applies, uses
+    /// this copy because secrets are not available during pruning.
     pub(super) fn without_secrets(&self) -> Self {
         let mut tool = self.clone();
         tool.variables.retain(|_, value| value.plain_bytes().is_some());
@@ -180,8 +180,8 @@ impl Call {
         self.text(&self.probe(system)?, system)
     }
 
-    /// Like [`Call::read`], but caches the output, so that several resources can share one execution of the same
-    /// command with the same data.
+    /// Like [`Call::read`], but caches the output, so that the command runs only once for all resources that pass the
+    /// same arguments and private data.
     pub(super) fn read_shared(&self, system: &dyn ReadSystem) -> Result<Arc<String>> {
         let data = &self.data;
         let key = (
@@ -231,8 +231,8 @@ pub(super) fn render_variables(sources: VariableSources, host: &HostView<'_>) ->
     sources.into_iter().map(render).collect()
 }
 
-/// Fails if `is_valid` is false, unless `text` contains the placeholder of an observed value. The host validates such a
-/// text later, when the value is known.
+/// Fails if `is_valid` is false. Always accepts a `text` that contains the placeholder of an observed value, because
+/// the host validates that text later, when the value is known.
 pub(super) fn require(is_valid: bool, noun: &str, text: &str, expected: &str) -> Result<()> {
     match is_valid || placeholders(text).next().is_some() {
         true => Ok(()),

@@ -18,7 +18,7 @@ const MAX_ENTRIES: usize = 50_000;
 
 /// Maximum total length of the file contents that a diff shows. Beyond this limit, the diff shows only the length of a
 /// file.
-const MAX_SHOWN: usize = 256 * 1024;
+const MAX_SHOWN_BYTES: usize = 256 * 1024;
 
 /// An entry of the source.
 pub(super) struct Item {
@@ -58,7 +58,7 @@ pub(super) struct TreeOptions {
     pub(super) excluding: Vec<String>,
     /// Relative paths that other resources manage. These paths are known only after the catalog is compiled.
     pub(super) declared: BTreeSet<String>,
-    /// Relative paths that other resources need. These paths and everything below them are kept.
+    /// Relative paths that other resources need. These paths and everything below them are never removed.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) kept: BTreeSet<String>,
     /// Relative paths of the files that other resources edit.
@@ -127,14 +127,14 @@ pub(super) fn is_within(name: &str, directory: &str) -> bool {
     directory.is_empty() || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-/// Returns the name of a path relative to `top`, or `None` if the path is outside.
+/// Returns `path` relative to `top`, or `None` if `path` is outside `top`.
 pub(super) fn name_in<'p>(path: &'p AbsPath, top: &AbsPath) -> Option<&'p str> {
     let rest = path.as_str().strip_prefix(top.as_str())?;
     path.is_within(top).then(|| rest.trim_start_matches('/'))
 }
 
-/// Returns the error for a required path that is missing. On a simulated host, which lacks the files of packages, the
-/// error marks the result as unknown.
+/// Returns the error for a required path that is missing. A simulated host lacks the files that packages install, so on
+/// that kind of host the error reports an unknown result instead of a failure.
 pub(super) fn missing(path: &AbsPath, system: &dyn ReadSystem) -> Error {
     let error = match system.is_simulated() {
         true => SystemError::Unknowable {
@@ -184,12 +184,12 @@ pub(super) fn items_at(source: &AbsPath, options: &TreeOptions, system: &dyn Rea
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Existing {
-    /// Entries that the source has are overwritten, and all other entries are kept.
+    /// Entries that also exist in the source are overwritten, and all other entries are kept.
     #[default]
     Overwrite,
     /// Like `Overwrite`, but directories keep their owner, group and mode.
     Share,
-    /// Entries that the source has are overwritten, and all other entries are removed.
+    /// Entries that also exist in the source are overwritten, and all other entries are removed.
     Remove,
     /// All entries keep their type and content.
     Keep,
@@ -205,7 +205,7 @@ pub(super) struct Tree<'a> {
 }
 
 impl Tree<'_> {
-    /// Returns all directories, and the files and links that no other resource manages.
+    /// Returns the items, except for files and links that another resource manages. Directories are always included.
     fn own_items(&self) -> impl Iterator<Item = &Item> {
         let items = self.items.iter();
         items.filter(|item| !self.options.declared.contains(&item.name) || matches!(item.node, Node::Directory))
@@ -245,8 +245,8 @@ impl Tree<'_> {
 
     pub(super) fn compare(&self, system: &dyn ReadSystem) -> Result<Diff> {
         let mut diff = Diff::new();
-        // `created` collects the directories to create. `blocked` collects those that cannot be created because a file
-        // is kept at their path.
+        // `created` collects the directories to create. `blocked` collects the directories that cannot be created
+        // because their path is occupied by a file that must be kept.
         let (mut created, mut blocked) = (BTreeSet::new(), BTreeSet::new());
         let mut shown = 0;
         for item in self.own_items() {
@@ -318,8 +318,8 @@ impl Tree<'_> {
         }
     }
 
-    /// Adds to the diff the removal of the entries that the source lacks. A directory stays if it contains an entry
-    /// that is kept.
+    /// Finds the entries that exist on the host but not in the source, and adds their removal to the diff. A directory
+    /// stays if it contains an entry that is kept.
     fn compare_extra_entries(&self, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
         exclusive::reject_shared_directory("exclusive directory", &system.resolve(self.path)?)?;
         let is_kept = |name: &str| {
@@ -413,7 +413,7 @@ fn compare_content(
             let current = system.read(path)?.unwrap_or_default();
             if current != *desired {
                 *shown += current.len() + desired.len();
-                let show = |bytes: &[u8]| match *shown <= MAX_SHOWN {
+                let show = |bytes: &[u8]| match *shown <= MAX_SHOWN_BYTES {
                     true => Shown::content(bytes),
                     false => Shown::Bytes {
                         length: bytes.len() as u64,
@@ -446,7 +446,7 @@ fn changed_items(diff: &Diff) -> BTreeMap<&str, bool> {
     names
 }
 
-/// Returns the paths that a diff modifies, in order of modification.
+/// Returns the paths that a diff modifies, in the order in which they are modified.
 pub(super) fn touched(top: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
     let written = changed_items(diff).into_keys().filter_map(|name| top.join(name).ok());
     exclusive::removed(top, diff).into_iter().chain(written).collect()
@@ -483,7 +483,7 @@ pub(super) fn compare_removal(top: &AbsPath, names: &BTreeSet<&str>, system: &dy
     Ok(diff)
 }
 
-/// Applies a diff of [`compare_removal`].
+/// Removes a tree by applying the diff that [`compare_removal`] returned.
 pub(super) fn remove(top: &AbsPath, diff: &Diff, system: &dyn System) -> Result<()> {
     exclusive::remove(top, diff, system)?;
     Ok(system.remove(top)?)

@@ -147,7 +147,7 @@ pub(super) fn is_running(system: &dyn ReadSystem) -> Result<bool> {
     Ok(query(system, &words, |ended, _| ended == Ended::Exit(1))?.is_some())
 }
 
-/// Returns the effect that every ufw rule provides. A resource reads this effect to be applied after all rules.
+/// Returns the effect that every ufw rule provides. A resource that reads this effect is applied after all rules.
 pub(super) fn all_rules() -> Effect {
     Effect::Object("rules of".to_owned(), "ufw".to_owned())
 }
@@ -192,8 +192,8 @@ impl Converge for Ufw {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let switches = diff.has("enabled") || diff.has("running");
-        // Disable ufw before the other changes if ufw should be off. Also do so if ufw is enabled but not running,
-        // because ufw cannot change settings in that state.
+        // If ufw should be off, disable it before making the other changes. Also disable ufw if it is enabled but not
+        // running, because it cannot change settings in that state.
         if switches && (self.enabled == Some(false) || diff.has("running")) {
             run(system, &["ufw", "disable"])?;
         }

@@ -25,7 +25,7 @@ pub struct UfwRule {
     prepend: bool,
 }
 
-/// The connections to which a rule applies. ufw stores at most one rule for the same traffic.
+/// The connections to which a rule applies. ufw never stores two rules for the same connections.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Traffic {
@@ -166,7 +166,7 @@ impl UfwRuleBuilder {
     }
 }
 
-/// Returns the ports in the form in which ufw stores them, and the protocol.
+/// Splits a text such as `80,443/tcp` into the ports and the protocol. The ports are converted to ufw's format.
 fn parse_ports(text: &str) -> Result<(String, Option<String>)> {
     let (ports, protocol) = match text.split_once('/') {
         Some((ports, protocol)) => (ports, Some(one_of("protocol", protocol, &["tcp", "udp"])?)),
@@ -305,8 +305,8 @@ impl UfwRule {
         }
     }
 
-    /// Looks up this rule in the rule files of ufw. Returns one item for each IP version that the rule applies to,
-    /// which is `None` if that file lacks the rule.
+    /// Looks up this rule in the rule files of ufw. Returns one item for each IP version that the rule applies to. An
+    /// item is `None` if the file for that IP version lacks the rule.
     fn stored_rules(&self, system: &dyn ReadSystem) -> Result<Vec<Option<StoredRule>>> {
         let has_v6 = setting(system, DEFAULTS, "IPV6")?.is_some_and(|value| value.eq_ignore_ascii_case("yes"))
             && system.entry(&AbsPath::new("/proc/sys/net/ipv6")?)?.is_some();
@@ -376,8 +376,8 @@ impl Converge for UfwRule {
         if !is_enabled(system)? || is_running(system)? {
             return self.run_ufw(system);
         }
-        // Mark ufw as disabled during the change, because a change fails halfway if ufw is enabled but its rules are
-        // not in the kernel. Starting ufw instead could block SSH, because some rules may still be missing.
+        // If ufw is enabled but its rules are not in the kernel, a change fails halfway. Avoid that by marking ufw as
+        // disabled during the change. Starting ufw instead could block SSH, because some rules may still be missing.
         let path = AbsPath::new(CONFIG)?;
         let config = system.read(&path)?.unwrap_or_default();
         system.write_file(&path, &FileWrite::new(&[&config[..], b"\nENABLED=no\n"].concat()))?;

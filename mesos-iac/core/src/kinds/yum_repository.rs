@@ -128,7 +128,7 @@ impl YumRepositoryBuilder {
         Error::message(format!("invalid yum repository {}: {reason}", self.name))
     }
 
-    /// Returns the key file, if the key is part of the definition, and the URL of the key.
+    /// Returns the key file and the URL of the key. The file is `None` unless the definition contains the key itself.
     fn key(&mut self, host: &HostView<'_>) -> Result<(Option<File>, Option<String>)> {
         match (self.key.take(), self.is_unsigned) {
             (Some(_), true) => Err(self.invalid("`.unsigned()` cannot be combined with a signing key")),
