@@ -35,8 +35,8 @@ pub enum LabError {
     /// new host and the existing host.
     #[error("{0} cannot have its address in the lab: {1} has that address")]
     AddressInUse(HostName, HostName),
-    /// The host already exists, but was created with a different value for a setting. The second field names that
-    /// setting.
+    /// The host already exists, but was created with a different value for a setting. The fields are the host and the
+    /// name of that setting.
     #[error("the lab host {0} already exists with another {1}")]
     Changed(HostName, &'static str),
     /// The lab has no network, because no host was started.

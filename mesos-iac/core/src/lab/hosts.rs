@@ -1,7 +1,7 @@
 //! Operations on the hosts of a lab.
 //!
-//! Locks are always taken in this order: the lab, then one host, then the state that all hosts share. Operations take
-//! the lab's lock in shared mode, except for removing the lab, which takes it exclusively.
+//! Locks are always taken in this order: the lab, then one host, then the state that all hosts share. Removing the lab
+//! takes the lab's lock in exclusive mode. All other operations take that lock in shared mode.
 
 use super::cgroup::Cgroup;
 use super::container::{Container, LockedHost, enter};
@@ -51,7 +51,7 @@ impl fmt::Display for HostState {
     }
 }
 
-/// Host that exists in a lab.
+/// Description of an existing lab host.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct LabHost {
@@ -78,7 +78,7 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Opens the lab whose state is in a directory. Creates nothing.
+    /// Opens the lab that stores its state in `directory`. Creates nothing.
     ///
     /// # Errors
     /// The path is relative or has special characters, or the program does not run as root.
@@ -203,8 +203,8 @@ impl Lab {
             .or_else(|error| self.require_hosts(std::slice::from_ref(host)).and(Err(error)))
     }
 
-    /// Lets a running host set kernel parameters until its next boot. If setting a parameter would also affect this
-    /// machine, a plain file simulates that parameter. Returns the names of the simulated parameters.
+    /// Makes the given kernel parameters writable on a running host, until the host next boots. A parameter that the
+    /// host shares with this machine is simulated by a plain file. Returns the names of the simulated parameters.
     pub(crate) fn allow_sysctls(&self, host: &HostName, names: &[&str]) -> Result<Vec<String>> {
         let Some(init) = Container::new(self, host).init() else {
             return Ok(Vec::new());
@@ -514,9 +514,9 @@ fn run_in_parallel<'i, T: Sync>(items: &'i [T], work: impl Fn(&'i T) -> Result<(
 
 /// Raises the limit of inotify instances, because the default of 128 is enough for only about 20 hosts.
 fn raise_inotify_limit() {
-    const LIMIT: &str = "/proc/sys/fs/inotify/max_user_instances";
-    if fs::read_to_string(LIMIT).is_ok_and(|text| text.trim().parse().is_ok_and(|limit: u32| limit < 8192)) {
+    const LIMIT_FILE: &str = "/proc/sys/fs/inotify/max_user_instances";
+    if fs::read_to_string(LIMIT_FILE).is_ok_and(|text| text.trim().parse().is_ok_and(|limit: u32| limit < 8192)) {
         // Ignore errors: the limit may be read-only, and small labs work without raising it.
-        let _read_only = fs::write(LIMIT, "8192");
+        let _read_only = fs::write(LIMIT_FILE, "8192");
     }
 }

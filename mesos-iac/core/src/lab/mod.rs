@@ -1,7 +1,8 @@
 //! Hosts as containers on this machine, in a private network.
 //!
-//! Each host is a `systemd-nspawn` container that boots systemd and an SSH server from an overlay over an [`Image`].
-//! All operations need root. Several threads or processes can change different hosts at the same time.
+//! Each host is a `systemd-nspawn` container that runs systemd and an SSH server. Its root file system is an overlay on
+//! top of an [`Image`]. All operations need root. Several threads or processes can change different hosts at the same
+//! time.
 //!
 //! ```no_run
 //! use mesos_iac::lab::{HostSpec, Lab};

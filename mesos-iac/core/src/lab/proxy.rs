@@ -23,7 +23,7 @@ use std::time::Duration;
 
 pub(super) const SETTINGS_FILE: &str = "proxy.json";
 pub(super) const LOG_FILE: &str = "proxy.log";
-const FORMAT: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 const PORT: u16 = 3128;
 const MAX_HEAD_BYTES: u64 = 64 * 1024;
 /// Maximum number of entries in `no_proxy`. This limit keeps the value below the kernel's maximum size for an
@@ -52,8 +52,8 @@ impl Destination {
     }
 
     /// Returns the destinations that the proxy must allow so that hosts can download from an HTTP or HTTPS URL. Omits
-    /// loopback and link-local addresses: the proxy runs outside the lab, so it would connect to this machine or its
-    /// network instead of the lab host.
+    /// loopback and link-local addresses. The proxy runs outside the lab, so with such an address it would reach this
+    /// machine or its network, not the lab host.
     pub fn for_downloads(url: &str) -> BTreeSet<Self> {
         let mut servers = Url::parse(url)
             .and_then(|url| Self::parse_all(url.server).ok())
@@ -112,7 +112,7 @@ impl<'u> Url<'u> {
     }
 }
 
-/// HTTP proxy that this machine itself needs for downloads. By default, no proxy is used.
+/// Upstream HTTP proxy, through which this machine itself must download. By default, no proxy is used.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Upstream {
     url: Option<String>,
@@ -187,9 +187,9 @@ impl Settings {
         let json = std::fs::read(directory.join(SETTINGS_FILE)).unwrap_or_default();
         let settings = serde_json::from_slice::<Self>(&json)
             .ok()
-            .filter(|settings| settings.format == FORMAT);
+            .filter(|settings| settings.format == FORMAT_VERSION);
         settings.unwrap_or_else(|| Self {
-            format: FORMAT,
+            format: FORMAT_VERSION,
             ..Self::default()
         })
     }
@@ -201,12 +201,12 @@ impl Settings {
 }
 
 impl Lab {
-    /// Adds `servers` to the list of servers from which hosts may download, and starts the proxy if necessary. Only
-    /// hosts that are created after the first call use the proxy. If `upstream` is set, it replaces the stored settings
-    /// of the upstream proxy, through which this machine reaches the servers.
+    /// Adds `servers` to the list of servers from which hosts may download, and starts the proxy if necessary. Hosts
+    /// that were created before the first call do not use the proxy. `upstream` is the proxy through which this machine
+    /// reaches the servers. If it is `None`, the stored setting is kept.
     ///
-    /// The proxy runs as a separate process of the current executable, whose `main` must call `mesos_iac::main`. The
-    /// calling thread must be in this machine's network namespace, not in the lab's.
+    /// The proxy is started by running the current executable again, so the program's `main` must call
+    /// `mesos_iac::main`. The calling thread must be in this machine's network namespace, not in the lab's.
     ///
     /// # Errors
     /// The network or the process cannot be created.
@@ -278,8 +278,8 @@ fn serve(arguments: &[OsString]) -> ExitCode {
             std::thread::Builder::new().spawn(move || handle_request(&client, Path::new(&directory)))
         });
         if started.is_err() {
-            // The likely cause is a lack of threads or file descriptors. Pause, so that other connections can finish
-            // and release their resources.
+            // The connection could not be served, probably for lack of threads or file descriptors. Pause, so that
+            // other connections can finish and release their resources.
             std::thread::sleep(Duration::from_millis(100));
         }
     }
@@ -482,7 +482,7 @@ mod tests {
     fn create_lab_allowing_server(server: &str, upstream: Upstream) -> TempDir {
         let directory = tempfile::tempdir().unwrap();
         let settings = Settings {
-            format: FORMAT,
+            format: FORMAT_VERSION,
             allowed: Destination::parse_all(server).unwrap(),
             upstream,
         };

@@ -11,7 +11,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::Range;
 use std::path::Path;
 
-const FORMAT: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 
 /// Address pool for hosts without a declared address. The network 198.18.0.0/15 is reserved for tests.
 const ADDRESS_POOL: Range<Ipv4Addr> = Ipv4Addr::new(198, 18, 0, 11)..Ipv4Addr::new(198, 18, 255, 255);
@@ -24,7 +24,7 @@ pub struct Member {
     pub name: HostName,
     /// Declared address. Without one, the lab assigns an address.
     pub address: Option<IpAddr>,
-    /// Additional names and addresses that the definition gives to the real host, which this lab host simulates.
+    /// Additional names and addresses of the real host that this lab host simulates. They come from the definition.
     pub aliases: BTreeSet<String>,
 }
 
@@ -40,7 +40,8 @@ impl From<&Host> for Member {
     }
 }
 
-/// A private SSH host key in OpenSSH format, which the caller supplies for a new host. `Debug` output omits the key.
+/// A private SSH host key that the caller supplies for a new host. The key is in OpenSSH format. `Debug` output omits
+/// the key.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct SeededKey(pub(super) String);
 
@@ -178,7 +179,7 @@ impl Registry {
         let json = match std::fs::read(&file) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 return Ok(Self {
-                    format: FORMAT,
+                    format: FORMAT_VERSION,
                     entries: BTreeMap::new(),
                 });
             }
@@ -186,7 +187,7 @@ impl Registry {
         };
         let registry = serde_json::from_slice::<Self>(&json)
             .ok()
-            .filter(|registry| registry.format == FORMAT);
+            .filter(|registry| registry.format == FORMAT_VERSION);
         registry
             .ok_or_else(|| io::Error::other("unknown format; `lab down` removes the lab"))
             .context("read", &file)
@@ -225,7 +226,8 @@ impl Registry {
                 return reject(&format!("{other} has that address"));
             }
         }
-        // Cancel each address reservation for which no host exists, if another host now declares the reserved address.
+        // If a member declares an address that is reserved for another host, and that other host does not exist, cancel
+        // the reservation.
         self.entries
             .retain(|name, entry| owners.get(&entry.address).is_none_or(|owner| owner == name));
         let taken: BTreeSet<IpAddr> = owners
@@ -313,7 +315,7 @@ mod tests {
 
     fn empty_registry() -> Registry {
         Registry {
-            format: FORMAT,
+            format: FORMAT_VERSION,
             entries: BTreeMap::new(),
         }
     }
