@@ -5,7 +5,7 @@ use crate::words::HostName;
 use std::collections::{BTreeSet, HashMap};
 use std::ptr;
 
-/// The findings of all rules in a cluster, sorted by level, lint and host.
+/// The findings that all rules report for a cluster, sorted by level, lint and host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Findings {
     /// Findings to report.
@@ -23,7 +23,7 @@ pub struct Allowed {
     pub by: Allowance,
 }
 
-/// Lint for an unnecessary `.allow(…)` call, which suppresses no finding.
+/// Lint for an `.allow(…)` call that suppresses no finding and is therefore unnecessary.
 pub static UNUSED_ALLOWANCE: Lint = Lint {
     name: "unused-allowance",
     level: Level::Warning,
@@ -100,7 +100,7 @@ impl Findings {
 /// The `.allow(…)` calls of a definition, and a record of which ones suppressed a finding.
 struct Allowances<'c> {
     all: Vec<(Option<&'c HostName>, &'c Allowance)>,
-    /// Maps each pair of lint and host to the index of its first allowance in `all`. The host is `None` for
+    /// For each lint and host, the index in `all` of the first `.allow(…)` call that matches. The host is `None` for
     /// cluster-wide allowances.
     first: HashMap<(*const Lint, Option<&'c HostName>), usize>,
     used: BTreeSet<usize>,

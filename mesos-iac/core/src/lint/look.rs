@@ -8,7 +8,7 @@ use std::any::Any;
 use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
 
-/// The compiled cluster with all hosts, as passed to a rule.
+/// The context that a rule receives: the compiled cluster with all its hosts.
 pub struct LintCx<'c> {
     cluster: &'c Cluster,
     deployments: &'c [Deployment],
@@ -30,7 +30,7 @@ pub struct LintHost<'c> {
     by_path: HashMap<&'c str, usize>,
 }
 
-/// A file with the content that will be written.
+/// A file resource together with the text that a run will write to the file.
 #[derive(Debug)]
 pub struct RenderedFile<'c> {
     /// ID of the resource.

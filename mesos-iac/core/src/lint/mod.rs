@@ -1,4 +1,4 @@
-//! Mistakes in valid definitions, found before any host is contacted.
+//! Lints, which find likely mistakes in a valid definition before any host is contacted.
 //!
 //! A [`Lint`] describes one mistake. A [`Rule`] checks the rendered files and resources of all hosts for one or more lints. It
 //! does not matter which role declared a resource, or whether the content of a file is generated or written by hand. A role can
@@ -53,8 +53,8 @@ pub struct Rule {
 
 inventory::collect!(Rule);
 
-/// Registers a [`Rule`]: its function and the lints that it can report. Without a function, registers only the lints,
-/// for roles that report the findings themselves ([`Cx::report`](crate::Cx::report)).
+/// Registers a [`Rule`]: its function and the lints that it can report. If the function is omitted, only the lints are
+/// registered. Use that form for roles that report findings themselves ([`Cx::report`](crate::Cx::report)).
 ///
 /// ```
 /// use mesos_iac::lint::{Level, Lint};

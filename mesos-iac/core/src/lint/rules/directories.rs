@@ -24,8 +24,8 @@ pub static DIRECTORY_AFTER_ITS_CONTENT: Lint = Lint {
 
 lint_rule!(check_directories => [&MISSING_DIRECTORY, &DIRECTORY_AFTER_ITS_CONTENT]);
 
-/// Directories that are assumed to exist on a new host. They include the standard Unix directories and those of a
-/// minimal Debian with systemd and sshd.
+/// Directories that are assumed to exist on a new host. The list has the standard Unix directories and the directories
+/// of a minimal Debian installation with systemd and sshd.
 const STANDARD_DIRECTORIES: [&str; 97] = [
     "/",
     "/boot",
@@ -191,8 +191,7 @@ fn find_missing_parents<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> {
     missing.collect()
 }
 
-/// Returns the resources that are applied before their parent directory is created, because an explicit dependency
-/// forces that order.
+/// Returns the resources that an explicit dependency forces to be applied before their parent directory is created.
 fn find_parents_created_late<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c AbsPath, &'c DroppedEdge)> {
     let directories = host.provenance().dropped.iter();
     let directories = directories.filter(|dropped| dropped.edge.because == Reason::Directory);

@@ -30,8 +30,8 @@ enum NameRule {
     Ending(&'static [&'static str]),
 }
 
-/// Directories in which a program ignores some file names, as tuples of directory, program and accepted names.
-/// `/etc/cron.d` has its own lint, `cron-file-ignored`.
+/// Directories in which a program ignores some file names. Each tuple has the directory, the program and the rule for
+/// accepted names. `/etc/cron.d` has its own lint, `cron-file-ignored`.
 const DIRECTORIES: [(&str, &str, NameRule); 52] = [
     (
         "/etc/NetworkManager/conf.d",

@@ -33,8 +33,8 @@ fn check_imports(cx: &LintCx<'_>) {
         warnings.extend(import.warnings.clone());
         report_unapplied(cx, import);
     }
-    // Merge warnings that have the same message into one finding that lists all their lines, because `report` would
-    // drop the duplicates.
+    // `report` drops findings with a duplicate message. Therefore merge the warnings that have the same message into
+    // one finding that lists all their line numbers.
     let mut findings = BTreeMap::new();
     for warning in warnings.iter() {
         let finding = findings

@@ -1,4 +1,4 @@
-//! Rules for any cluster.
+//! The built-in lint rules, which apply to every cluster.
 
 mod boot;
 mod directories;

@@ -14,8 +14,8 @@ pub static PACKAGE_MANAGER: Lint = Lint {
 
 lint_rule!(check_package_managers => [&PACKAGE_MANAGER]);
 
-/// Configuration directories of package managers, as tuples of directory, package manager and the Linux families that
-/// use it.
+/// Configuration directories of package managers. Each tuple has the directory, the package manager and the Linux
+/// families that use this package manager.
 const DIRECTORIES: [(&str, &str, &[Family]); 3] = [
     ("/etc/apt/", "apt", &[Family::Debian]),
     ("/etc/yum.repos.d/", "yum", &[Family::RedHat, Family::Photon]),

@@ -52,8 +52,8 @@ fn check_permissions(cx: &LintCx<'_>) {
             let (path, mode, is_shared) = if let Some(file) = resource.downcast_ref::<File>() {
                 (file.path(), file.attributes().mode, false)
             } else if let Some(directory) = resource.downcast_ref::<Directory>() {
-                // Do not report a world-writable directory that has the sticky bit, because users can then remove only
-                // their own files.
+                // Do not report a world-writable directory if it has the sticky bit. With that bit, users can remove
+                // only their own files.
                 let mode = directory.attributes().mode;
                 (
                     directory.path(),

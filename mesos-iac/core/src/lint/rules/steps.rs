@@ -14,8 +14,8 @@ pub static CONSTANT_TRIGGER: Lint = Lint {
 
 lint_rule!(check_triggers => [&CONSTANT_TRIGGER]);
 
-/// If a resource always or never counts as changed, returns a phrase for the lint message that states which case
-/// applies. Returns `None` if the result depends on the state of the host.
+/// Returns a phrase for the lint message, saying that the resource counts as changed in every run or in none. Returns
+/// `None` if the state of the host decides whether the resource changes.
 fn describe_constant_result(entry: &Entry) -> Option<&'static str> {
     let resource: &dyn Any = &*entry.resource;
     let has_guard = || resource.downcast_ref::<Command>().is_some_and(Command::has_probe);

@@ -130,14 +130,16 @@ fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &U
     findings
 }
 
-/// Returns whether another declared resource starts the unit. That resource can be a unit file that depends on the
-/// unit, a link in a `.wants` or `.requires` directory, or an enabled socket or path unit.
+/// Returns whether another declared resource starts `unit`. That resource can be the file of a unit that depends on
+/// `unit`, a link in a `.wants` or `.requires` directory, or an enabled socket or path unit.
 fn is_started_by_another_resource(host: &LintHost<'_>, unit: &str) -> bool {
-    const KEYS: [&str; 4] = ["Wants", "Requires", "BindsTo", "Upholds"];
+    const DEPENDENCY_KEYS: [&str; 4] = ["Wants", "Requires", "BindsTo", "Upholds"];
     let is_unit_file = |path: &str| DIRECTORIES.iter().any(|directory| path.starts_with(directory));
     let is_required = host.files().iter().filter(|file| is_unit_file(file.path)).any(|file| {
         let text = UnitText::parse(&file.text);
-        KEYS.iter().any(|key| text.words("Unit", key).contains(&unit))
+        DEPENDENCY_KEYS
+            .iter()
+            .any(|key| text.words("Unit", key).contains(&unit))
     });
     let is_link = |effect: &Effect| match effect {
         Effect::Path(path) => {
