@@ -175,8 +175,8 @@ impl<'c> Change<'c> {
             }
         }
         self.request.removed.iter().try_for_each(|host| store.forget(host))?;
-        // Save the records before deleting the provider's directory, which holds the state of tools such as Terraform.
-        // Otherwise an interruption could leave records of machines that can no longer be destroyed.
+        // Save the records before deleting the provider's directory. In the opposite order, an interruption could leave
+        // machines on record without the tool state (such as Terraform's) that is needed to destroy them.
         store.save()?;
         if self.request.machines.is_empty() {
             remove_directory(&self.request.directory)?;
@@ -185,14 +185,14 @@ impl<'c> Change<'c> {
     }
 }
 
-/// Compares the desired `machine` with its `record`, and rejects changes that would replace a machine that is already
-/// in use. If the machine is in use, also copies the login user and the login keys from `record` to `machine`.
+/// Compares the desired `machine` with its `record`. If the machine is already in use, rejects changes that would
+/// replace it, and copies the login user and the login keys from `record` to `machine`.
 fn reconcile_with_record(machine: &mut MachineSpec, record: &Record) -> Result<()> {
     if machine.provider != record.spec.provider {
         return Err(immutable_property_error(machine, "provider"));
     }
     // Before the first login, allow changes to all properties except the provider. Replacing the machine is safe then,
-    // because it has no data and its initial host key is still valid.
+    // because the machine has no data yet and its initial host key is still valid.
     if matches!(record.key, KeyState::Seeded(_)) {
         return Ok(());
     }

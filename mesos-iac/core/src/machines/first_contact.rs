@@ -85,8 +85,8 @@ pub(crate) struct FirstContact {
     pub(crate) tasks: Vec<HostTask>,
     pub(crate) options: FleetOptions,
     pub(crate) access: Access,
-    /// Machines on which this run has installed the new host key. Retries skip `Step::Install` for these machines, so
-    /// that sshd is not reloaded each time.
+    /// Machines on which this run has installed the new host key. A retry skips `Step::Install` for these machines, to
+    /// avoid reloading sshd again.
     pub(crate) installed: std::collections::BTreeSet<HostName>,
 }
 
@@ -173,7 +173,7 @@ fn next_state(step: Step, state: KeyState, output: &Captured) -> std::result::Re
     }
     match (step, state) {
         (Step::Generate, KeyState::Seeded(seeded)) => {
-            // Search for the public key from the end of the output, because login scripts may print other lines first.
+            // Search the output backwards for the public key, because login scripts may print other lines first.
             let text = String::from_utf8_lossy(&output.stdout);
             let key = text
                 .lines()

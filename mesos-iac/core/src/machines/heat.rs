@@ -84,8 +84,8 @@ impl Heat {
         self
     }
 
-    /// Allocates no floating IP addresses. SSH then connects to the machines' private addresses, for example through a
-    /// VPN or a jump host.
+    /// Turns off the allocation of floating IP addresses. SSH then connects to the machines' private addresses, for
+    /// example through a VPN or a jump host.
     pub fn without_floating_ips(mut self) -> Self {
         self.has_floating_ips = false;
         self
@@ -232,7 +232,7 @@ impl Heat {
         format!("mesos-iac-{}-{}", request.cluster, self.name)
     }
 
-    /// Returns the Heat stack if it exists. Returns an error if the stack was launched from another machine directory
+    /// Returns the Heat stack if it exists. Fails if the stack was launched with a different state directory
     /// (`--machines`), because updating that stack would destroy its servers.
     fn find_stack(&self, request: &Request) -> Result<Option<Stack>> {
         let name = self.stack_name(request);
@@ -308,8 +308,8 @@ impl Provider for Heat {
         );
         let copy = request.directory.join(APPLIED_TEMPLATE);
         if request.machines.is_empty() {
-            // Clear the copy of the applied template before deleting the stack, so that a retry after an interruption
-            // does not report the deleted stack as missing.
+            // Empty the local copy of the applied template before deleting the stack. Otherwise, a retry after an
+            // interruption would still expect the stack and report it as missing.
             write_private(&copy, "")?;
             if stack.is_some() {
                 tool.run(&["stack", "delete", "--yes", "--wait", &name])?;

@@ -8,7 +8,8 @@ use crate::fleet::quote;
 use crate::words::HostName;
 use std::collections::BTreeMap;
 
-/// A provider that writes kickstart files, for machines that the user boots. Its name is `kickstart`.
+/// A provider that writes kickstart files for machines that the user boots manually. The provider's name is
+/// `kickstart`.
 ///
 /// [`Machine::IMAGE`](super::Machine::IMAGE) is the URL of an installation tree, or `cdrom`.
 #[derive(Debug, Clone)]

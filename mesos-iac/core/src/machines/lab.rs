@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 
-/// A provider that creates hosts in the lab of the cluster; see [`Lab::here`]. Its name is `lab`.
+/// A provider that creates hosts in the lab of the cluster; see [`Lab::here`]. The provider's name is `lab`.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct LabHosts {
@@ -35,7 +35,8 @@ impl Lab {
 }
 
 impl Terraform<LabHosts> {
-    /// Creates lab hosts with Terraform: `Terraform::lab(Lab::here())`. Terraform downloads no provider for them.
+    /// Creates lab hosts with Terraform: `Terraform::lab(Lab::here())`. No Terraform provider plugin has to be
+    /// downloaded.
     pub fn lab(lab: LabHosts) -> Self {
         Self::on(lab)
     }
@@ -108,8 +109,8 @@ impl Target for LabHosts {
             "for_each": hosts,
             "provisioner": [
                 { "local-exec": { "command": "sh lab.sh up ${each.key}" } },
-                // Ignore a failure of `down`, because the host may already be gone. `addresses` retries the removal and
-                // reports any error.
+                // Ignore a failure of `down`, because the host may already be gone. The method `addresses` later
+                // retries the removal and reports any error.
                 { "local-exec": { "command": "sh lab.sh down ${each.key}", "when": "destroy", "on_failure": "continue" } },
             ],
         } } } }))

@@ -19,7 +19,7 @@ pub struct Network {
     name_servers: Vec<String>,
 }
 
-/// Range of the networks that providers create by default.
+/// Default address range of a network that a provider creates.
 pub(super) const DEFAULT_RANGE: &str = "10.0.0.0/16";
 
 /// Range of all addresses.
@@ -49,8 +49,8 @@ impl Network {
         self
     }
 
-    /// Validates the network and the addresses of the machines. The first `reserved` addresses and the last one are not
-    /// available to machines.
+    /// Validates the network and the addresses of the machines. Machines may not use the last address of the range, nor
+    /// its first addresses. `reserved` is the number of these first addresses.
     pub(super) fn check(&self, request: &Request, reserved: u32) -> Result<Subnet> {
         let (base, prefix) = parse_range(&self.range)?;
         if !(1..=29).contains(&prefix) {

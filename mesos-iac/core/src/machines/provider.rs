@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// Value of [`Machine::PROVIDER`] that makes `launch` skip a host, because the host's machine already exists.
 pub(super) const NO_PROVIDER: &str = "none";
 
-/// Contents of files by their paths, which are relative to [`Request::directory`].
+/// A map from file paths to file contents. The paths are relative to [`Request::directory`].
 pub type Files = BTreeMap<String, String>;
 
 /// A backend that creates machines. Passed to [`ClusterBuilder::provider`].
@@ -40,7 +40,7 @@ pub trait Provider: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// Creates the machines of the request that do not exist yet, and destroys the machines in [`Request::removed`].
+    /// Creates the requested machines that do not exist yet, and destroys the machines in [`Request::removed`].
     /// Returns the addresses of all machines. For a request without machines, also destroys shared objects, such as
     /// networks.
     ///
@@ -79,8 +79,8 @@ pub(super) use named_method;
 pub struct Request {
     /// Name of the cluster.
     pub cluster: String,
-    /// Random ID of the local directory that stores the state of `launch`. The ID distinguishes clusters with the same
-    /// name.
+    /// Random ID that distinguishes clusters with the same name. It identifies the local directory in which `launch`
+    /// stores its state.
     pub id: String,
     /// Absolute path of the provider's private directory.
     pub directory: PathBuf,

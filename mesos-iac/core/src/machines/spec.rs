@@ -35,8 +35,8 @@ pub struct MachineSpec {
     pub data_disks_gib: Vec<u32>,
     /// Value of [`Machine::DISK_TYPE`].
     pub disk_type: Option<String>,
-    /// Name of the machine's anti-affinity group: the host's appliance, or the cluster if the host has no appliance.
-    /// `None` unless [`Machine::APART`] is true.
+    /// Name of the machine's anti-affinity group. The group is named after the host's appliance, or after the cluster
+    /// if the host has no appliance. `None` unless [`Machine::APART`] is true.
     pub apart: Option<String>,
     /// Value of [`Machine::MAC`] in lower case.
     pub mac: Option<String>,
@@ -54,7 +54,7 @@ pub(super) fn provider_name(host: HostView<'_>, default: &str) -> Result<String>
     Ok(text_attribute(host, Machine::PROVIDER)?.unwrap_or_else(|| default.to_owned()))
 }
 
-/// Returns the hosts that have a provider, each with its provider.
+/// Returns the hosts whose machines a provider creates. Each host is paired with that provider.
 pub(crate) fn hosts_to_launch(cluster: &Cluster) -> Result<Vec<(HostView<'_>, &dyn Provider)>> {
     let providers = providers(cluster)?;
     let names: Vec<&str> = providers.iter().map(|provider| provider.name()).collect();

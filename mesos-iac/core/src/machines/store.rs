@@ -15,12 +15,12 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-const FORMAT: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 const RECORDS_FILE: &str = "machines.json";
 /// Name of the file that contains the random ID of the machine directory. This file also serves as the lock file.
 const ID_FILE: &str = "machines.id";
 /// Name of a marker file that is created whenever the records are saved. Git tracks the records but ignores the marker.
-/// A marker without records therefore shows that the records were lost, for example by switching branches.
+/// If the marker exists but the records do not, the records were lost, for example by switching branches.
 const LAUNCHED_MARKER: &str = "launched";
 
 /// A machine that exists, or that a provider may have started to create.
@@ -69,7 +69,7 @@ struct RecordsFile<M> {
     machines: M,
 }
 
-/// Details of how the cluster program was invoked, which are needed to open the machine directory and run providers.
+/// Details of how the cluster program was invoked. They are needed to open the machine directory and to run providers.
 pub(crate) struct Caller<'a> {
     /// Directory that contains the machine directory of the cluster.
     pub(crate) parent: &'a Path,
@@ -144,7 +144,7 @@ impl Store {
     pub(super) fn save(&self) -> Result<()> {
         let path = self.directory.join(RECORDS_FILE);
         let file = RecordsFile {
-            format: FORMAT,
+            format: FORMAT_VERSION,
             machines: self.records.values().collect::<Vec<_>>(),
         };
         let text = serde_json::to_string_pretty(&file).map_err(io::Error::from);
@@ -188,7 +188,7 @@ impl Store {
     }
 
     /// Removes the initial host key, the provider files and the record of a machine. The key is removed first, so that
-    /// an interruption cannot leave it behind for a later machine with the same name.
+    /// a later machine with the same name cannot inherit the key if this removal is interrupted.
     pub(super) fn forget(&mut self, host: &HostName) -> Result<()> {
         remove_directory(&self.seed_directory(host))?;
         match self.records.remove(host) {
@@ -228,9 +228,9 @@ fn read_records(directory: &Path) -> Result<BTreeMap<HostName, Record>> {
     let damaged = |reason: String| invalid(reason, "restore the file: it contains the host keys of the machines");
     let RecordsFile::<serde::de::IgnoredAny> { format, .. } =
         serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?;
-    if format != FORMAT {
+    if format != FORMAT_VERSION {
         return Err(invalid(
-            format!("unknown format {format}, expected {FORMAT}"),
+            format!("unknown format {format}, expected {FORMAT_VERSION}"),
             "update mesos-iac",
         ));
     }
@@ -324,7 +324,7 @@ pub(super) fn create_private(path: &Path) -> Result<File> {
         .map_err(file_error("create", path))
 }
 
-/// Replaces a file atomically with one that only the user can read.
+/// Replaces a file atomically. Only the user can read the new file.
 pub(super) fn write_private(path: &Path, content: &str) -> Result<()> {
     let directory = path.parent().unwrap_or(path);
     create_directory(directory)?;

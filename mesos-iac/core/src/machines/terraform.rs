@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
-const PLAN: &str = "saved.tfplan";
+const PLAN_FILE: &str = "saved.tfplan";
 
 /// A provider that runs `terraform`, or `tofu` if Terraform is not installed. Its name is `terraform`.
 ///
@@ -122,10 +122,10 @@ impl<T: Target> Provider for Terraform<T> {
         if request.has_launched && !T::IS_LAB {
             require_state(&tool)?;
         }
-        let mut arguments = vec!["plan", "-input=false", "-no-color", "-out", PLAN];
+        let mut arguments = vec!["plan", "-input=false", "-no-color", "-out", PLAN_FILE];
         arguments.extend(request.machines.is_empty().then_some("-destroy"));
         tool.run(&arguments)?;
-        let plan: Plan = tool.run_for_json(&["show", "-json", PLAN])?;
+        let plan: Plan = tool.run_for_json(&["show", "-json", PLAN_FILE])?;
         let lines = plan.resource_changes.into_iter().filter_map(|resource| {
             let actions = resource.change.actions.join(" and ");
             (actions != "no-op" && actions != "read").then(|| format!("{actions} {}", resource.address))
@@ -136,7 +136,7 @@ impl<T: Target> Provider for Terraform<T> {
     /// Applies the plan that the preview saved, so that only the accepted changes are made.
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
         let tool = self.tool(request);
-        tool.run(&["apply", "-input=false", "-no-color", PLAN])?;
+        tool.run(&["apply", "-input=false", "-no-color", PLAN_FILE])?;
         self.target.addresses(request, &tool)
     }
 
@@ -183,7 +183,7 @@ enum BlockKind {
 impl Terraform<Blocks> {
     /// Creates each machine as a Terraform resource of type `type_name`. The function `arguments` returns the arguments
     /// of that resource. The function's second parameter is a Terraform expression for the machine's cloud-init
-    /// configuration, which must appear in one of the returned arguments.
+    /// configuration. One of the returned arguments must contain this expression.
     pub fn resource(
         type_name: impl Into<String>,
         arguments: impl Fn(&MachineSpec, &str) -> Json + Send + Sync + 'static,
@@ -272,8 +272,8 @@ impl Target for Blocks {
     }
 }
 
-/// Adds the addresses of a machine to the Terraform output `machines`. `address` and `connect` name the attributes of
-/// `block` that contain the addresses.
+/// Adds the addresses of a machine to the Terraform output `machines`. The parameters `address` and `connect` are the
+/// names of the attributes of `block` that hold these addresses.
 pub(super) fn add_output(
     configuration: &mut Json,
     machine: &MachineSpec,
@@ -307,7 +307,7 @@ pub(super) fn label(prefix: &str, name: &str) -> String {
     format!("{prefix}-{}", escaped.collect::<String>())
 }
 
-/// Escapes text that Terraform would evaluate as a template.
+/// Escapes a text so that Terraform does not evaluate it as a template.
 pub(super) fn escape_template(text: &str) -> String {
     text.replace("${", "$${").replace("%{", "%%{")
 }
