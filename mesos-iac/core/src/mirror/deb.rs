@@ -131,7 +131,7 @@ fn header_field(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).unwrap_or_default().trim_matches([' ', '\0'])
 }
 
-/// Returns the fields of a control file, with names in lower case and each value on one line.
+/// Returns the fields of a control file. Converts the names to lower case, and joins the lines of each value.
 fn parse_fields(control: &str) -> BTreeMap<String, String> {
     let unfolded = control.replace("\n ", " ").replace("\n\t", " ");
     let fields = unfolded.lines().filter_map(|line| line.split_once(':'));

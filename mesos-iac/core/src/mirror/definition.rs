@@ -50,8 +50,8 @@ pub struct Mirror {
 enum PackageOrigin<'w> {
     /// The host is the mirror's server, and therefore stores both the deb and the rpm packages.
     Serving,
-    /// The host has no server or URL to download from, so it stores the packages of its own format (deb or rpm)
-    /// locally.
+    /// The host has no server or URL to download from, so it keeps a local copy of the packages in its own format (deb
+    /// or rpm).
     Local(PackageFormat),
     Server(HostView<'w>, u16),
     Url(String),
@@ -91,7 +91,8 @@ impl Mirror {
         self
     }
 
-    /// Adds the repository to the host. Returns a package pinned to its locked version, to pass to `cx.add`.
+    /// Adds the repository to the host. Returns a package that is pinned to its locked version. Pass the package to
+    /// `cx.add`.
     ///
     /// # Errors
     /// See [`Mirror::version`] and [`Mirror::declare`].

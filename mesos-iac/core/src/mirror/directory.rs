@@ -94,9 +94,9 @@ fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<L
     })
 }
 
-/// Shortens the file list of each rpm package to the files that other packages might depend on. Following the
-/// convention for rpm indexes, keeps the paths that start with `/etc/` or contain `bin/`. Also keeps each path that one
-/// of the `packages` names as a dependency.
+/// Shortens the file list of each rpm package to the files that other packages might depend on. Keeps the paths that
+/// start with `/etc/` or contain `bin/`, as is usual in rpm indexes. Also keeps each path that one of the `packages`
+/// names as a dependency.
 fn shorten_file_lists(packages: &mut [LockedPackage]) {
     let relations = packages.iter().flat_map(|package| &package.relations);
     let dependencies = relations.filter(|(key, _)| *key != FILES).flat_map(|(_, list)| list);
@@ -252,7 +252,7 @@ pub(super) fn read_at(file: &File, position: u64, length: u64) -> Result<Vec<u8>
     Ok(bytes)
 }
 
-/// Returns the digest of a file from a position to its end.
+/// Returns the digest of the bytes from `position` to the end of the file.
 pub(super) fn digest_from(file: &File, mut position: u64) -> io::Result<Sha256Digest> {
     let (mut digest, mut buffer) = (Sha256::new(), vec![0; 128 * 1024]);
     while let length @ 1.. = file.read_at(&mut buffer, position)? {

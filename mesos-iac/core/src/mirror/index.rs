@@ -11,7 +11,7 @@ pub(super) const ORIGIN: &str = "mesos-iac-mirror";
 pub(super) const FILES: &str = "files";
 pub(super) const PREREQUISITES: &str = "requires-before-install";
 
-/// The two index files of a repository, each as its path and content. The first file lists the packages, and the second
+/// The two index files of a repository, as pairs of path and content. The first file lists the packages, and the second
 /// file contains the digest of the first.
 pub(super) type Index = [(&'static str, String); 2];
 

@@ -72,7 +72,7 @@ pub(crate) struct LockedPackage {
 }
 
 impl Lock {
-    /// Creates the content of a lock file from `packages`, which it sorts. Rejects an empty list, invalid fields and
+    /// Sorts `packages` and creates the content of a lock file from them. Rejects an empty list, invalid fields and
     /// duplicate packages.
     pub(super) fn new(mut packages: Vec<LockedPackage>) -> Result<Self, LockError> {
         if packages.is_empty() {

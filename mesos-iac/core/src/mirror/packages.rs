@@ -7,8 +7,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Property name under which a `Diff` lists a change of the package directory itself. All other changes are listed
-/// under the name of a package file.
+/// Name of the diff property for the package directory itself. Every other property is named after a package file.
 const DIRECTORY: &str = "./";
 
 /// The package files that a host stores for a mirror. Missing and changed files are uploaded. Files that do not belong
@@ -22,9 +21,8 @@ pub struct MirrorPackages {
     /// SHA-256 digest of each package, by file name. Empty if the host downloads its packages from a server instead of
     /// storing them.
     pub(crate) files: BTreeMap<String, Sha256Digest>,
-    /// The mirror that the packages belong to. If the host downloads the packages from a mirror server, also contains
-    /// the name of that server. This field is not serialized, so that the catalog does not depend on paths on the
-    /// controller.
+    /// The mirror that the packages belong to. The second item names the mirror server, if the host downloads the
+    /// packages from one. This field is not serialized, so that the catalog does not depend on paths on the controller.
     #[cfg(feature = "controller")]
     #[serde(skip)]
     pub(crate) origin: Option<(super::Mirror, Option<crate::words::HostName>)>,

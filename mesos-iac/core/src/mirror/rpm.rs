@@ -27,7 +27,8 @@ const DIRECTORIES: u64 = 1118;
 const LONG_SIZE: u64 = 5009;
 const PAYLOAD_SHA256: u64 = 5092;
 
-/// Name of each kind of dependency, followed by the three header tags that hold its package names, flags and versions.
+/// The kinds of dependencies. Each tuple has the name of the kind and the header tags for package names, flags and
+/// versions.
 const RELATIONS: [(&str, u64, u64, u64); 8] = [
     ("provides", 1047, 1112, 1113),
     ("requires", 1049, 1048, 1050),
@@ -154,7 +155,8 @@ impl Header {
         })
     }
 
-    /// Looks up a tag. Returns its type, the header data starting at its first value, and the number of values.
+    /// Looks up a tag. Returns the tag's type, the header's bytes from the tag's first value onwards, and the number of
+    /// values.
     fn find(&self, tag: u64) -> Option<(u64, &[u8], usize)> {
         let entry = self
             .entries
