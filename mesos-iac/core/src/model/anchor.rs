@@ -2,7 +2,7 @@ use super::{Check, Converge, Diff, ReadSystem, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// A point in the order of a catalog, such as the end of a role. It has no effect on the host.
+/// An entry that only marks a position in a catalog's order, such as the end of a role. It has no effect on the host.
 ///
 /// Anchors keep the dependency graph small. Ordering a thousand resources before a thousand others takes two thousand
 /// edges with an anchor, and a million edges without one. An anchor finishes when all of its dependencies have

@@ -70,7 +70,8 @@ impl Entry {
         Ok(super::hex(&Sha256::digest(text)))
     }
 
-    /// Returns a digest of the desired state that includes the values of its secrets. It changes when a secret is rotated.
+    /// Returns a digest of both the desired state and the values of its secrets. The digest changes when a secret is
+    /// rotated.
     ///
     /// Without secrets, the result equals [`Entry::digest`]. With secrets, the format is `DIGEST:KEY:VALUES`. `KEY` is
     /// a short hash of `key`, and `VALUES` is an HMAC of the secret values under `key`. An attacker who can read only
@@ -159,7 +160,7 @@ pub enum Reason {
     Port,
     /// The dependency is an observed value that the resource uses.
     Value,
-    /// The dependency is the entry that holds the resource's `when_observed` condition.
+    /// The dependency is the catalog entry that represents the resource's `when_observed` condition.
     Condition,
 }
 
@@ -281,8 +282,8 @@ impl Catalog {
         Ok(users)
     }
 
-    /// Returns each secret whose value in `values` cannot be written in the required format, together with the resource
-    /// that uses the secret.
+    /// Finds the secrets whose value in `values` cannot be written in the format that a resource requires. Returns each
+    /// of these secrets with that resource.
     ///
     /// # Errors
     /// A resource can't be serialised.
@@ -317,7 +318,8 @@ impl Catalog {
         };
         let mut text = Vec::new();
         write_sorted(&serde_json::to_value(&head)?, &mut text)?;
-        // Find the empty list of entries. The search cannot match inside a JSON string, where quotes are escaped.
+        // Find the empty list of entries in the JSON text. The marker cannot occur inside a JSON string, because quotes
+        // are escaped there.
         let marker = b"\"entries\":[";
         let Some(start) = text.windows(marker.len()).position(|window| window == marker) else {
             return Err(serde::ser::Error::custom("a catalog without entries"));

@@ -113,7 +113,7 @@ impl From<&str> for Shown {
 }
 
 impl From<String> for Shown {
-    /// Converts a single line to [`Shown::Value`], and text with line breaks as [`Shown::content`] does.
+    /// Converts a single line to [`Shown::Value`]. Passes text with line breaks to [`Shown::content`].
     fn from(value: String) -> Self {
         match value.contains('\n') {
             true => Self::content(value.as_bytes()),
