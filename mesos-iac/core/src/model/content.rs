@@ -133,8 +133,8 @@ impl Content {
         Ok(bytes)
     }
 
-    /// Like [`Content::reveal`], but doubles each backslash in secrets and observed values. When the result is used as
-    /// the replacement text of a regular expression, those backslashes then do not start back references.
+    /// Like [`Content::reveal`], but doubles each backslash in secrets and observed values. Use this for the
+    /// replacement text of a regular expression, where a single backslash would start a back reference.
     pub(crate) fn reveal_with_doubled_backslashes(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
         for segment in &self.0 {

@@ -79,15 +79,15 @@ impl fmt::Display for Effect {
 /// The effects of a resource on a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Effects {
-    /// The parts that the resource needs. If another resource creates one of them, the other resource is applied before
-    /// this resource is checked or applied.
+    /// The parts of the host that the resource needs. A resource that creates one of these parts is applied before this
+    /// resource is checked or applied.
     pub reads: Vec<Effect>,
     /// The parts that the resource owns. It is a conflict if two resources own the same part.
     pub writes: Vec<Effect>,
     /// The parts that the resource creates without owning them, such as the unit and the directories of a package.
     pub provides: Vec<Effect>,
-    /// The required package versions, by package name without architecture. Different versions of one package are a conflict,
-    /// even if another resource owns the package.
+    /// The required package versions, by package name without architecture. Resources conflict if they require
+    /// different versions of one package, whether or not they own that package.
     pub pins: Vec<(String, String)>,
     /// The symbolic links that the resource owns, with their targets. Writing a path below a link counts as writing the
     /// corresponding path below the target.

@@ -57,11 +57,10 @@ pub(crate) struct RunExtras {
     pub(crate) turns: Option<HostUpdates>,
     /// Resources that `--only` selects.
     pub(crate) only: Option<BTreeSet<ResourceId>>,
-    /// Set for a supporting host: a host that is not selected, but that selected hosts need. Its catalog contains only
-    /// observations, and its stored state is never written.
+    /// Set if the host is not selected, and takes part in the run only because selected hosts need it. Its catalog
+    /// contains only observations, and its stored state is never written.
     pub(crate) is_supporting: bool,
-    /// Set if the selected hosts start with a plan phase, so that this supporting host must start with a plan phase
-    /// too.
+    /// Set if this supporting host must start with a plan phase, because the selected hosts start with one.
     pub(crate) plans_first: bool,
     /// Set if the catalog contains a reboot.
     pub(crate) may_reboot: bool,

@@ -103,8 +103,8 @@ impl<T: Clone> ByFamily<T> {
         self
     }
 
-    /// Returns the value for the host's family, or else the default, or else `None`. The host's family need not be
-    /// known if only a default is set.
+    /// Returns the value for the host's family, or else the default, or else `None`. If only a default is set, this
+    /// also works for a host whose family is unknown.
     ///
     /// # Errors
     /// Values are set for specific families, but the host's family is unknown.

@@ -186,7 +186,8 @@ impl Cluster {
     }
 }
 
-/// Returns a hint if a value of an inputs file would be valid with quotes, without quotes, or inside a list.
+/// Returns a hint if an invalid value in an inputs file can be fixed by adding quotes, removing quotes, or putting it
+/// in a list.
 ///
 /// The hint does not repeat the value, which may be a secret.
 fn spelling_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static str> {

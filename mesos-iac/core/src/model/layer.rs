@@ -39,8 +39,8 @@ pub(crate) trait Layer: Send + Sync {
         Ok(path.clone())
     }
 
-    /// Notifies the layer of a query whose answer any change on the host may affect, such as an HTTP request or a
-    /// question about available packages. The default does nothing.
+    /// Notifies the layer of a volatile query, such as an HTTP request or a lookup of available packages. The answer to
+    /// such a query may differ after any change on the host. The default does nothing.
     fn notice_volatile_query(&self) {}
 
     /// Returns the cache for [`ReadSystem::shared_answers`]. The default is the cache of the underlying system.

@@ -27,8 +27,8 @@ pub struct OwnedResource {
     pub ownership: Ownership,
     /// The digest of the desired state that was last reached. `None` if the resource has never converged.
     pub desired: Option<String>,
-    /// The position of the resource in the last catalog that contained it. Pruning removes orphaned resources in
-    /// reverse order of this position.
+    /// The position of the resource in the last catalog that contained it. Pruning removes the orphaned resource with
+    /// the highest position first.
     pub place: usize,
     /// The inverse resource, which pruning applies to remove this resource. Only set if a run created this resource.
     pub inverse: Option<Inverse>,
@@ -97,7 +97,7 @@ impl Ledger {
         }
     }
 
-    /// Returns whether a change of `cause` has left a refresh of `target` pending.
+    /// Returns whether `target` has a pending refresh because the resource `cause` changed.
     #[must_use]
     pub fn owes(&self, target: &ResourceId, cause: &ResourceId) -> bool {
         let owed = self.owed.get(target);
@@ -163,8 +163,8 @@ impl Ledger {
                 owed.timing = owed.timing.max(*timing);
                 owed.after_failure = owed.after_failure.max(*after_failure);
                 owed.boot.clone_from(boot);
-                // If the cause is already recorded, keep its first digest. A resource may change several times, and
-                // only a return to its state before the first change may cancel the refresh.
+                // If the cause is already recorded, keep its first digest. A resource may change several times. The
+                // refresh is cancelled only if the resource returns to the state that it had before the first change.
                 owed.because
                     .entry(cause.id.clone())
                     .or_insert_with(|| cause.before.clone());
@@ -327,8 +327,8 @@ pub struct RefreshCause {
     /// The digest of the changed resource's state before the change. The refresh is cancelled if the resource returns
     /// to this state.
     ///
-    /// `None` if the resource's kind has no digest, or if the resource to refresh may already have read a later state.
-    /// The refresh then can't be cancelled.
+    /// `None` if the refresh can't be cancelled: either the changed resource's kind has no digest, or the refresh
+    /// target may already have read the new state.
     pub before: Option<String>,
 }
 

@@ -3,8 +3,8 @@ use crate::words::{HostName, Location, ResourceId};
 use serde::Serialize;
 use std::fmt;
 
-/// A check for a mistake in a definition that compiles but would cause trouble, such as an even number of masters or a
-/// well-known password.
+/// A check for a mistake that does not stop a definition from compiling but would cause trouble. Examples are an even
+/// number of masters and a well-known password.
 ///
 /// `check` runs all lints on the compiled catalogs before any host is changed.
 ///

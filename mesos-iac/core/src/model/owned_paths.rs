@@ -42,7 +42,7 @@ impl OwnedPaths {
     }
 
     /// Returns the paths below `directory` that resources manage completely, relative to `directory`. Omits paths that
-    /// are only provided, as by a package, and files that are only partly edited.
+    /// are provided but not owned, such as the directories of a package. Also omits partly edited files.
     pub(crate) fn declared_below(&self, directory: &AbsPath) -> BTreeSet<String> {
         relative_paths_below(&self.written, directory)
     }
@@ -64,7 +64,7 @@ impl OwnedPaths {
     }
 
     /// Returns the sorted names of the entries in `directory` that resources own or provide. A subdirectory also counts
-    /// if such a path lies below it.
+    /// if it contains an owned or provided path.
     #[must_use]
     pub fn names_in(&self, directory: &AbsPath) -> Vec<String> {
         let prefix = format!("{}/", directory.as_str().trim_end_matches('/'));

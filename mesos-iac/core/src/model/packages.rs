@@ -34,8 +34,8 @@ pub struct PackageForecast {
     pub changes: Vec<PackageChange>,
     /// The requested packages that can't be installed or removed, each with the error that a run would report.
     pub refused: BTreeMap<String, SystemError>,
-    /// Set if the host has already downloaded its package lists. Without the lists, a run may still be able to install
-    /// the packages in `refused`, because the run downloads the lists first.
+    /// Set if the host has already downloaded its package lists. If the lists are missing, `refused` is unreliable: a
+    /// run downloads the lists first, and may then be able to install those packages.
     pub has_lists: bool,
 }
 
@@ -120,9 +120,8 @@ impl PackageOptions {
         groups.into_iter().filter(|group| !group.is_empty()).collect()
     }
 
-    /// Returns the `recommends` option for a transaction that installs `packages`, taken from the last package. The
-    /// first package would be wrong in a dry run, because there the list starts with the packages of earlier
-    /// transactions.
+    /// Returns the `recommends` option for a transaction that installs `packages`. Uses the option of the last package,
+    /// because in a dry run the list starts with packages that belong to earlier transactions.
     pub(crate) fn recommends_option_for(&self, packages: &[PackageRequest]) -> Option<bool> {
         self.recommends.get(&packages.last()?.name).copied()
     }

@@ -22,8 +22,8 @@ impl Part {
         let Some(selected) = selected else {
             return Self::default();
         };
-        // Refresh an unselected resource only if an earlier run has applied it. A restart would also start a service
-        // that was never applied, and such a service may lack its package or its files.
+        // Refresh an unselected resource only if an earlier run has applied it. Otherwise, a restart could start a
+        // service whose package or files are still missing.
         let was_applied = |id: &ResourceId| ledger.owned.get(id).is_some_and(|owned| owned.desired.is_some());
         Self {
             refreshable: subscribers(catalog, selected, was_applied),
@@ -65,7 +65,8 @@ impl Part {
     }
 }
 
-/// Returns the unselected resources that a change to `selected` refreshes, directly or through a chain of refreshes.
+/// Returns the unselected resources that are refreshed when a resource in `selected` changes, either directly or
+/// through a chain of refreshes.
 pub(crate) fn subscribers(
     catalog: &Catalog,
     selected: &BTreeSet<ResourceId>,

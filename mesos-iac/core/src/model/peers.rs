@@ -36,8 +36,8 @@ impl<'w> World<'w> {
         }
     }
 
-    /// Returns whether a role on `host` searched other hosts whose roles or endpoints may be incomplete because of an
-    /// error.
+    /// Returns whether a role on `host` looked up other hosts, and may have got an incomplete result because of an
+    /// earlier error.
     pub(crate) fn has_incomplete_lookup(&self, host: usize) -> bool {
         self.incomplete_lookups[host].load(Ordering::Relaxed)
     }

@@ -173,7 +173,8 @@ impl fmt::Display for Problem {
         if let Some(resource) = &self.resource {
             write!(f, "{resource}: ")?;
         }
-        // Escape control characters, because the message may quote untrusted input that could fake lines of output.
+        // Escape control characters, because the message may quote untrusted input. A line break in that input could
+        // forge a line of output.
         f.write_str(&visible(&self.message))?;
         for place in &self.places {
             write!(f, "\n  {} at {}", visible(&place.label), place.at)?;

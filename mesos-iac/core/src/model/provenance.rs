@@ -53,8 +53,8 @@ pub struct DroppedEdge {
     pub of: ResourceId,
     /// The dropped dependency and its reason.
     pub edge: Edge,
-    /// The existing chain of dependencies that would form a cycle together with the dropped one. The list includes the
-    /// first and the last resource of the chain.
+    /// The chain of existing dependencies that the dropped dependency would have turned into a cycle. The list includes
+    /// the first and the last resource of the chain.
     pub way: Vec<ResourceId>,
 }
 

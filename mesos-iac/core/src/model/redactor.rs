@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
 use std::ops::Range;
 
-/// Removes the values of secrets from everything that leaves a host.
+/// Removes the values of secrets from all text that a host sends.
 ///
 /// Resources never print their secrets. But a secret may appear in a replaced file or in the output of a tool, so every
 /// text is searched before it is sent.
@@ -49,7 +49,8 @@ const MIN_FRAGMENT_BYTES: usize = 8;
 /// only brackets.
 const MIN_LINE_BYTES: usize = 4;
 
-/// The length above which only some fragments of a value are indexed, to limit memory use.
+/// The length in bytes above which a value counts as long. To limit memory use, only some fragments of a long value are
+/// indexed.
 const LONG_VALUE_BYTES: usize = 64 * 1024;
 
 /// The distance in bytes between the indexed fragments of a value that is longer than [`LONG_VALUE_BYTES`].
@@ -60,8 +61,8 @@ const FRAGMENT_STRIDE: usize = 8;
 pub(super) struct SecretIndex {
     /// Each secret value with the text that replaces it.
     values: Vec<(String, String)>,
-    /// The strings that must match completely, each with its index in `values`: whole values, trimmed values and single
-    /// lines.
+    /// The whole values, trimmed values and single lines, which are redacted only if they match completely. Each string
+    /// is paired with the index of its secret in `values`.
     whole: Vec<(String, usize)>,
     /// Maps each fragment to the index of its value in `values`, and to the offset of its first occurrence in that
     /// value.
@@ -73,8 +74,8 @@ impl SecretIndex {
         let mut index = Self::default();
         for (source, value) in secrets.iter().filter(|(source, _)| source.is_secret()) {
             let text = String::from_utf8_lossy(value.expose()).into_owned();
-            // Also index the escaped spellings of the secret. APIs quote requests in their errors, and daemons quote
-            // their configuration files.
+            // Also index the escaped spellings of the secret. They can occur in error messages, where APIs repeat the
+            // request and daemons repeat lines of their configuration files.
             for spelling in escaped_spellings(&text)
                 .into_iter()
                 .filter(|spelling| *spelling != text)

@@ -126,8 +126,7 @@ impl Assignments {
         self.0.iter()
     }
 
-    /// Inserts imported values after those of earlier imports and before those of the definition, so that the
-    /// definition overrides all imports.
+    /// Inserts imported values so that they override earlier imports, but not the values that the definition sets.
     #[cfg(feature = "controller")]
     pub(super) fn import(&mut self, imported: Vec<Assignment>) {
         let position = self

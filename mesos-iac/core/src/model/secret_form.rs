@@ -22,8 +22,8 @@ macro_rules! forms {
 }
 
 forms! {
-    /// The format in which a secret is written into a file, so that the program that parses the file gets exactly the
-    /// secret's value.
+    /// The format in which a secret is written into a file. The format ensures that the file's parser reads back
+    /// exactly the secret's value.
     ///
     /// The value is known only at run time. A value that the format can't represent is rejected before any host is
     /// changed. The formats for quoted strings escape special characters.
@@ -176,7 +176,8 @@ pub struct FormedSecret {
 }
 
 impl FormedSecret {
-    /// Adds an outer format that is applied after the existing ones, such as for a URL within a JSON string.
+    /// Adds an outer format, which is applied after the existing formats. For example, a secret in a URL within a JSON
+    /// string needs two formats.
     #[must_use]
     pub fn within(mut self, form: SecretForm) -> Self {
         self.forms.push(form);

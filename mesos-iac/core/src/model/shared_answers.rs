@@ -44,7 +44,7 @@ impl SharedAnswers {
         }
     }
 
-    fn slot<T: Any>(&self, key: &str) -> Slot {
+    fn slot_for<T: Any>(&self, key: &str) -> Slot {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(slots.entry((TypeId::of::<T>(), key.to_owned())).or_default())
     }
@@ -74,16 +74,16 @@ impl Layer for Sharing<'_> {
 }
 
 impl dyn ReadSystem + '_ {
-    /// Returns the result of `ask`, which runs read-only commands. Checks that pass the same key and type share one
-    /// result, even an error, until the run changes something or waits. Outside of checks, `ask` always runs.
+    /// Calls `ask`, which runs read-only commands, and caches its result, even an error. Checks that pass the same key
+    /// and type share the cached result until the run changes something or waits. Outside of checks, `ask` always runs.
     ///
     /// The key must contain everything that the result depends on, except for the state of the host.
     pub(crate) fn ask_once<T: Any + Send + Sync>(&self, key: &str, ask: impl FnOnce() -> Result<T>) -> Result<Arc<T>> {
         get_or_compute(self.shared_answers(true), key, ask)
     }
 
-    /// Like `ask_once`, but for a function that only reads files. Unlike the result of a command, this result counts as
-    /// reliable in a plan even if earlier resources have planned changes.
+    /// Like `ask_once`, but for a function that only reads files. A plan trusts this result even if earlier resources
+    /// have planned changes, whereas it would not trust the result of a command.
     pub(crate) fn read_once<T: Any + Send + Sync>(
         &self,
         key: &str,
@@ -101,7 +101,7 @@ fn get_or_compute<T: Any + Send + Sync>(
     let Some(answers) = answers else {
         return compute().map(Arc::new);
     };
-    let slot = answers.slot::<T>(key);
+    let slot = answers.slot_for::<T>(key);
     let answer = slot.get_or_init(|| Ok(Arc::new(compute()?))).clone()?;
     let wrong_type = |_| super::Error::message("invalid shared answer: expected the type of its key");
     answer.downcast().map_err(wrong_type)

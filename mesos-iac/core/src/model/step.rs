@@ -5,8 +5,8 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
-    /// The run repeats `check` until it finds no difference, and never calls `apply`. While the wait continues, the
-    /// first change in the diff holds the latest result and the expected result.
+    /// The run repeats `check` until it finds no difference, and never calls `apply`. A check that finds a difference
+    /// reports the actual and the expected result as the first change of its diff.
     Wait {
         /// The time after which the resource fails.
         timeout: Duration,

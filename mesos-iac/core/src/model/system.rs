@@ -283,7 +283,7 @@ pub trait ReadSystem: Send + Sync {
     /// nothing depends on it.
     ///
     /// # Errors
-    /// The marks of the package manager can't be read.
+    /// The package manager's list of automatically installed packages can't be read.
     fn package_is_automatic(&self, name: &str) -> Result<bool> {
         let _ = name;
         Ok(false)
@@ -459,8 +459,8 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
-    /// Returns the cache of answers that resource checks share, or `None` if each check must query the host itself. The
-    /// caller sets `runs_commands` if its answer comes from a command, so that a plan can record that the check depends
+    /// Returns the cache of answers that resource checks share, or `None` if each check must query the host itself.
+    /// Pass `true` for `runs_commands` if the answer comes from a command. A plan then records that the check depends
     /// on a command.
     #[doc(hidden)]
     fn shared_answers(&self, runs_commands: bool) -> Option<&super::SharedAnswers> {
@@ -552,8 +552,8 @@ pub trait ReadSystem: Send + Sync {
 
     /// Replaces the values of all secrets of this run in a text by their sources.
     ///
-    /// All output of a run passes through this method. Redact a text before truncating it: a truncated value may no longer be
-    /// recognised.
+    /// All output of a run passes through this method. Redact a text before truncating it: a truncated value may no
+    /// longer be recognised.
     fn redacted(&self, text: String) -> String;
 }
 
@@ -703,8 +703,8 @@ pub trait System: ReadSystem {
         super::tree::remove(self, path)
     }
 
-    /// Sets the owner, group and mode of the entries in a tree that differ from `attributes`. These are the entries
-    /// that [`ReadSystem::count_tree`] counts.
+    /// Sets the owner, group and mode of each entry in a tree, unless the entry already matches `attributes`.
+    /// [`ReadSystem::count_tree`] counts the entries that this method would change.
     ///
     /// # Errors
     /// Those of [`System::set_attributes`].
@@ -945,7 +945,8 @@ pub trait System: ReadSystem {
         Ok(Vec::new())
     }
 
-    /// Returns notes about the changes since the last call, such as a file that could not be replaced atomically.
+    /// Returns the notes that were recorded since the last call. For example, a note may say that a file could not be
+    /// replaced atomically.
     fn notes(&self) -> Vec<String> {
         Vec::new()
     }

@@ -13,8 +13,8 @@ pub(crate) struct TurnStatus {
     pub(crate) roles: Vec<RoleStatus>,
     /// Indices of the roles that the host wants to update together in its next turn.
     pub(crate) requested: Vec<usize>,
-    /// Set if the host may be unable to finish all its work in the requested turn, because observed values from other
-    /// hosts have not arrived yet.
+    /// Set if observed values from other hosts have not arrived yet, so that some work may be left after the requested
+    /// turn.
     pub(crate) is_partial: bool,
     /// Targets that this host may currently be draining, such as servers taken out of its load balancer.
     pub(crate) drains: BTreeSet<DrainTarget>,
@@ -42,8 +42,7 @@ pub(crate) enum RoleProgress {
     Pending,
     Done,
     Failed,
-    /// The role was not updated, because the scheduler denied a turn to this role or to a role that this role depends
-    /// on.
+    /// The role was not updated, because the scheduler denied a turn to this role or to one of its dependencies.
     Skipped,
 }
 

@@ -46,8 +46,8 @@ pub struct UnitDetails {
     pub dependents: Vec<String>,
     /// Set if the unit file has `[Install]` settings for `systemctl enable`.
     pub can_enable: bool,
-    /// The units that should pull in this unit according to its `[Install]` section, but lack the symlink that
-    /// `systemctl enable` creates.
+    /// The units that are named in this unit's `[Install]` section but do not pull this unit in, because the symlink
+    /// from `systemctl enable` is missing.
     pub missing_links: Vec<String>,
     /// The existing links to this unit that `systemctl enable` would no longer create. Only set for unit files in
     /// `/etc/systemd/system`.

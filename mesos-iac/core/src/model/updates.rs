@@ -109,8 +109,8 @@ impl DrainRule {
     }
 }
 
-/// Returns the refresh of `target` that the `changed` resources trigger. If they trigger several, returns the
-/// strongest: a restart overrides a reload.
+/// Returns the refresh that the resources in `changed` trigger for `target`. If they trigger several refreshes, returns
+/// the strongest: a restart overrides a reload.
 pub(crate) fn strongest_triggered_refresh(target: &Entry, changed: &BTreeSet<&ResourceId>) -> Option<RefreshAction> {
     let triggered = target
         .refresh_on

@@ -1,5 +1,4 @@
-//! Numeric IDs, users and groups that cannot be changed because they are in use. Tools such as `usermod` refuse such
-//! changes.
+//! Predicts the changes that tools such as `usermod` would refuse because a user, group or numeric ID is in use.
 
 use crate::model::{Catalog, Diff, Effect, Effects, Entry, ReadSystem, Work};
 use crate::words::AbsPath;
@@ -7,8 +6,8 @@ use std::collections::HashSet;
 
 /// State for predicting whether an account or its ID is still in use after the earlier changes of a plan.
 pub(super) struct AccountsInUse {
-    /// Users and groups that are removed or get a new ID. Removed accounts are included from the start, because a run
-    /// makes removals first.
+    /// Users and groups that are removed or get a new ID. Accounts to be removed are in the set from the start of
+    /// planning, because a run applies removals first.
     freed: HashSet<Effect>,
     /// True if an earlier change may terminate processes. A user's current processes may then be gone by the time the
     /// user is changed.

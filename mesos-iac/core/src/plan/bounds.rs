@@ -54,15 +54,15 @@ impl Plan {
             meant.map(|orphan| orphan.id.clone()).collect()
         };
         Bounds {
-            changes: self.changes(),
+            changes: self.changing_resources(),
             refreshes: self.planned_refreshes(catalog, |refresh| refresh.held.is_none()),
             removed: orphans(|removal| matches!(removal, Planned::WouldChange(_))),
             released: orphans(|removal| matches!(removal, Planned::NoChange)),
         }
     }
 
-    /// Returns the strongest planned refresh of each target. A planned start of a service counts as a restart, because
-    /// an interrupted run may have started the service without recording the start.
+    /// Returns the strongest planned refresh of each target. A planned start of a service also allows a restart. The
+    /// restart is needed if an interrupted run started the service but did not record the start.
     fn planned_refreshes(
         &self,
         catalog: &Catalog,
@@ -97,9 +97,9 @@ impl Plan {
         foreseen
     }
 
-    /// Returns the digests of the observed values that the planned changes depend on. Secrets that this host observes
-    /// are always included. The receiver of such a secret may be a new host, which has no key for digests yet and
-    /// therefore cannot detect that the secret has changed.
+    /// Returns the digests of the observed values that the planned changes depend on. Also includes every secret that
+    /// this host observes, because the host that receives the secret may be unable to detect a change: a new host has
+    /// no key for computing digests yet.
     pub(crate) fn bound_values(&self, catalog: &Catalog) -> HashMap<&ResourceId, &str> {
         let relevant = relevant_resources(self, catalog);
         let is_secret = |id: &ResourceId| {
@@ -114,7 +114,7 @@ impl Plan {
             .collect()
     }
 
-    fn changes(&self) -> BTreeSet<ResourceId> {
+    fn changing_resources(&self) -> BTreeSet<ResourceId> {
         let may_change = |planned: &Planned| matches!(planned, Planned::WouldChange(_) | Planned::Unknown { .. });
         let planned = self.resources.iter().filter(|resource| may_change(&resource.planned));
         planned.map(|resource| resource.id.clone()).collect()
@@ -141,8 +141,8 @@ impl Plan {
     }
 }
 
-/// Returns the changes that the plan `now` contains and the plan `earlier` does not. Ignores planned changes that are
-/// no longer needed, so that an interrupted run can be repeated. Compares only resources that the planned changes
+/// Returns the changes that the plan `now` contains and the plan `earlier` does not. Ignores changes in `earlier` that
+/// are no longer needed, so that an interrupted run can be repeated. Compares only resources that the planned changes
 /// depend on.
 #[must_use]
 pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> {
@@ -246,7 +246,7 @@ fn undeclared_package_differences(earlier: &Plan, now: &Plan) -> Vec<Difference>
 
 /// Returns all resources that the plan changes or refreshes, with their dependencies.
 fn relevant_resources(plan: &Plan, catalog: &Catalog) -> BTreeSet<ResourceId> {
-    let mut read = plan.changes();
+    let mut read = plan.changing_resources();
     read.extend(plan.refreshes.iter().map(|refresh| refresh.target.clone()));
     // Iterate backwards to find transitive dependencies in one pass: each entry comes after its dependencies.
     for entry in catalog.entries.iter().rev() {

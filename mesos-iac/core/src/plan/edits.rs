@@ -25,8 +25,8 @@ impl<'c> EditedFiles<'c> {
         self.0.get(&system.resolve(path).ok()?)
     }
 
-    /// Records the file content that results from an edit, or from a `file` resource that sets the content only on
-    /// creation.
+    /// Records the content that a file would have after `entry` is applied. This covers edits, and `file` resources
+    /// that set the content only when they create the file.
     pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, system: &dyn ReadSystem) {
         let Some((path, content)) = self.content_after(entry, planned, system) else {
             return;

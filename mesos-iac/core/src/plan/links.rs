@@ -24,7 +24,8 @@ impl<'s> Linked<'s> {
         for entry in &catalog.entries {
             for (path, target) in entry.resource.behavior().effects().links {
                 // Ignore a path that cannot be resolved, because checking its resource reports the error. One pass over
-                // the catalog is enough, because each link is listed before the links whose paths lead through it.
+                // the catalog is enough: if the path of one link leads through another link, the other link is listed
+                // first.
                 let Ok(location) = linked.place(&path) else { continue };
                 if !linked.has_target(&location, &target) {
                     linked.links.insert(location, target);

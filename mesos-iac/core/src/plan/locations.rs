@@ -92,8 +92,8 @@ impl<'c> Locations<'c> {
         shared
     }
 
-    /// Returns the conflicts in which a symbolic link places a managed file inside an exclusive directory, which would
-    /// delete the file as unmanaged.
+    /// Returns a conflict for each managed file that is inside an exclusive directory because of a symbolic link.
+    /// Applying the directory would delete that file as unmanaged.
     fn exclusive_conflicts(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut hidden = HashMap::new();
         for (entry, directory) in &self.exclusive {

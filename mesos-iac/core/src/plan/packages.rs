@@ -31,7 +31,7 @@ pub(super) struct Forecast<'c> {
 
 /// Declared packages of one transaction.
 #[derive(Default)]
-struct Members<'c> {
+struct TransactionPackages<'c> {
     ids: Vec<&'c ResourceId>,
     install: Vec<(&'c ResourceId, PackageRequest)>,
     remove: Vec<(&'c ResourceId, String)>,
@@ -111,14 +111,14 @@ impl<'c> Forecast<'c> {
     }
 }
 
-/// Groups the packages that would change into transactions. The keys give the order of the transactions. Each
-/// package joins the first transaction that comes after all package changes that it depends on.
+/// Groups the packages that would change into transactions. The keys give the order of the transactions. Each package
+/// joins the earliest possible transaction: the one after the last package change that the package depends on.
 fn group_into_transactions<'c>(
     catalog: &'c Catalog,
     system: &dyn ReadSystem,
     left_out: &HashSet<ResourceId>,
-) -> BTreeMap<usize, Members<'c>> {
-    let mut transactions = BTreeMap::<usize, Members<'c>>::new();
+) -> BTreeMap<usize, TransactionPackages<'c>> {
+    let mut transactions = BTreeMap::<usize, TransactionPackages<'c>>::new();
     if !catalog.entries.iter().any(may_be_package) {
         return transactions;
     }

@@ -13,8 +13,8 @@ pub(super) fn is_pin(effects: &Effects) -> bool {
     !effects.writes.is_empty() && effects.writes.iter().all(is_preference)
 }
 
-/// Returns whether the resource is an apt preferences file that cannot affect the packages in `names`, because neither
-/// its current nor its new content selects any of them.
+/// Returns whether the resource is an apt preferences file that has no effect on the packages in `names`. Both the
+/// current and the new content of the file are checked.
 pub(super) fn is_irrelevant(entry: &Entry, names: &[&str], system: &dyn ReadSystem) -> bool {
     let resource: &dyn Any = &*entry.resource;
     let Some(file) = resource.downcast_ref::<File>() else {

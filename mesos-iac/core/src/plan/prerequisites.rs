@@ -11,7 +11,7 @@ pub(super) struct Directories<'c> {
     /// Paths that would be created or might be created.
     coming: HashSet<AbsPath>,
     /// Entries that may create arbitrary paths, such as commands and packages, and the entries that depend on them.
-    /// Each maps to the ID to report as the reason for an unknown result.
+    /// The value is the ID that the plan names as the cause when a dependent entry's result is unknown.
     open: HashMap<&'c ResourceId, &'c ResourceId>,
 }
 
@@ -40,8 +40,8 @@ impl<'c> Directories<'c> {
         }
     }
 
-    /// Returns a dependency of `entry` that may create arbitrary paths, such as a command or a package, or that follows
-    /// such an entry.
+    /// Returns a dependency of `entry` after which any path may exist. That dependency is an entry with unknown
+    /// effects, such as a command or a package, or it depends on such an entry.
     pub(super) fn find_unpredictable_dependency(&self, entry: &Entry) -> Option<&'c ResourceId> {
         entry.after.iter().find_map(|edge| self.open.get(&edge.on).copied())
     }

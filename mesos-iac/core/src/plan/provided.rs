@@ -6,8 +6,8 @@ use crate::words::AbsPath;
 
 /// Returns whether the resource with the effects `first` provides something that `then` reads or writes.
 pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
-    // A command with `.creates(path)` is skipped if the path exists, so the command depends on whatever creates that
-    // path. Commands are the resources without `writes`.
+    // A command with `.creates(path)` is skipped if the path exists. So for a command, the paths in `provides` count as
+    // needed too. A command is recognized by its empty `writes`.
     let created = then.provides.iter().filter(|_| then.writes.is_empty());
     let needed: Vec<&Effect> = then.writes.iter().chain(&then.reads).chain(created).collect();
     first.provides.iter().any(|provided| {
@@ -63,9 +63,8 @@ pub(super) fn reads(effects: &Effects, written: &Effect) -> bool {
     })
 }
 
-/// Returns whether a resource is certain to install a program. That is true for a package with the same name as the
-/// program, for a resource that writes the program's file, and for a resource that provides a directory that contains
-/// the program.
+/// Returns whether a resource is certain to install a program. That is the case if the resource is a package with the
+/// program's name, writes the program's file, or provides a directory that contains the program.
 pub(super) fn provides_program(first: &Effects, program: &str) -> bool {
     let name = program.rsplit('/').next();
     let path = AbsPath::new(program).ok();
@@ -100,8 +99,8 @@ pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
     first.writes.iter().chain(&first.provides).any(is_inside) || first.provides.iter().any(is_above)
 }
 
-/// Returns whether `first` replaces an object that `then` reads, or replaces or mounts over a directory that contains
-/// files of `then`.
+/// Returns whether `first` replaces an object that `then` reads, or a directory in which `then` manages files. Mounting
+/// a file system on a directory counts as replacing the directory.
 pub(super) fn replaces(first: &Effects, then: &Effects) -> bool {
     let is_mounted = |provided: &Effect| matches!(provided, Effect::Path(path) if first.writes.contains(&Effect::Mount(path.clone())));
     let is_replaced = |provided: &&Effect| first.writes.contains(provided) || is_mounted(provided);

@@ -21,8 +21,8 @@ pub(crate) enum Fate {
 
 /// Predicted results of all planned entries.
 pub(super) struct Predictions<'c> {
-    /// Predicted result of each entry, paired with the ID of the entry that causes the result. That ID is the entry's
-    /// own, except for anchors, which inherit the result of a dependency.
+    /// Predicted result of each entry, paired with an ID that names its cause. This is normally the entry's own ID. An
+    /// anchor inherits both the result and the ID from a dependency.
     fates: HashMap<&'c ResourceId, (Fate, &'c ResourceId)>,
     /// Map from each failed or skipped entry to the entry whose failure is the root cause.
     pub(super) failed: HashMap<&'c ResourceId, ResourceId>,

@@ -23,7 +23,7 @@ pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option
     })
 }
 
-/// Describes why a wait step is not satisfied yet: returns the expected answer and the answer that was last received.
+/// Describes why a wait step is not satisfied yet. The text contains the expected answer and the last answer received.
 pub(crate) fn describe_answer(diff: &Diff) -> String {
     let change = diff.changes.first();
     change.map_or_else(String::new, |change| {

@@ -6,8 +6,8 @@ use crate::model::{Catalog, Effect, Entry, Orphan, ReadSystem};
 use crate::words::{AbsPath, ResourceId};
 use std::any::Any;
 
-/// Returns a resource that still needs something that pruning the orphan would remove. Pruning must then leave that
-/// object or path in place.
+/// Returns a declared resource that still needs an object or path of the orphan. Pruning must then leave that object or
+/// path in place.
 ///
 /// There are four cases. The resource may provide the orphan's object, as when a set of SSH keys contains a key that
 /// used to be declared alone. It may write or edit the orphan's path, or a path in the orphan's tree. It may be a tree
@@ -36,8 +36,8 @@ pub(crate) fn find_successor<'c>(
     catalog.resources().find(is_successor).map(|entry| &entry.id)
 }
 
-/// Returns whether a resource edits the orphan's path, or owns that path under another ID, such as a download that is
-/// now declared without its digest.
+/// Returns whether a resource edits the orphan's path, or owns that path under another ID. For example, a download gets
+/// another ID when its digest is removed from the definition.
 fn takes_over(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -> bool {
     let effects = entry.resource.behavior().effects();
     let is_same = |effect: &Effect| match effect {

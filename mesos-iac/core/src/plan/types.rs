@@ -106,9 +106,9 @@ pub enum Because {
     NoLists,
     /// The system cannot determine the state of the resource, for example in a sandbox.
     Unknowable(String),
-    /// The resource uses this observed value in its settings or in a condition, and the run may change the value.
+    /// The resource uses the named observed value in its settings or in a condition, and the run may change the value.
     Value(String),
-    /// The value comes from this other host, where `apply` would make changes before reading the value.
+    /// The resource needs a value from the named host, and `apply` would change that host before reading the value.
     ChangesOn(HostName),
 }
 

@@ -56,8 +56,8 @@ pub fn success_of<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Obse
     Observation::new(build_invocation(command).map(Source::Success))
 }
 
-/// Observes that the resources of a role are applied and its services are restarted. Other hosts can wait for this
-/// observation with `.after(…)`.
+/// Creates an observation that completes once a role's resources are applied and its services are restarted. Other
+/// hosts can wait for this observation with `.after(…)`.
 pub fn completed(name: impl Into<String>) -> Observation<()> {
     Observation::new(Ok(Source::Completion(Vec::new()))).named(name)
 }

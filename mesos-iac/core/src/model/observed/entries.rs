@@ -1,5 +1,5 @@
-//! Catalog entries that represent `when_observed` conditions, and entries that represent values observed by other
-//! hosts. Also contains the methods that find observed values in a catalog.
+//! The catalog entries for `when_observed` conditions and for values that other hosts observe. This module also has the
+//! methods that find observed values in a catalog.
 
 use super::{Expression, ValueReader, placeholders_in_json};
 use crate::model::exchange::ValueId;
@@ -22,8 +22,8 @@ pub(crate) struct RemoteValue {
     pub(crate) value: ValueRef,
 }
 
-/// A catalog entry that holds the `when_observed` conditions of the resources that directly depend on it. Like an
-/// anchor, the entry changes nothing on the host.
+/// A catalog entry that holds `when_observed` conditions. The conditional resources depend directly on this entry. The
+/// entry itself changes nothing on the host.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.condition", key = name)]

@@ -7,7 +7,8 @@ use sha2::{Digest as _, Sha256};
 
 const PLACEHOLDER_PREFIX: &str = "«value.";
 
-/// Characters besides letters and digits that an observed value may contain if it replaces a placeholder.
+/// The punctuation that an observed value may contain if it replaces a placeholder. Letters and digits are always
+/// allowed.
 const ALLOWED_PUNCTUATION: &str = "._-+:/=,@~";
 
 impl ValueRef {

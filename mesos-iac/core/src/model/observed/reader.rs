@@ -32,9 +32,9 @@ pub(super) enum Source {
     Existence(AbsPath),
     Success(Invocation),
     Query(Query),
-    /// A `completed` observation, which has no value and only signals that its dependencies are done. The list holds
-    /// the dependencies that this run does not apply. The run checks instead that they are already in their desired
-    /// state.
+    /// A `completed` observation, which has no value and only signals that its dependencies are done. If this run does
+    /// not apply some of the dependencies, they are listed here, and the run checks that they are already in their
+    /// desired state.
     Completion(Vec<Box<dyn Resource>>),
 }
 
@@ -192,8 +192,8 @@ pub(super) fn excerpt(text: &str) -> String {
     format!("{start:?}{}", if start.len() < text.len() { "…" } else { "" })
 }
 
-/// Checks that a resource is already in its desired state. If checking the resource would require a guard command that
-/// is not read-only, the resource is assumed to be in that state.
+/// Checks that a resource is already in its desired state. The check is skipped, and counts as passed, if it needs a
+/// guard command that may change the host.
 fn verify_unchanged(resource: &dyn Resource, system: &dyn ReadSystem) -> Result<()> {
     match resource.behavior().check(&ReadOnlyGuards(system)) {
         Ok(Check::NoChange) | Err(Error::System(SystemError::GuardNotRun { .. })) => Ok(()),

@@ -84,7 +84,8 @@ pub(super) fn create_environment(
         environment.set_syntax(syntax);
     }
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
-    // Errors name the undefined variable only in debug mode, which minijinja turns off in release builds.
+    // Turn on debug mode, so that errors name the undefined variable. By default, minijinja turns this mode off in
+    // release builds.
     environment.set_debug(true);
     // Never apply HTML escaping, even if the name of the template ends in `.html`.
     environment.set_auto_escape_callback(|_| AutoEscape::None);

@@ -16,8 +16,7 @@ pub enum TemplateError {
         /// The reason, and the templates that include the failing one.
         why: String,
     },
-    /// The template applies an operation to a secret that would need the secret's value, which is unknown during
-    /// rendering.
+    /// An operation in the template needs the value of a secret, but that value is unknown during rendering.
     #[error(
         "cannot render template {template}{}: {why}; {}", format_line_suffix(*.line), hint_for_secret_misuse(.why)
     )]

@@ -43,7 +43,8 @@ impl PrintableSecret {
 /// a secret or exceeds a size limit.
 #[derive(Debug)]
 pub(super) struct Guard {
-    /// A random number that is included in each secret's placeholder (its mark), so that templates can't forge one.
+    /// A random number that is included in each secret's placeholder (its mark), so that templates can't forge a
+    /// placeholder.
     nonce: u64,
     /// The test value that replaces all secrets. If `None`, secrets are printed as placeholders (marks).
     stand_in: Option<Value>,

@@ -9,9 +9,8 @@ pub(super) const MAX_TEXT: usize = 64 << 20;
 /// The maximum number of items in lists that filters process.
 pub(super) const MAX_ITEMS: usize = 1_000_000;
 
-/// The limit in bytes for the total amount of static text that a template prints repeatedly in loops. The output of a
-/// `set` block can't be measured while it grows, so [`fuel`] converts this limit to a maximum number of evaluation
-/// steps.
+/// The maximum number of bytes of static text that the loops of a template may print in total. The output of a `set`
+/// block can't be measured while it grows, so [`fuel`] converts this limit to a maximum number of evaluation steps.
 const MAX_REPEATED: usize = 1 << 30;
 
 /// Returns the error message for exceeding [`MAX_TEXT`]. `action` starts the message, such as `the template prints`.

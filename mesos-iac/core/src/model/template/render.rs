@@ -80,9 +80,9 @@ pub(super) fn render(
             continue;
         }
         let guard = Arc::new(Guard::with_stand_in(stand_in));
-        // Render with the substitute, and reject the template if the output differs from the expected text. Also reject
-        // the template if rendering fails with a string as the substitute. A failure with a number is ignored, because
-        // even a valid template may fail on a number.
+        // Render with the substitute, and reject the template if the output differs from the expected text. If
+        // rendering fails, reject the template only if the substitute is a string, because even a valid template may
+        // fail on a number.
         if render_with_guard(source, &guard, convert_context(context, &guard)).map_or(is_text, |text| text != expected)
         {
             let is_observed = |(_, json): &(_, _)| observed_references(json).next().is_some();

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 /// The maximum number of replacement texts.
 const MAX_STAND_INS: usize = 100;
 
-/// Returns test strings to substitute for a secret, in order to detect whether the template compares the secret.
+/// Returns test strings to substitute for a secret, in order to detect whether the template compares the secret with
+/// another string.
 ///
 /// The result includes an empty string, a long string that sorts last, the strings in `context`, and the template's
 /// string literals. If one literal is a prefix or suffix of another, the result also includes the remainder of the
