@@ -139,8 +139,8 @@ impl ActiveHosts {
         }
     }
 
-    /// Returns a copy of `wait`. If the wait is for a rolling update and names no hosts, adds the hosts that currently
-    /// have their turn. The waiting host does not know those hosts itself.
+    /// Returns a copy of `wait`. A host that waits in a rolling update does not know which hosts have their turn, so
+    /// the copy names those hosts if `wait` names none.
     fn with_awaited_hosts(&self, wait: &Wait) -> Wait {
         let mut wait = wait.clone();
         if let WaitReason::Turn(role) | WaitReason::Update(role) = &wait.reason
@@ -260,8 +260,8 @@ impl Activity {
     fn text(&self, all: &ActiveHosts, now: Instant) -> String {
         let mut parts = Vec::new();
         if self.resources > 0 {
-            // Cap the count at the total, because drains also report finished resources but are not part of the
-            // catalog's total.
+            // Drains also report finished resources, but the catalog's total does not include drains. Cap the count so
+            // that it never exceeds the total.
             parts.push(format!(
                 "[{}/{}]",
                 self.finished_resources.min(self.resources),

@@ -13,8 +13,8 @@ use std::io::{self, Write};
 pub(super) struct FormattedChange {
     pub(super) id: ResourceId,
     pub(super) mark: char,
-    /// True if the resource was changed outside of a run. The plan prints the cause of a change only if the cause is
-    /// drift, because other changes usually come from an edit of the definition.
+    /// True if the resource was changed outside of a run. Drift is the only cause of a change that the plan prints. The
+    /// usual cause, an edited definition, needs no mention.
     pub(super) has_drifted: bool,
     pub(super) lines: Vec<String>,
 }
@@ -67,8 +67,8 @@ pub fn write_plans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]
     write_orphans(out, paint, plans)
 }
 
-/// Returns the changes that package transactions make to packages that the definition does not declare, such as
-/// dependencies. Hosts with equal changes are grouped.
+/// Returns the side effects of package transactions: changes to dependencies and other undeclared packages. Hosts with
+/// equal changes are grouped.
 pub(super) fn group_transactions(plans: &[(HostName, Plan)]) -> Vec<(Vec<String>, Vec<&HostName>)> {
     let mut groups = Vec::<(Vec<String>, Vec<&HostName>)>::new();
     for (host, plan) in plans {

@@ -155,8 +155,8 @@ impl<W: Write> RunReporter<W> {
             .max()
             .unwrap_or(0)
             .min(MAX_HOST_COLUMN_WIDTH);
-        // During a rolling update, queued lines alternate with the lines of single hosts, so use the same width of the
-        // host column for both kinds of lines.
+        // During a rolling update, merged lines alternate with the lines of single hosts. Give the host column the same
+        // width in both kinds of lines, so that they align.
         let width = if self.has_turns { width.max(self.width) } else { width };
         for (hosts, folded) in hosts.iter().zip(lines) {
             let Line { label, text, details } = folded.line;

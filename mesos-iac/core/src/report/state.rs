@@ -32,7 +32,7 @@ pub(super) fn write_status(out: &mut dyn Write, paint: Paint, plans: &[(HostName
                 count(|planned| matches!(planned, Planned::WouldChange(_))),
                 "would change",
             ),
-            // Drifted resources are also counted as resources that would change.
+            // The counts overlap: a drifted resource is also included in the number of resources that would change.
             (drifted, "drifted"),
             (count(|planned| matches!(planned, Planned::Unknown { .. })), "unknown"),
             (

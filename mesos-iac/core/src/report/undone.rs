@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
-/// Maximum number of skipped resources that are listed by name for one missing value. Above that, only their count is shown.
+/// Maximum number of names in the list of resources that were skipped because of one missing value. A longer list is
+/// replaced by a count.
 const MAX_NAMED_RESOURCES: usize = 3;
 
 /// The reason why a host has not completed its turn.
@@ -27,7 +28,8 @@ enum UnfinishedReason {
 pub(super) struct Undone {
     /// Reason why each turn in a rolling update is unfinished, by role and host.
     turns: BTreeMap<(String, HostName), UnfinishedReason>,
-    /// Map from each role and host that is still drained (out of service) to the hosts that keep it drained.
+    /// Drains that are still in effect. The key is the role and the host that is out of service. The value lists the
+    /// hosts that keep that host drained.
     drains: BTreeMap<(String, HostName), BTreeSet<HostName>>,
     /// Resources that were skipped because a value is missing, with their hosts. The key is the name of the value and
     /// the host that should have observed it.
@@ -172,8 +174,8 @@ impl Undone {
         lines.collect()
     }
 
-    /// Returns a line that names the hosts that did not complete the run, except those that other lines already
-    /// mention. Returns no line for a run on a single host.
+    /// Returns a line that lists the hosts that did not complete the run. Omits hosts that other lines already mention.
+    /// Returns no line for a run on a single host.
     fn host_lines(&self) -> Vec<String> {
         let mut explained: BTreeSet<&HostName> = self.turns.keys().map(|(_, host)| host).collect();
         explained.extend(self.skipped.values().flatten().map(|(host, _)| host));

@@ -55,7 +55,7 @@ pub enum StateError {
     },
 }
 
-/// The way in which the identity in the stored state differs from the host that the run targets.
+/// The reason why the stored state does not belong to the host that the run targets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Mismatch {

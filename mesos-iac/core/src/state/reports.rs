@@ -1,4 +1,4 @@
-//! Reports of runs whose controller disconnected before the end. The next run delivers them.
+//! Stores the report of a run if the controller disconnects before the run ends. The next run delivers the report.
 
 use super::disk::{self, io_error};
 use super::error::StateError;
@@ -16,7 +16,7 @@ const REPORT_FORMAT: u32 = 1;
 /// Maximum number of stored reports. The oldest one is removed first.
 const MAX_REPORTS: usize = 10;
 
-/// File extension to which an unreadable report is renamed, so that later runs skip the report.
+/// Extension of unreadable reports. Such a report is renamed to this extension, so that later runs skip it.
 const DAMAGED_EXTENSION: &str = "damaged";
 
 /// The unreported results of a run.

@@ -55,7 +55,7 @@ impl Store {
         }
     }
 
-    /// Creates an in-memory store for an unselected host that takes part in a run only to support the selected hosts.
+    /// Creates an in-memory store for a supporting host: a host that is not selected, but that the selected hosts need.
     /// The store has the managed resources of `ledger`, but no pending refreshes.
     pub(crate) fn detached(ledger: Ledger, unfinished_roles: UnfinishedRoles) -> Self {
         Self {
@@ -241,8 +241,8 @@ impl Store {
         }
     }
 
-    /// Restores the list of managed resources from `before`, the ledger that preceded a reverted run. Pending refreshes
-    /// are kept.
+    /// Restores the list of managed resources when a run is reverted. `before` is the ledger from before that run.
+    /// Pending refreshes are kept.
     ///
     /// # Errors
     /// The ledger can't be written.

@@ -35,7 +35,7 @@ pub struct Machine {
     pub actions: BTreeMap<String, u32>,
     /// Executed commands.
     pub commands: Vec<CommandLine>,
-    /// Prefixes of the names of downloaded package lists.
+    /// Package lists that were downloaded, each identified by the prefix of its file name.
     #[serde(default)]
     pub package_lists: BTreeSet<String>,
 }

@@ -1,6 +1,6 @@
 use crate::model::{Layer, Probe, ReadSystem, SystemError};
 
-/// A read-only view of a machine for plans. It rejects guards that aren't marked as read-only.
+/// A read-only view of a machine, used for planning. It refuses to run guard commands that aren't marked as read-only.
 pub struct PlanningSystem<'a>(pub &'a dyn ReadSystem);
 
 impl Layer for PlanningSystem<'_> {

@@ -154,7 +154,7 @@ impl FakeCluster {
         self.run(Mode::Apply)
     }
 
-    /// Returns a host, with its system and its events of the last run.
+    /// Returns a simulated host, which gives access to its system and to its events from the last run.
     ///
     /// # Panics
     /// Panics if the cluster has no host with this name.
@@ -238,8 +238,8 @@ impl FakeCluster {
     }
 }
 
-/// Creates a simulated host, and generates values for the secrets that its rolling updates use. [`FakeHost::new`]
-/// covers only the secrets in the catalog.
+/// Creates a simulated host. [`FakeHost::new`] generates values only for the secrets in the catalog, so this function
+/// adds values for the secrets that rolling updates use.
 fn create_host(compiled: &Compiled, host: &CompiledHost) -> FakeHost {
     let mut fake = FakeHost::new(host);
     let entries = compiled

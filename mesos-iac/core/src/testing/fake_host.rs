@@ -151,8 +151,8 @@ pub(super) fn with_generated_secret(system: FakeSystem, secret: SecretSource) ->
 ///
 /// `prepare` can change each host before the first run, for example to add files or define the results of commands.
 ///
-/// Resources with an unknown result are ignored, such as commands for which `prepare` defines no result. A command that
-/// is defined with `.with_command` creates no files. To simulate a command that creates a file, use
+/// The check ignores resources whose result is unknown, such as commands for which `prepare` defines no result. A
+/// command that is defined with `.with_command` creates no files. To simulate a command that creates a file, use
 /// `.with_command_that_makes`.
 ///
 /// # Errors

@@ -1,9 +1,10 @@
-//! Login over libssh2 with the keys of the SSH agent and with identity files.
+//! Logs in through libssh2, using identity files and the keys of the SSH agent.
 //!
-//! By default, a server disconnects after six rejected keys, so the order matters. Identity files whose keys are loaded
-//! in the SSH agent come first, then the other usable identity files, then the agent's remaining keys. OpenSSH instead
-//! tries all of the agent's keys before the files, which often ends with "Too many authentication failures". A
-//! certificate is tried before its key, because a server that accepts certificates often accepts nothing else.
+//! By default, a server disconnects after six rejected keys, so the order of the keys matters. Identity files whose
+//! keys are loaded in the SSH agent come first, then the other usable identity files, then the agent's remaining keys.
+//! OpenSSH instead tries all of the agent's keys before the files, which often ends with "Too many authentication
+//! failures". A certificate is tried before its key, because a server that accepts certificates often accepts nothing
+//! else.
 
 use std::path::Path;
 

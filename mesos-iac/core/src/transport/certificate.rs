@@ -1,7 +1,8 @@
 //! User certificates, which `ssh-keygen -s` writes next to a key as `KEY-cert.pub`.
 //!
-//! By default, `ssh-keygen` creates certificates that never expire, and the ssh-key crate rejects those. This module
-//! therefore parses the few necessary fields itself. The format is described in OpenSSH's `PROTOCOL.certkeys`.
+//! By default, `ssh-keygen` creates certificates that never expire, and the ssh-key crate rejects such certificates.
+//! This module therefore parses the few necessary fields itself. The format is described in OpenSSH's
+//! `PROTOCOL.certkeys`.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -43,7 +44,7 @@ impl Certificate {
     }
 }
 
-/// Returns whether a blob is a certificate for this public key. Both are in wire format.
+/// Returns whether `blob` is a certificate for the key `public`. Both arguments are in wire format.
 pub(super) fn certifies(blob: &[u8], public: &[u8]) -> bool {
     fields_after_key(blob, public).is_some()
 }
@@ -54,7 +55,8 @@ fn fields_after_key<'b>(mut blob: &'b [u8], mut public: &[u8]) -> Option<&'b [u8
     let certificate_type = read_string(&mut blob)?;
     let _nonce = read_string(&mut blob)?;
     let key_type = read_string(&mut public)?;
-    // Strip the suffix `@openssh.com` of hardware key types, because the name of the certificate type does not repeat it.
+    // The names of hardware key types end in `@openssh.com`. Strip this suffix, because a certificate's type name is
+    // built from the key type without it.
     let key_type = key_type.strip_suffix(b"@openssh.com").unwrap_or(key_type);
     if certificate_type.strip_suffix(CERTIFICATE_SUFFIX)? != key_type {
         return None;

@@ -1,6 +1,6 @@
 //! The streams and the exit status of a command on a host, independent of the transport.
 //!
-//! The other ends of a [`Channel`]'s streams belong to an async task of the transport. Only that task talks to libssh2
+//! Each stream of a [`Channel`] connects the caller to an async task of the transport. Only that task talks to libssh2
 //! or to the `ssh` process, and it exchanges bytes with the caller through bounded queues. The caller can therefore use
 //! the three streams concurrently, and drop them in the middle of a read or write, without interrupting a libssh2
 //! operation.
@@ -26,12 +26,12 @@ pub(super) const CHUNK: usize = 32 * 1024;
 
 /// A command running on a host.
 ///
-/// Read or drop both outputs: a remote command blocks when either is full, even while the other is being read. Dropping
-/// all four fields abandons the command: its streams are closed, which ends most programs, and an `ssh` process is
-/// killed.
+/// Read or drop both outputs: a remote command blocks as soon as the buffer of one output is full, even while the other
+/// output is being read. Dropping all four fields abandons the command: its streams are closed, which ends most
+/// programs, and an `ssh` process is killed.
 pub struct Channel {
-    /// Standard input of the command. Shutting down or dropping this stream sends end-of-file. Writes are queued. They
-    /// fail with [`io::ErrorKind::BrokenPipe`] once the command has ended.
+    /// Standard input of the command. Shutting down or dropping this stream sends end-of-file. Writes are queued.
+    /// Writes fail with [`io::ErrorKind::BrokenPipe`] once the command has ended.
     pub stdin: Pin<Box<dyn AsyncWrite>>,
     /// Standard output. Ends with end-of-file, or with an error if disconnected.
     pub stdout: Pin<Box<dyn AsyncRead>>,
@@ -166,9 +166,10 @@ impl Channel {
         captured
     }
 
-    /// Captures the output of a command that stops when its standard input is closed. If the command is still running
-    /// after `time_out`, closes its input and waits up to `grace` for the command to end. The returned boolean is true
-    /// if the command ended before `time_out`. Returns `None` if the command has not ended after the grace period.
+    /// Captures the output of a command, with a time limit. The command is expected to stop when its standard input is
+    /// closed. If the command is still running after `time_out`, closes its input and waits up to `grace` for the
+    /// command to end. The returned boolean is true if the command ended before `time_out`. Returns `None` if the
+    /// command has not ended after the grace period.
     ///
     /// # Errors
     /// The same as for [`Exit::wait`].
@@ -213,7 +214,7 @@ async fn read_all(
 }
 
 /// Reads a stream to its end. Returns the first `limit` bytes, and whether there were more. Ignores a lost connection,
-/// which [`Exit::wait`] reports.
+/// because [`Exit::wait`] reports that error.
 async fn read_up_to(mut stream: Pin<Box<dyn AsyncRead>>, limit: usize) -> (Vec<u8>, bool) {
     let (mut output, mut buffer, mut is_cut) = (Vec::new(), vec![0; CHUNK], false);
     while let Ok(length @ 1..) = stream.read(&mut buffer).await {
@@ -322,8 +323,9 @@ pub(super) struct OutputSender {
 }
 
 impl OutputSender {
-    /// Sends a chunk as soon as the queue has room. If the caller has dropped this output, discards the chunk. Unread
-    /// data would otherwise fill the SSH flow-control window, which both outputs share, and block the command.
+    /// Sends a chunk as soon as the queue has room. If the caller has dropped this output, discards the chunk. Both
+    /// outputs share one SSH flow-control window, so unread data would otherwise fill that window and block the
+    /// command.
     pub(super) async fn send(&mut self, chunk: io::Result<Vec<u8>>) {
         if let Some(chunks) = &self.chunks
             && chunks.send(chunk).await.is_err()

@@ -114,7 +114,7 @@ pub enum TransportError {
         host: String,
         /// Path of the client.
         program: PathBuf,
-        /// Last line of the output of the client.
+        /// Last line that the client printed.
         why: String,
     },
     /// An in-process session was opened outside [`run_on_ssh_thread`](super::run_on_ssh_thread).
@@ -352,7 +352,7 @@ pub(super) const NOT_FORWARDED: &str = "the jump host did not forward the connec
 /// Text of [`Attempt::outcome`] if the server accepts a key, but requires another login method in addition.
 pub(super) const KEY_IS_NOT_ENOUGH: &str = "accepted, but the server also requires another login method";
 
-/// Text with which [`Attempt::with`] starts if the SSH agent is unusable or has no keys.
+/// Prefix of [`Attempt::with`] if the SSH agent is unusable or has no keys.
 pub(super) const SSH_AGENT: &str = "the SSH agent at";
 
 fn authentication_hint(user: &str, tried: &[Attempt]) -> String {
@@ -417,8 +417,8 @@ fn describe_pin_mismatch(presented: &[HostKey], pinned: &[Fingerprint]) -> Strin
     }
 }
 
-/// Returns text from a host as one line that is safe to print. Escapes control characters, and cuts the text after 300
-/// characters.
+/// Converts text that a host sent into one line that is safe to print. Escapes control characters, and cuts the text
+/// after 300 characters.
 pub(super) fn printable(text: &str) -> String {
     const MAX_LENGTH: usize = 300;
     let text = text.trim();

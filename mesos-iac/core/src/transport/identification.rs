@@ -1,8 +1,8 @@
 //! Checks the server's SSH version line before libssh2 reads it.
 //!
-//! libssh2 reads byte by byte until a line starts with `SSH-`, in a loop that does not return while there is input. A
-//! host that sends endless data without such a line would block the thread that all hosts share. This module therefore
-//! peeks at the first bytes. libssh2 gets to read those bytes only if they contain a version line.
+//! libssh2 reads byte by byte until a line starts with `SSH-`. Its read loop does not return as long as input keeps
+//! arriving. A host that sends endless data without such a line would block the thread that all hosts share. This
+//! module therefore peeks at the first bytes. libssh2 gets to read those bytes only if they contain a version line.
 
 use std::io;
 use std::time::Duration;

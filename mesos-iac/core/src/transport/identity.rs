@@ -81,7 +81,7 @@ fn check_usable(text: &str) -> Result<(), String> {
 }
 
 /// Extracts the public key from an OpenSSH private key file or from a public key file. This also works for encrypted
-/// private keys, whose public part is not encrypted. OpenSSH accepts either kind of file to identify a key in the SSH
+/// private keys, whose public part is not encrypted. As in OpenSSH, either kind of file can identify a key in the SSH
 /// agent.
 fn public_key(text: &str) -> Option<Vec<u8>> {
     match PrivateKey::from_openssh(text.trim_start()) {

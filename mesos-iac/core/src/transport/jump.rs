@@ -1,7 +1,7 @@
 //! Connections through jump hosts.
 //!
-//! Each host has its own connection to its jump host. libssh2 opens one channel at a time, so on a shared connection,
-//! one host that does not answer would delay all others.
+//! Each host has its own connection to its jump host. A shared connection would let one unresponsive host delay all
+//! other hosts, because libssh2 opens one channel at a time.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -21,12 +21,12 @@ use super::libssh2_channel::Purpose;
 use super::route::Route;
 use super::target::Target;
 
-/// Maximum number of concurrent logins to one jump host. By default, OpenSSH starts to drop connections when ten have
-/// not logged in yet (`MaxStartups`).
+/// Maximum number of concurrent logins to one jump host. By default, OpenSSH starts to drop connections when ten
+/// connections are still unauthenticated (`MaxStartups`).
 const MAX_LOGINS: usize = 6;
 
-/// Identifies a jump host by its position in the chain of hops and its endpoint. The position prevents a deadlock: if
-/// one endpoint occurred twice in a chain, the two logins would otherwise compete for the same permits.
+/// The position of a jump host in the chain of hops, and the jump host's endpoint. An endpoint can occur twice in one
+/// chain. Without the position, the two logins would compete for the same permits and could deadlock.
 type JumpHost = (usize, String);
 
 /// Concurrency limit and recent results of the logins to one jump host.
@@ -102,9 +102,9 @@ pub(super) async fn tunnel(jump: &Libssh2Session, target: &Target) -> Result<Tcp
     Ok(inside)
 }
 
-/// Creates a pair of connected Unix sockets for a tunnel. libssh2 needs a file descriptor, and a local TCP port would
-/// be open to other users. One end is wrapped as a `TcpStream`, like a direct connection. That works because sessions
-/// only make calls that any stream socket supports.
+/// Creates a pair of connected Unix sockets, because libssh2 needs a file descriptor for the tunnel. A local TCP port
+/// is not used, because other users could connect to it. One end is wrapped as a `TcpStream`, like a direct connection.
+/// That works because sessions only make calls that any stream socket supports.
 fn socket_pair() -> io::Result<(TcpStream, UnixStream)> {
     let (inside, outside) = UnixStream::pair()?;
     Ok((TcpStream::from_std(OwnedFd::from(inside.into_std()?).into())?, outside))

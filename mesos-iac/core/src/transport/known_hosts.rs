@@ -1,12 +1,12 @@
 //! Known-hosts files, and the verification of host keys against them.
 //!
 //! The format is that of OpenSSH (`sshd(8)`, "`SSH_KNOWN_HOSTS` FILE FORMAT"). The parser of libssh2 is not used: it
-//! supports no patterns, treats a revoked key as unknown, and rejects a whole file because of one line.
+//! supports no patterns, treats a revoked key as unknown, and rejects a whole file if one line is invalid.
 //!
-//! **Names.** A line belongs to a host if it lists the address of the host or its name in the definition. Names are not
-//! resolved. If the port is not 22, the lines list `[name]:port`. As in OpenSSH, the key may then also be listed under
-//! the name without the port. If the key listed there differs from the presented key, it is ignored, because it may
-//! belong to another server on the same machine.
+//! **Names.** A line belongs to a host if it lists the host's address, or the name that the definition gives the host.
+//! Names are not resolved. If the port is not 22, the lines list `[name]:port`. As in OpenSSH, the key may then also be
+//! listed under the name without the port. A key under that plain name is ignored if it differs from the presented key,
+//! because the listed key may belong to another server on the same machine.
 //!
 //! **Invalid input.** An unreadable file is an error, because it may revoke the key. Invalid lines about other hosts
 //! are ignored, as in OpenSSH; otherwise one typo would block all hosts. An invalid key or marker in a line about
@@ -59,7 +59,7 @@ pub enum KnownHostsError {
         /// Reason why the file cannot be read.
         why: String,
     },
-    /// A line is invalid, and belongs to this host or may belong to it.
+    /// An invalid line applies to this host, or might apply to it.
     #[error("invalid entry for {host} at {place}: {why}")]
     Line {
         /// Name of the host in the definition.

@@ -152,7 +152,7 @@ fn matches_glob(pattern: &[u8], name: &[u8]) -> bool {
     matches_glob_with(pattern, name, u8::eq_ignore_ascii_case)
 }
 
-/// Does the same as [`matches_glob`], but compares bytes with `is_same`.
+/// Matches a pattern like [`matches_glob`], but compares bytes with `is_same`.
 pub(super) fn matches_glob_with(pattern: &[u8], name: &[u8], is_same: fn(&u8, &u8) -> bool) -> bool {
     let (mut index, mut matched) = (0, 0);
     let mut last_star: Option<(usize, usize)> = None;

@@ -10,7 +10,7 @@ pub(super) struct FakeRepository(BTreeMap<String, Candidate>);
 #[derive(Debug, Clone, PartialEq)]
 struct Candidate {
     version: String,
-    /// Names of its dependencies.
+    /// Names of the package's dependencies.
     dependencies: Vec<String>,
 }
 

@@ -17,8 +17,8 @@ const GETENT_TIME_OUT: Duration = Duration::from_secs(30);
 
 /// The users and groups of a file system.
 ///
-/// A name that is not in the local files is looked up once with `getent`, provided that `/etc/nsswitch.conf` lists
-/// sources other than files (such as SSSD or LDAP) and the host is running.
+/// If the host is running and `/etc/nsswitch.conf` lists other sources than files (such as SSSD or LDAP), a name that
+/// is not in the local files is looked up once with `getent`.
 #[derive(Debug)]
 pub(super) struct Accounts {
     root: Arc<Root>,
@@ -86,7 +86,7 @@ impl Accounts {
         })
     }
 
-    /// Returns the ID of a user. A number that isn't a user name is returned as is.
+    /// Returns the ID of a user. If no user has this name and the name is a number, returns that number.
     ///
     /// # Errors
     /// The user doesn't exist.
@@ -97,7 +97,7 @@ impl Accounts {
         }
     }
 
-    /// Returns the ID of a group. A number that isn't a group name is returned as is.
+    /// Returns the ID of a group. If no group has this name and the name is a number, returns that number.
     ///
     /// # Errors
     /// The group doesn't exist.

@@ -19,7 +19,8 @@ use std::time::{Duration, Instant};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Time limit of a transaction with its downloads. It is long, because killing dpkg leaves packages half installed.
+/// Time limit for a transaction, including its downloads. The limit is long, because killing dpkg leaves packages half
+/// installed.
 const TIME_OUT: Duration = Duration::from_secs(2 * 3600);
 
 /// Maximum time to keep retrying while the package lists or archives are locked. dpkg's lock needs no retries, because
@@ -223,7 +224,7 @@ impl Apt {
         let verb = if is_held { "hold" } else { "unhold" };
         let command = command(["apt-mark", verb, "--", &plain_operand(name)?])?;
         let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        // Call `begin` to wait for dpkg's lock, because apt-mark does not wait for the lock itself.
+        // apt-mark does not wait for dpkg's lock. `ServicesDenied::begin` does, so call it first.
         let denied = ServicesDenied::begin(files, Denied::Everything)?;
         let result = Call::new(&command, QUERY_TIME_OUT).run_checked();
         let cleanup = denied.end();
@@ -380,8 +381,8 @@ pub(super) fn is_offered(name: &str) -> bool {
     candidates.any(|candidate| candidate != "(none)")
 }
 
-/// Checks that apt accepts all configured sources together. An update of one repository cannot detect conflicts between
-/// sources, because the update reads only that repository's source file.
+/// Checks that the configured sources do not conflict with each other. Updating a single repository cannot detect such
+/// a conflict, because apt then reads only that repository's source file.
 fn check_sources(source: &PackageSource) -> Result<()> {
     let command = command(["apt-get", "indextargets", "--format", "$(SITE)"])?;
     let output = Call::new(&command, QUERY_TIME_OUT).run()?;
@@ -406,7 +407,7 @@ fn finish_interrupted_transaction(denied: &ServicesDenied<'_>, dpkg: &Dpkg) -> R
     run(&command, denied).map(drop)
 }
 
-/// Downloads the package lists and returns any download errors. Such errors may be harmless if another repository has
+/// Downloads the package lists and returns any download errors. These errors may be harmless if another repository has
 /// the required packages.
 fn update(denied: &ServicesDenied<'_>, arguments: &[&str]) -> Result<Vec<String>> {
     let command = command(apt_get(arguments))?;

@@ -11,9 +11,9 @@ use crate::words::AbsPath;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Simulates one transaction for all removals and one for all installations. If apt-get rejects a transaction, smaller
-/// simulations find the packages at fault. The predicted errors match those of a real run, which splits a rejected
-/// transaction in the same way.
+/// Simulates one transaction for all removals and one for all installations. If apt-get rejects a transaction,
+/// simulates parts of it to find the packages at fault. A real run splits a rejected transaction in the same way, so it
+/// gets the predicted errors.
 pub(super) fn forecast(
     root: &Root,
     dpkg: &Dpkg,
@@ -52,7 +52,7 @@ mod tests {
     use crate::model::PackageChange;
     use crate::words::CommandLine;
 
-    /// Simulates a package manager that lacks `bad`, and where `left` and `right` conflict.
+    /// Simulates an installation. The package `bad` does not exist, and the packages `left` and `right` conflict.
     fn simulate_changes(names: &[&str]) -> Result<Vec<PackageChange>> {
         if names.contains(&"bad") || names.contains(&"left") && names.contains(&"right") {
             return Err(SystemError::Other(format!("cannot have {}", names.join(" and "))));

@@ -17,8 +17,8 @@ pub(super) fn operand(package: &PackageRequest) -> Result<String, SystemError> {
     Ok(format!("{name}={version}"))
 }
 
-/// Returns the argument for a package without a version. Rejects invalid names, because apt-get would read a name with
-/// a leading `-` as an option.
+/// Returns the apt-get argument that names a package but no version. Rejects invalid names, because apt-get would read
+/// a name with a leading `-` as an option.
 ///
 /// If no package `NAME+` or `NAME-` exists, apt-get reads such an argument as a request to install or remove `NAME`.
 /// Appending `:native` prevents that.
@@ -94,8 +94,8 @@ pub(super) fn download_errors(output: &Output) -> Vec<String> {
         })
     });
     let mut errors: Vec<&str> = failures.filter(|text| !text.starts_with("Some index files")).collect();
-    // Add the warnings about signatures, because apt explains a rejected signature only in a warning. Match two
-    // prefixes, because apt 2 and apt 3 word that warning differently.
+    // apt explains a rejected signature only in a warning, so add these warnings. apt 2 and apt 3 word the warning
+    // differently, so match two prefixes.
     if errors.iter().any(|text| text.ends_with("is not signed.")) {
         let warnings = stderr.lines().filter_map(|line| line.strip_prefix("W: "));
         errors.extend(warnings.filter(|text| text.starts_with("GPG error") || text.starts_with("OpenPGP signature")));
@@ -141,7 +141,7 @@ pub(super) fn unmet_dependencies(output: &Output) -> Vec<String> {
     lines.flat_map(str::split_whitespace).map(str::to_owned).collect()
 }
 
-/// Returns the virtual packages that can't be installed by name, each with the packages that provide it.
+/// Returns the virtual packages that apt-get refused to install. Each name is paired with the names of its providers.
 pub(super) fn virtual_packages(output: &Output) -> Vec<(String, Vec<String>)> {
     let stdout = String::from_utf8_lossy(&output.stdout);
     let mut lines = stdout.lines();

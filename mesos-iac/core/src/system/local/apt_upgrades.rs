@@ -1,4 +1,4 @@
-//! Newer versions of installed packages, upgrades of the whole host, and the removal of unused packages with apt.
+//! Uses apt to find newer versions of installed packages, to upgrade the whole host, and to remove unused packages.
 
 use super::apt::{as_str_slices, read_output, simulate};
 use super::apt_text::operand;
@@ -11,7 +11,7 @@ use std::collections::HashMap;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Paths that determine which upgrades are available. The files in a directory need not be listed, because replacing a
+/// Paths that determine which upgrades are available. A directory in this list covers its files, because replacing a
 /// file also changes the directory's modification time.
 const INPUTS: [&str; 8] = [
     "/var/lib/dpkg/status",

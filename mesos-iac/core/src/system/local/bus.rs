@@ -53,8 +53,8 @@ impl Connection {
             let _infallible = write!(text, "{byte:02x}");
             text
         });
-        // Send `BEGIN` together with `AUTH`, so that systemd has read `BEGIN` before the first method call arrives. If
-        // systemd receives `BEGIN` and a short method call in the same read, it never responds to that call.
+        // systemd never responds to a short method call that it receives in the same read as `BEGIN`. Send `BEGIN`
+        // early, together with `AUTH`, so that systemd reads it before the first call arrives.
         self.stream
             .get_mut()
             .write_all(format!("\0AUTH EXTERNAL {hexadecimal}\r\nBEGIN\r\n").as_bytes())?;
@@ -101,16 +101,16 @@ impl Connection {
     fn receive(&mut self, deadline: Instant) -> io::Result<Message> {
         let invalid = || io::Error::new(io::ErrorKind::InvalidData, "invalid response");
         let mut message = vec![0; PREAMBLE];
-        self.fill(&mut message, 0, deadline)?;
+        self.read_remaining(&mut message, 0, deadline)?;
         let rest = length_of_rest(&message)
             .filter(|length| *length <= MAX_MESSAGE_BYTES)
             .ok_or_else(invalid)?;
         message.resize(PREAMBLE + rest, 0);
-        self.fill(&mut message, PREAMBLE, deadline)?;
+        self.read_remaining(&mut message, PREAMBLE, deadline)?;
         decode(&message).ok_or_else(invalid)
     }
 
-    fn fill(&mut self, message: &mut [u8], mut from: usize, deadline: Instant) -> io::Result<()> {
+    fn read_remaining(&mut self, message: &mut [u8], mut from: usize, deadline: Instant) -> io::Result<()> {
         while let Some(rest) = message.get_mut(from..).filter(|rest| !rest.is_empty()) {
             if self.stream.buffer().is_empty() {
                 self.set_read_deadline(deadline)?;

@@ -32,14 +32,15 @@ pub(super) struct Packages {
     names: HashMap<String, Vec<PackageRecord>>,
     /// The `Provides` field of each installed package, by package name.
     provided: BTreeMap<String, String>,
-    /// The `Status` field of each package that is held, or that was removed and left its configuration files. Indexed
-    /// by name and architecture.
+    /// The `Status` field of held packages and of removed packages whose configuration files remain. The key is the
+    /// package's name and architecture.
     special: BTreeMap<(String, String), String>,
     native: Option<String>,
 }
 
 impl Packages {
-    /// Reads the status file, followed by the journal files in order. Later records replace earlier ones.
+    /// Parses `parts`, which holds the status file and then the journal files, oldest first. Later records replace
+    /// earlier ones.
     pub(super) fn read<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Self {
         let mut packages = Self::default();
         for part in parts {

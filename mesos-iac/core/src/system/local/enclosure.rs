@@ -11,7 +11,7 @@ pub(super) struct Enclosure(Mutex<State>);
 #[derive(Debug, Default)]
 struct State {
     /// The run that still needs a cgroup. `None` after the first attempt to create the cgroup.
-    announced: Option<String>,
+    pending_run: Option<String>,
     /// The run whose cgroup was created.
     entered: Option<String>,
     /// Messages for the user.
@@ -23,16 +23,16 @@ impl Enclosure {
     pub(super) fn announce(&self, run: &str) {
         let mut state = self.lock();
         if state.entered.as_deref() != Some(run) {
-            state.announced = Some(run.to_owned());
+            state.pending_run = Some(run.to_owned());
         }
     }
 
     /// Calls `enclose` to create and enter the cgroup, at most once per run. If `enclose` fails, the method records a
     /// note for the user instead of returning an error.
     pub(super) fn enter(&self, enclose: impl FnOnce(&str) -> Result<bool>) {
-        // Holding the lock prevents other threads from starting programs in the meantime.
+        // Hold the lock until the cgroup exists, so that other threads cannot start programs before then.
         let mut state = self.lock();
-        let Some(run) = state.announced.take() else { return };
+        let Some(run) = state.pending_run.take() else { return };
         match enclose(&run) {
             Ok(true) => state.entered = Some(run),
             Ok(false) => {}

@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Reads the facts of a host. If the host isn't running, the facts come from its files, except that the architecture is
-/// that of this machine.
+/// Reads the facts of a host. If the host isn't running, reads the facts from its files, and uses the architecture of
+/// the local machine.
 pub(super) fn facts(root: &Root) -> Result<Facts> {
     let uname = rustix::system::uname();
     let text = |path: &str| -> Result<Option<String>> {
@@ -80,7 +80,8 @@ fn unquote(value: &str) -> String {
     text
 }
 
-/// Parses the local IPv4 addresses from `/proc/net/fib_trie`, where each one is followed by the line `/32 host LOCAL`.
+/// Parses the local IPv4 addresses from `/proc/net/fib_trie`. In that file, each local address is followed by the line
+/// `/32 host LOCAL`.
 fn parse_ipv4_addresses(fib_trie: &str) -> Vec<IpAddr> {
     let mut addresses: Vec<Ipv4Addr> = Vec::new();
     let mut leaf: Option<Ipv4Addr> = None;

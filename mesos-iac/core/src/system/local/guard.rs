@@ -78,8 +78,8 @@ pub(super) fn start(files: &Files) -> Result<()> {
         "guard",
     ])?;
     match Call::new(&run, START_TIME_OUT).run_checked() {
-        // Versions of systemd before 236 reject some of these options. Use a shell loop there to restart a failed
-        // guard.
+        // Versions of systemd before 236 reject some of these options. With those versions, use a shell loop to restart
+        // a failed guard.
         Err(SystemError::Tool { stderr, .. }) if stderr.contains("unrecognized option") => {
             let script = format!("for attempt in 1 2 3 4 5; do {program} guard && break; sleep 1; done");
             let run = command(["systemd-run", &name, description, "--", "/bin/sh", "-c", &script])?;
@@ -115,8 +115,8 @@ pub(super) fn end(files: &Files) -> Result<()> {
 }
 
 fn revert_unit_text(program: &str) -> String {
-    // Order the revert before the firewall, network and SSH services, because their unconfirmed configuration could
-    // block access to the host. List them by name, because they may start before `sysinit.target`.
+    // Revert before the firewall, network and SSH services start, because their unconfirmed configuration could block
+    // access to the host. These services may start before `sysinit.target`, so list each by name.
     let services = "network-pre.target nftables.service netfilter-persistent.service firewalld.service ufw.service \
                     ssh.service ssh.socket sshd.service";
     format!(

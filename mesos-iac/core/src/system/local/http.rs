@@ -39,7 +39,7 @@ pub(in crate::system) fn ask(
     }
     for _ in 0..=MAX_REDIRECTS {
         // After a redirect, send the password only if the IP address is still the original one. Allow any port, because
-        // a cluster may redirect to its leader on another port of the same host.
+        // a replicated service may redirect to its leader on another port of the same host.
         let is_same_host = location.address.ip() == question.address.ip();
         let request = Request {
             address: location.address,

@@ -18,8 +18,8 @@ impl Snapshot {
     /// Takes a snapshot of the only process in a cgroup. Returns `None` if the service may still be starting.
     pub(super) fn of_cgroup(cgroup: &str) -> Option<Self> {
         let read = |root: &&str| fs::read_to_string(format!("{root}{cgroup}/cgroup.procs")).ok();
-        // If the cgroup lists several processes, such as a script and its command, parsing the list as one process ID
-        // fails. The service then counts as not idle.
+        // The cgroup may list several processes, such as a script and its command. The list then fails to parse as one
+        // process ID, so the service counts as not idle.
         Self::of_process(HIERARCHIES.iter().find_map(read)?.trim().parse().ok()?)
     }
 

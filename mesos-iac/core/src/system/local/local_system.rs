@@ -39,7 +39,8 @@ use std::time::Duration;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// The host that the program runs on, or a host that isn't running and whose root file system is in a local directory.
+/// Access to the host that the program runs on. Can also access the root file system of a host that isn't running,
+/// through a local directory.
 ///
 /// Files, package databases, users, groups and systemd units are read without external tools. Tools are only started for
 /// changes.
@@ -136,7 +137,7 @@ impl LocalSystem {
         }
     }
 
-    /// Returns the package manager for a query that has to start an external tool, and enters the cgroup of the run.
+    /// Enters the cgroup of the run and returns the package manager. Use this for queries that start an external tool.
     /// Fails if the host isn't running.
     fn running_package_manager(&self) -> Result<&dyn PackageManager> {
         if self.root().place().is_some() {
@@ -740,8 +741,8 @@ fn read_own_program() -> Result<Vec<u8>> {
     let length = std::fs::metadata(PROGRAM)
         .map_err(|error| fail(error.to_string()))?
         .len();
-    // Reject a program that is larger than the limit for reading files, because later runs could not read the installed
-    // copy to compare it.
+    // Later runs read the installed copy of the program to compare it. Reject a program that exceeds the size limit for
+    // such reads.
     if length > MOST_BYTES {
         let mebibytes = MOST_BYTES / 1024 / 1024;
         return Err(fail(format!(

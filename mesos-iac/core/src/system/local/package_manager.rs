@@ -53,7 +53,8 @@ pub(super) trait PackageManager {
         installed.and(marked)
     }
 
-    /// Predicts the effects of removing `remove` and of installing `install` with [`Self::install_groups`].
+    /// Predicts the effects of removing the packages in `remove`, and of installing the packages in `install` with
+    /// [`Self::install_groups`].
     fn forecast_groups(
         &self,
         install: &[PackageRequest],
@@ -96,8 +97,8 @@ pub(super) fn package_of_file(file: &AbsPath, output: &str) -> Result<PackageReq
 }
 
 impl PackageForecast {
-    /// Adds the simulated changes for `packages`. If the package manager rejects the whole set, accepts as many packages as
-    /// possible in order, and records an error for the rest.
+    /// Simulates a transaction for `packages`, and adds its changes to the forecast. If the package manager rejects the
+    /// whole set, accepts as many packages as possible, in order, and records an error for each of the other packages.
     pub(super) fn add_simulated_changes<T: Clone>(
         &mut self,
         packages: &[T],

@@ -1,5 +1,5 @@
-//! A cgroup for each run, created as a systemd scope. It contains all processes that the run starts, even those that
-//! leave its process group. The next run can therefore end the processes of an interrupted run.
+//! A cgroup for each run, created as a systemd scope. The cgroup contains all processes that the run starts, even those
+//! that leave their process group. The next run can therefore end the processes of an interrupted run.
 
 use super::bus_message::{Argument, MethodCall, Property};
 use super::convert::command;
@@ -22,9 +22,9 @@ const TERMINATION_TIME: u64 = 5_000_000;
 /// Time limit for ending the processes of a run.
 const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 
-/// Mount points of cgroup hierarchies: cgroup v2 alone, v2 on a hybrid host, and systemd's v1 hierarchy. v2 comes first
-/// because, on a hybrid host, systemd moves a process to its v2 cgroup before its v1 cgroup. A child that starts
-/// between the two moves is missing from the v1 cgroup.
+/// Mount points of cgroup hierarchies: cgroup v2 alone, v2 on a hybrid host, and systemd's v1 hierarchy. The v2 paths
+/// come first. On a hybrid host, systemd moves a process first to its v2 cgroup and then to its v1 cgroup. A child that
+/// starts between the two moves is missing from the v1 cgroup.
 pub(super) const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 
 /// Moves this process to a new scope. Returns `false` if systemd isn't running.

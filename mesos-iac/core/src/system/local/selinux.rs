@@ -34,8 +34,8 @@ const TIME_OUT: Duration = Duration::from_secs(60);
 /// Maximum number of paths in one call of `matchpathcon`.
 const PATHS_PER_CALL: usize = 200;
 
-/// Set if SELinux is in enforcing or permissive mode. The test uses the file `enforce`, because the directory that
-/// contains the file can exist even while SELinux is disabled.
+/// Set if SELinux is in enforcing or permissive mode. This is detected by the file `enforce`, because its parent
+/// directory can exist even while SELinux is disabled.
 static IS_ENABLED: LazyLock<bool> = LazyLock::new(|| Path::new("/sys/fs/selinux/enforce").exists());
 
 /// An SELinux label, with the path and file type that it was looked up for.
@@ -94,7 +94,7 @@ impl Files {
         }))
     }
 
-    /// Labels the directory `temp` and its content for their final paths below `destination`.
+    /// Labels the directory `temp` and its content. Each entry gets the label of its final path below `destination`.
     pub(super) fn label_tree(&self, temp: &AbsPath, destination: &AbsPath) -> Result<()> {
         if !self.can_label(destination) {
             return Ok(());
@@ -114,8 +114,8 @@ impl Files {
         Ok(())
     }
 
-    /// Returns whether the host uses SELinux and has `matchpathcon`. A missing program is not an error, because the run may have
-    /// to write files before it can install the package.
+    /// Returns whether the host uses SELinux and has `matchpathcon`. A missing `matchpathcon` is not an error, because
+    /// the run may have to write files before it can install that program.
     fn can_label(&self, path: &AbsPath) -> bool {
         static NOTED: Once = Once::new();
         if self.root().place().is_some() || !*IS_ENABLED {

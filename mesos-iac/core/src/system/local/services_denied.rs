@@ -79,8 +79,8 @@ enum Method {
     HostScript,
 }
 
-/// Waits while another program, such as unattended-upgrades, changes packages. If `policy-rc.d` were installed during
-/// that program's transaction, the script would also keep that transaction from starting or restarting its services.
+/// Waits while another program, such as unattended-upgrades, changes packages. Installing `policy-rc.d` any earlier
+/// would keep that program from starting or restarting services.
 fn wait_for_other_transaction(files: &Files) -> Result<()> {
     let lock = files.root().external_path(&path("/var/lib/dpkg/lock-frontend")?)?;
     let Ok(file) = File::open(lock.as_path()) else {
@@ -107,7 +107,7 @@ impl<'a> ServicesDenied<'a> {
     ///
     /// # Errors
     /// The transaction of an interrupted run doesn't end, the script can't be written, or the host has its own script
-    /// but no mount namespaces.
+    /// and does not support mount namespaces.
     pub(super) fn begin(files: &'a Files, denied: Denied) -> Result<Self> {
         wait_for_other_transaction(files)?;
         let lock = take_lock(files, denied)?;
@@ -168,7 +168,7 @@ impl<'a> ServicesDenied<'a> {
     /// Allows maintainer scripts to control services again.
     ///
     /// # Errors
-    /// The script can't be removed. It has no effect without the lock.
+    /// The script can't be removed. A leftover script has no effect once the lock is released.
     pub(super) fn end(self) -> Result<()> {
         self.remove_script()
     }
@@ -233,7 +233,8 @@ fn take_lock(files: &Files, denied: Denied) -> Result<FileLock> {
     let flags = OFlags::RDWR | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let opened = rustix::fs::openat(&dir_entry, &dir_entry.name, flags, Bits::RUSR | Bits::WUSR);
     let mut file = File::from(opened.map_err(|error| kernel_error("lock", &lock_path, error))?);
-    // Wait for the transaction of an interrupted run, because killing dpkg leaves packages half installed.
+    // If the transaction of an interrupted run is still in progress, wait for it. Killing dpkg instead would leave
+    // packages half installed.
     let started = Instant::now();
     let failed = |action, error: &io::Error| path_error(action, &lock_path, reason(error));
     let lock = loop {

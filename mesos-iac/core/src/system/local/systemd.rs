@@ -30,8 +30,8 @@ const CONTROL_TIME_OUT: Duration = Duration::from_secs(900);
 /// Number of journal lines in an error.
 const JOURNAL_LINES: u8 = 10;
 
-/// Time to watch a service for failures after starting it, unless it becomes idle earlier. For most services, systemd
-/// reports a successful start even if the program exits at once.
+/// Time to watch a newly started service for failures. The watch ends early if the service becomes idle. For most
+/// services, systemd reports a successful start even if the program exits at once.
 const WATCH_TIME: Duration = Duration::from_millis(500);
 
 /// Time to watch a service after starting it, if the service had failed before.
@@ -85,8 +85,8 @@ impl Systemd {
         if text(sub_state).starts_with(AUTO_RESTART) {
             AUTO_RESTART.clone_into(&mut active);
         }
-        // Report a unit without a file as missing only if it is not running. A unit keeps running after its file is
-        // removed.
+        // A unit keeps running after its file is removed. So a unit without a file counts as missing only if it is not
+        // running.
         if load == "not-found" && matches!(active.as_str(), "inactive" | "failed" | "") {
             return Ok(UnitState::default());
         }
@@ -191,8 +191,8 @@ impl Systemd {
         let default = match service_type {
             Value::Text(_) if has_failed => WATCH_TIME_AFTER_FAILURE,
             Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => WATCH_TIME,
-            // By default, do not watch other units, because they either report their readiness to systemd or have no
-            // process.
+            // By default, do not watch units of other types, because such units either report their readiness to
+            // systemd or have no process.
             _ => Duration::ZERO,
         };
         let limit = time.unwrap_or(default);
@@ -237,8 +237,8 @@ impl Systemd {
     /// Reloads all unit files.
     pub(super) fn reload(&self) -> Result<()> {
         require_systemd()?;
-        // Close the connection first, because a reload makes systemd send signals about all units to each open
-        // connection.
+        // A reload makes systemd send signals about all units to each open connection. Close the connection first to
+        // avoid these signals.
         *self.connection.lock().unwrap_or_else(PoisonError::into_inner) = None;
         let command = command(["systemctl", "--no-ask-password", "--quiet", "daemon-reload"])?;
         let sources = UnitSources::current();
@@ -278,8 +278,8 @@ impl Systemd {
         self.ask(&calls)
     }
 
-    /// Asks systemd for the state of a unit file. Needed because older versions leave the `UnitFileState` property
-    /// empty for units without their own file.
+    /// Asks systemd for the state of a unit file. This is needed because older versions of systemd leave the
+    /// `UnitFileState` property empty for units without their own file.
     fn unit_file_state(&self, name: &str) -> Result<String> {
         match self.call_manager("GetUnitFileState", name)? {
             Some(Value::Text(state)) => Ok(state),
@@ -306,8 +306,8 @@ impl Systemd {
         if let Some(connection) = held.as_mut() {
             match connection.ask(calls, RESPONSE_TIME_OUT) {
                 Ok(replies) => return Ok(replies),
-                // Reconnect below and send the calls again, which is safe for all of them. systemd closes its
-                // connections when it is upgraded.
+                // systemd closes its connections when it is upgraded. Reconnect below and send the calls again. Every
+                // call is safe to repeat.
                 Err(error) if was_closed(&error) => {}
                 Err(error) => {
                     // Drop the connection, so that a late response is not mistaken for the response to the next
@@ -360,7 +360,8 @@ fn connect() -> Result<Connection> {
         .map_err(|error| SystemError::Other(format!("cannot connect to systemd: {}", reason(&error))))
 }
 
-/// Returns the last journal entries that the unit wrote. Falls back to systemd's own entries about the unit.
+/// Returns the last journal entries that the unit wrote. If there are none, returns systemd's own entries about the
+/// unit.
 pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) -> Option<String> {
     let since = since.map(|since| {
         let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -1,7 +1,7 @@
 use rustix::io::Errno;
 
-/// Suffix of temporary files. Like the backup files of editors, the suffix ends in `~`, because logrotate, apt, sudo,
-/// sysctl and cron ignore such files.
+/// Suffix of temporary files. The suffix ends in `~`, because logrotate, apt, sudo, sysctl and cron ignore such files
+/// as editor backups.
 const SUFFIX: &str = ".mesos-iac~";
 
 /// Maximum length of file names on Linux.
@@ -36,7 +36,7 @@ mod tests {
     }
 
     #[test]
-    fn shortens_long_names_between_characters() {
+    fn shortens_long_names_at_character_boundary() {
         for name in ["a".repeat(255), "ä".repeat(127)] {
             let temp = temp_name(&name).unwrap();
             assert!((254..=255).contains(&temp.len()), "{}", temp.len());

@@ -127,10 +127,11 @@ fn mount_points_below(table: &str, directory: &AbsPath) -> Vec<String> {
 }
 
 /// The owner, group and mode to set on an entry. `None` keeps the current value.
-type Differences = (Option<u32>, Option<u32>, Option<u32>);
+type AttributeChanges = (Option<u32>, Option<u32>, Option<u32>);
 
 impl Files {
-    /// Walks a tree, and returns its first mount point. Does nothing if the path doesn't exist.
+    /// Walks a tree, and returns the first mount point that the walk finds in it. Does nothing if the path doesn't
+    /// exist.
     fn walk_tree(
         &self,
         action: &str,
@@ -172,7 +173,7 @@ impl Files {
         top: &AbsPath,
         desired: &TreeAttributes<'_>,
         (uid, gid): (Option<u32>, Option<u32>),
-        visit: &mut dyn FnMut(&Visited<'_>, Differences) -> Result<()>,
+        visit: &mut dyn FnMut(&Visited<'_>, AttributeChanges) -> Result<()>,
     ) -> Result<Option<String>> {
         let action = "set the owner and mode of";
         self.walk_tree(action, top, desired.is_excluded, &mut |entry| {
@@ -232,7 +233,7 @@ impl Files {
     pub(super) fn set_tree_attributes(&self, top: &AbsPath, desired: &TreeAttributes<'_>) -> Result<()> {
         let uid = desired.owner.map(|name| self.accounts().uid(name)).transpose()?;
         let gid = desired.group.map(|name| self.accounts().gid(name)).transpose()?;
-        let set = |entry: &Visited<'_>, (uid, gid, mode): Differences| {
+        let set = |entry: &Visited<'_>, (uid, gid, mode): AttributeChanges| {
             let opened = entry.open()?;
             if uid.or(gid).is_some() {
                 rustix::fs::fchown(&opened, uid.map(Uid::from_raw), gid.map(Gid::from_raw))?;

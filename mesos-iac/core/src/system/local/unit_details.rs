@@ -1,4 +1,4 @@
-//! Properties of units that determine whether a declared state can be reached and kept.
+//! Reads the systemd properties that determine whether a unit can reach and keep its declared state.
 
 use super::bus_message::Value;
 use super::systemd::{SERVICE, Systemd, UNIT, journal_entries, unit_path};
@@ -12,14 +12,15 @@ type Result<T> = std::result::Result<T, SystemError>;
 
 const SOCKET: &str = "org.freedesktop.systemd1.Socket";
 
-/// Directory of the links that `systemctl enable` creates, and of unit files that belong to no package.
+/// The administrator's unit directory. It holds the unit files that belong to no package, and the links that
+/// `systemctl enable` creates.
 const OWN_UNITS: &str = "/etc/systemd/system";
 
 /// Directories in which packages link units to targets.
 const PACKAGED_UNITS: [&str; 2] = ["/usr/lib/systemd/system", "/lib/systemd/system"];
 
 impl Systemd {
-    /// Makes systemd read a unit that it has not loaded yet. Returns whether its properties are now up to date.
+    /// Makes systemd read a unit that it has not loaded yet. Returns whether the unit's properties are now up to date.
     ///
     /// This works only for a unit whose file is in [`OWN_UNITS`] and has an `[Install]` section. The properties of
     /// other units may depend on generators or on the units that start them, and only a full reload updates such
@@ -95,8 +96,8 @@ impl Systemd {
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
             can_reload: can_reload != Value::Flag(false),
-            // Trust a failed condition only if the unit file declares a condition. systemd also reports the condition
-            // as failed for a unit that it has unloaded from memory.
+            // systemd also reports a failed condition for any unit that it has unloaded from memory. So trust that
+            // report only if the unit file declares a condition.
             fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
             triggers: texts(triggers),
             dependents: [wanted, required, bound, upheld].into_iter().flat_map(texts).collect(),
@@ -169,8 +170,8 @@ fn is_linked(directory: &str, unit: &str) -> bool {
         .any(|link| fs::symlink_metadata(link).is_ok())
 }
 
-/// Returns the links to `unit` in all `.wants`, `.requires` and `.upholds` directories, except for the directories that
-/// are listed in `directories`.
+/// Returns the links to `unit` in `.wants`, `.requires` and `.upholds` directories. Skips the directories that are
+/// listed in `directories`.
 fn outdated_links(unit: &str, directories: &[String]) -> Vec<AbsPath> {
     let names = fs::read_dir(OWN_UNITS)
         .into_iter()

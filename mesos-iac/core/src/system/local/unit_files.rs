@@ -17,7 +17,7 @@ const DIRECTORIES: [&str; 5] = [
     "/lib/systemd/system",
 ];
 
-/// Returns the state of a unit. It is never active, because the host isn't running.
+/// Returns the state of a unit. The unit is never active, because the host isn't running.
 pub(super) fn unit(root: &Root, name: &str) -> Result<UnitState> {
     let state = |file_state: &str| UnitState {
         exists: true,

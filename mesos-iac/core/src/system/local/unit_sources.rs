@@ -1,8 +1,8 @@
 //! Detects unit files that systemd has not read yet.
 //!
 //! systemd's own property `NeedDaemonReload` does not notice when a unit gets its first drop-in, or when a new unit
-//! file overrides the file of a package. The property also covers only one unit, although starting a unit can start
-//! others, such as its requirements or the service of a timer. This module therefore stores a digest of all unit files
+//! file overrides the file of a package. The property also covers only one unit. But starting a unit can start other
+//! units, such as its requirements or the service of a timer. This module therefore stores a digest of all unit files
 //! at each reload.
 
 use super::cache::identity;
@@ -39,7 +39,8 @@ pub(super) struct UnitSources(String);
 impl UnitSources {
     pub(super) fn current() -> Self {
         let mut digest = Sha256::new();
-        // Skip the sources in `/lib` if it is a link to `/usr/lib`, as on most systems, to avoid reading them twice.
+        // On most systems, `/lib` is a link to `/usr/lib`. In that case, skip the sources in `/lib`, so that no file is
+        // read twice.
         let is_merged = Path::new("/lib").is_symlink();
         for source in SOURCES
             .iter()
@@ -63,8 +64,8 @@ impl UnitSources {
     }
 }
 
-/// Adds an entry of a directory and its metadata to the digest. Descends two directory levels, which covers the drop-ins
-/// of units.
+/// Adds the name and metadata of a directory entry to the digest. Descends two directory levels, which covers the
+/// drop-ins of units.
 fn hash_entry(digest: &mut Sha256, parent: BorrowedFd<'_>, name: &OsStr, depth: u8) {
     // Follow links, so that a change to a linked unit file changes the digest.
     let Ok(stat) = statat(parent, name, AtFlags::empty()) else {

@@ -1,11 +1,11 @@
-//! Errors of the commands that verify new files.
+//! Builds the error message for a new file that its verify command has rejected.
 
 use super::temp_name::is_temp_name;
 use crate::model::{Output, SystemError};
 use crate::words::{AbsPath, CommandLine};
 
 /// Maximum number of output lines in an error message.
-const MOST_LINES: usize = 10;
+const MAX_LINES: usize = 10;
 
 /// Creates the error for a file that failed verification. The error quotes the relevant output, with the temporary path
 /// replaced by the final path.
@@ -44,20 +44,20 @@ pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) 
     }
 }
 
-/// Returns at most [`MOST_LINES`] output lines. If the output is longer, prefers the last lines that mention the file, each
+/// Returns at most [`MAX_LINES`] output lines. If the output is longer, prefers the last lines that mention the file, each
 /// with the line before it. Programs such as nginx print the cause of an error in that preceding line.
 fn relevant_lines<'l>(lines: &[&'l str], path: &AbsPath) -> Vec<&'l str> {
     let names_file = |line: &&str| line.contains(path.as_str());
     let start = match lines.iter().position(names_file) {
-        Some(first) if lines.len() > MOST_LINES => first.saturating_sub(1),
+        Some(first) if lines.len() > MAX_LINES => first.saturating_sub(1),
         _ => 0,
     };
     let mut relevant = lines[start..].to_vec();
-    if relevant.len() > MOST_LINES && relevant.iter().any(names_file) {
+    if relevant.len() > MAX_LINES && relevant.iter().any(names_file) {
         let mut following = lines.iter().skip(start + 1);
         relevant.retain(|line| following.next().is_some_and(names_file) || names_file(line));
     }
-    let surplus = relevant.len().saturating_sub(MOST_LINES);
+    let surplus = relevant.len().saturating_sub(MAX_LINES);
     relevant.split_off(surplus)
 }
 
@@ -111,7 +111,7 @@ mod tests {
             "usage\n".repeat(30)
         );
         let message = rejection_message("", &stderr);
-        assert_eq!(message.lines().count(), 1 + MOST_LINES);
+        assert_eq!(message.lines().count(), 1 + MAX_LINES);
         assert!(message.ends_with("cfg:7: error"), "{message}");
     }
 }

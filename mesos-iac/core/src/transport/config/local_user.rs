@@ -1,4 +1,4 @@
-//! The user of this machine, and the paths that depend on this user.
+//! The local user who runs this program, and the SSH paths that depend on this user.
 
 use std::path::PathBuf;
 
@@ -40,8 +40,8 @@ impl LocalUser {
         own.into_iter().chain(["/etc/ssh/ssh_known_hosts".into()]).collect()
     }
 
-    /// Expands the path `text`, which is an argument of `line`. Replaces `~`, `${NAME}`, tokens for the local user such
-    /// as `%u`, and the tokens in `host_tokens`.
+    /// Expands the path `text`, which is an argument of `line`. Replaces `~`, `${NAME}`, the local user's tokens (such
+    /// as `%u`), and the tokens in `host_tokens`.
     pub(super) fn expand_path(
         &self,
         line: &Line,

@@ -94,7 +94,7 @@ impl SshConfig {
         }
     }
 
-    /// Reads a file, by default `~/.ssh/config` if it exists.
+    /// Reads the configuration from `file`. If `file` is `None`, reads `~/.ssh/config` if that file exists.
     ///
     /// # Errors
     /// The file or an included file is unreadable or invalid.
@@ -220,8 +220,8 @@ impl SshConfig {
         Ok(files)
     }
 
-    /// Returns the default known-hosts files, followed by the configured ones. The defaults are always included,
-    /// because `trust` writes to the first file, and both transports must find the keys that `trust` adds.
+    /// Returns the default known-hosts files, followed by the configured ones. The command `trust` adds keys to the
+    /// first default file. The defaults are always included, so that both transports find those keys.
     fn known_hosts(&self, settings: &Settings<'_>, tokens: &[(char, &str)]) -> Result<Vec<PathBuf>, SshConfigError> {
         let mut files = self.user.default_known_hosts();
         if let Some(line) = settings
@@ -277,7 +277,7 @@ fn jump_hosts(line: &Line, hop: &Hop<'_>, tokens: &[(char, &str)]) -> Result<Vec
         .collect()
 }
 
-/// Parses `[ssh://][USER@]ADDRESS[:PORT]`, a jump host of `host`.
+/// Parses one jump host on the route to `host`. The format is `[ssh://][USER@]ADDRESS[:PORT]`.
 fn parse_jump_host(line: &Line, text: &str, host: &str) -> Result<Target, SshConfigError> {
     let text = text
         .strip_prefix("ssh://")

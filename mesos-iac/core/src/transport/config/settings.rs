@@ -90,7 +90,8 @@ impl<'c> Settings<'c> {
             (None, Some(line)) => expand_tokens(line, line.value(), &[('h', original)])?,
             (None, None) => original.clone(),
         };
-        // Convert the address to lower case unless it is an IPv6 address, whose zone (`%eth0`) is case-sensitive.
+        // Convert the address to lower case. Leave an IPv6 address unchanged, because its zone (`%eth0`) is
+        // case-sensitive.
         Ok(if address.contains(':') {
             address
         } else {

@@ -95,8 +95,8 @@ pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) 
     let is_allowed = |change: &&Change| match (operation.verb, &change.to) {
         (Verb::Remove, to) => to.is_none() && change.requested_as.is_some(),
         (_, None) => false,
-        // Allow the downgrade if it has the same old and new version as the change of a requested package. A
-        // subpackage, such as `httpd-core`, must always have the same version as its main package.
+        // A subpackage, such as `httpd-core`, must always have the same version as its main package. So allow a
+        // downgrade if a requested package changes between the same two versions.
         _ if change.is_downgrade() => changes
             .iter()
             .any(|main| main.requested_as.is_some() && (&main.from, &main.to) == (&change.from, &change.to)),
@@ -132,8 +132,7 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
     let mut additions = changes
         .iter()
         .filter_map(|change| Some((change, change.to.as_deref()?)));
-    // Detect a requested name that has the wrong letter case, or that has a version appended. Package managers accept
-    // both spellings.
+    // Package managers accept a name in the wrong letter case, or with a version appended. Detect both spellings.
     let is_misspelled = |(change, to): &(&Change, &str)| {
         let suffix = name.strip_prefix(&change.name).and_then(|rest| rest.strip_prefix('-'));
         change.name.eq_ignore_ascii_case(name) || suffix.is_some_and(|suffix| version::satisfies(to, Some(suffix)))
@@ -148,7 +147,7 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
         }
         None => match additions.find(is_misspelled) {
             Some((change, _)) => format!("the name of the package is {}; set a version with `.version(…)`", change.name),
-            // Accept the request, because a package with another name provides the requested name.
+            // Accept the request: the name is a capability that another package provides.
             None => return Ok(()),
         },
     };

@@ -78,8 +78,8 @@ impl Database {
             .any(|actual| version::satisfies(actual, requested)))
     }
 
-    /// Returns the name of an installed package that provides the requested capability or file. A package that has the
-    /// requested name itself does not count.
+    /// Returns the name of an installed package that provides the requested capability or file. Ignores a package whose
+    /// own name is the requested name.
     pub(super) fn provider(&self, request: &PackageRequest) -> Result<Option<String>> {
         let requested = request.version.as_deref();
         if request.name.starts_with('/') {
@@ -112,7 +112,7 @@ impl Database {
             .any(|line| line.rsplit('\t').next() == Some(name)))
     }
 
-    /// Fails if the database lists two versions of a package, because its files could belong to either version.
+    /// Fails if the database lists two versions of a package. The installed files could then belong to either version.
     pub(super) fn reject_duplicates(&self, name: &str) -> Result<()> {
         for package in self
             .packages()?
@@ -138,7 +138,7 @@ impl Database {
             .get(&self.root, &database_and_log_paths(&self.file), read)
     }
 
-    /// Lists the files of these packages, skipping any that are not installed. `selection` is `--list` or
+    /// Lists the files of the named packages. Skips packages that are not installed. `selection` is `--list` or
     /// `--configfiles`.
     pub(super) fn files(&self, selection: &str, names: &[String]) -> Result<Vec<String>> {
         let mut arguments = vec!["--query", selection];
@@ -159,8 +159,8 @@ impl Database {
     /// Runs rpm, requires success, and returns its output.
     pub(super) fn rpm(&self, arguments: &[&str]) -> Result<String> {
         let output = self.run_rpm(arguments)?;
-        // Also treat an error message without any regular output as a failure, because rpm exits with 0 even if it
-        // cannot open the database.
+        // rpm exits with 0 even if it cannot open the database. So the call also counts as failed if rpm prints an
+        // error and no regular output.
         if output.ended != Ended::Exit(0) || output.stdout.is_empty() && output.stderr.starts_with(b"error:") {
             let command = command(["rpm"].iter().chain(arguments.iter().take(2)).copied())?;
             return Err(Call::new(&command, TIMEOUT).failed(&output));

@@ -115,8 +115,8 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
 ];
 
 pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
-    // Ignore download and checksum errors that concern metadata files. tdnf and zypper word them like the errors for
-    // packages, so they would be classified wrongly.
+    // Ignore download and checksum errors that concern metadata files. tdnf and zypper use the same wording for
+    // metadata and for packages, so these errors would be classified wrongly.
     let is_about_metadata = |line: &&String| {
         line.contains(" when downloading ") && line.contains("/repodata/")
             || contains_any(line, &[WRONG_DIGEST]) && !line.contains(".rpm")

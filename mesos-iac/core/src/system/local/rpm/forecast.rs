@@ -68,7 +68,7 @@ impl Rpm {
     }
 
     /// Returns the changes that an operation would make. Fails if the definition does not allow one of these changes.
-    /// Omits the removal of packages in `removed`.
+    /// The result omits the removal of any package that is listed in `removed`.
     pub(super) fn simulate(&self, operation: Operation<'_>, mode: Mode, removed: &[String]) -> Result<Vec<Change>> {
         let mut changes = self.dry_run(operation, mode)?;
         changes.retain(|change| change.to.is_some() || !removed.iter().any(|name| change.is_named(name)));
@@ -92,8 +92,8 @@ impl Rpm {
         let output = self.run(self.change_command(operation, mode)?, None)?;
         let messages = output::messages(tool, &output);
         let was_declined = output::was_declined(&messages);
-        // Detect packages that were not found even if the tool succeeded, because yum and tdnf may continue without
-        // them.
+        // yum and tdnf may skip a package that they cannot find, and still succeed. So look for missing packages after
+        // a success too.
         let is_partial =
             matches!(tool, Tool::Yum | Tool::Tdnf) && failure::classify(&messages) == Some(PackageFailure::NotFound);
         if is_partial || !was_declined && !tool.has_succeeded(&output) {

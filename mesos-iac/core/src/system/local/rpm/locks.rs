@@ -34,7 +34,7 @@ impl Rpm {
         }
     }
 
-    /// Returns each package in `names` that is currently locked and whose hold the definition manages.
+    /// Returns the locked packages in `names`, but only those whose lock (hold) is managed by the definition.
     pub(super) fn managed_locks<'n>(
         &self,
         names: impl IntoIterator<Item = &'n String>,
@@ -47,8 +47,8 @@ impl Rpm {
         Ok(locked)
     }
 
-    /// Unlocks each package in `names` whose hold the definition manages. This must happen before a transaction,
-    /// because the package managers have no option to ignore the lock of a single package.
+    /// Unlocks each package in `names` if its lock (hold) is managed by the definition. This must happen before a
+    /// transaction, because the package managers have no option to ignore the lock of a single package.
     pub(super) fn unlock<'n>(
         &self,
         names: impl IntoIterator<Item = &'n String>,

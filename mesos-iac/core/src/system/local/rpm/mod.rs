@@ -1,7 +1,7 @@
 //! Package management on rpm hosts, with dnf 4, dnf 5, tdnf, yum or zypper.
 //!
 //! These tools have no option that prevents removals and downgrades. Each transaction therefore starts with a dry run,
-//! and continues only if the definition requests every removal and downgrade in it.
+//! and continues only if the definition requests every removal and downgrade that the dry run lists.
 
 mod change;
 mod database;
@@ -52,7 +52,7 @@ impl Rpm {
     /// Detects the host's rpm database and package manager. Returns `None` if the host does not manage its packages
     /// with rpm.
     pub(super) fn find(root: &Arc<Root>) -> Option<Self> {
-        // Prefer apt if the host has dpkg, because a Debian host that builds rpm packages also has an rpm database.
+        // A Debian host that builds rpm packages also has an rpm database. So prefer apt if the host has dpkg.
         if root.has_content("/var/lib/dpkg/status") && root.has_content("/usr/bin/apt-get") {
             return None;
         }
@@ -66,7 +66,8 @@ impl Rpm {
         })
     }
 
-    /// Waits for the transaction of a killed run. If the package manager succeeded, performs the remaining cleanup.
+    /// Waits for a transaction that a killed run left in progress. If that transaction succeeded, performs the
+    /// remaining cleanup.
     pub(super) fn sweep(&self) -> Result<()> {
         if self.files.root().has_content(journal::FILE) {
             let lock = journal::lock()?;

@@ -89,7 +89,7 @@ pub(super) fn first_search_result(xml: &str) -> Option<String> {
         .find_map(|(tag, _)| attribute(tag, "name"))
 }
 
-/// Splits the table of a transaction into rows of words.
+/// Splits the package table that a dry run prints into rows, and each row into words.
 fn table_rows(text: &str) -> Vec<(Action, Vec<&str>)> {
     let mut rows: Vec<(Action, Vec<&str>)> = Vec::new();
     let mut section = None;

@@ -40,7 +40,8 @@ impl Repository {
         matches!(value.as_deref(), Some("0" | "no" | "false" | "off"))
     }
 
-    /// Returns the paths and URLs of the signing keys. Omits those with variables, which only the package manager can expand.
+    /// Returns the paths and URLs of the signing keys. Omits any that contain variables, because only the package
+    /// manager can expand variables.
     fn keys(&self) -> impl Iterator<Item = &str> {
         let urls = self
             .settings
@@ -89,8 +90,8 @@ impl Rpm {
             .any(|repository| is_used(repository) && repository.is_off("gpgcheck")))
     }
 
-    /// Returns whether rpm has imported a repository's keys. Ignores missing metadata, which the tools download on
-    /// demand.
+    /// Returns whether rpm has imported a repository's keys. Does not check for the repository's metadata, because the
+    /// package managers download it on demand.
     pub(in crate::system::local) fn knows_source(&self, source: &PackageSource) -> Result<bool> {
         let repository = self.enabled_repository(source)?;
         for file in repository
@@ -114,8 +115,7 @@ impl Rpm {
         let (tool, keys) = (self.tool()?, self.imported_keys()?);
         let refresh = || {
             let output = self.run(tool.refresh_command(Some(&repository.id)), None)?;
-            // Check the messages of tdnf too, because tdnf skips a repository that it cannot read, and still reports
-            // success.
+            // tdnf skips a repository that it cannot read, and still reports success. So check its messages too.
             let is_skipped = tool == super::tool::Tool::Tdnf
                 && failure::classify(&output::messages(tool, &output)) == Some(PackageFailure::Repository);
             match tool.has_succeeded(&output) && !is_skipped {

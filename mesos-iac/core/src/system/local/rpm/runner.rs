@@ -9,7 +9,8 @@ use crate::system::local::proxies::proxies;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-/// Time limit of a transaction with its downloads. It is long, because killing rpm leaves packages half installed.
+/// Time limit for a transaction, including its downloads. The limit is long, because killing rpm leaves packages half
+/// installed.
 const TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 
 /// Timeout for all other calls, including the time that tdnf and dnf 5 spend waiting for their own locks.
@@ -29,7 +30,8 @@ const MAX_SHOWN_VERSIONS: usize = 5;
 const WIDE_OUTPUT: [(&str, &str); 2] = [("FORCE_COLUMNS", "512"), ("DNF5_FORCE_COLUMNS", "512")];
 
 impl Rpm {
-    /// Runs a command of the package manager. A command that inherits a `lock` continues if this process is killed.
+    /// Runs a command of the package manager. If `lock` is given, the command inherits the lock and keeps running even
+    /// if this process is killed.
     pub(super) fn run(&self, mut words: Vec<String>, lock: Option<BorrowedFd<'_>>) -> Result<Output> {
         let (line, proxies) = (command(words.clone())?, proxies(self.files.root())?);
         let mut call = Call::new(&line, if lock.is_some() { TIMEOUT } else { QUERY_TIMEOUT });
@@ -110,8 +112,8 @@ impl Rpm {
             result.as_ref().err().and_then(PackageFailure::of),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
-        // Also download the metadata again if the key that signs the metadata is missing. The download imports that
-        // key, but a dry run never does.
+        // A dry run never imports the key that signs the metadata, but a download of the metadata does. So also
+        // download the metadata again if that key is missing.
         let lacks_metadata_key = result
             .as_ref()
             .is_err_and(|error| error.to_string().contains("repomd.xml") && error.to_string().contains("signature"));
@@ -156,7 +158,7 @@ impl Rpm {
     /// the options that are common to all calls.
     pub(super) fn error(&self, tool: Tool, arguments: &[String], output: &Output) -> SystemError {
         let mut messages = output::messages(tool, output);
-        // Read the log of dnf 5, because some causes appear only there, such as a lock held by `rpm`.
+        // Some causes, such as a lock held by `rpm`, appear only in the log of dnf 5. So read that log too.
         if tool == Tool::Dnf5 && messages.iter().any(|line| line.contains("Rpm transaction failed")) {
             let log = std::fs::read(DNF5_LOG).unwrap_or_default();
             messages.extend(last_rpm_errors(&String::from_utf8_lossy(&log)));

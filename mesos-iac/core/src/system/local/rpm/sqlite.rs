@@ -1,5 +1,5 @@
-//! Reads the tables of an `SQLite` file. This module replaces the `SQLite` C library, which would make the static agent
-//! too large.
+//! Reads the tables of an `SQLite` file. The `SQLite` C library is not used, because it would make the static agent too
+//! large.
 //!
 //! The reader takes no locks. Every function returns `None` if the file is malformed, for example because another
 //! program is writing it.

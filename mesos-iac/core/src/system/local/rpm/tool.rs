@@ -35,8 +35,8 @@ pub(super) enum Verb {
     Remove,
     /// Upgrades the given packages.
     Upgrade,
-    /// Upgrades all packages except the given ones. With zypper, the exceptions are not passed on, because zypper
-    /// cannot exclude packages.
+    /// Upgrades all packages except the given ones. zypper cannot exclude packages, so the exceptions are not passed to
+    /// zypper.
     UpgradeAll,
     /// Lists the unused dependencies in a dry run. Not used for zypper.
     Autoremove,
@@ -92,8 +92,8 @@ impl Tool {
             Ok("tdnf") => Self::Tdnf,
             _ => Self::Dnf4,
         };
-        // Prefer zypper only if it has repositories. Hosts that build images have both dnf and zypper, but repositories
-        // for only one of them.
+        // Prefer zypper only if it has repositories. A host that builds images has both dnf and zypper, but only one of
+        // the two has repositories.
         let repositories = path(Self::Zypper.repository_directory()).and_then(|directory| root.list(&directory));
         let uses_zypper = matches!(repositories, Ok(Some(files)) if !files.is_empty());
         let preferred = if uses_zypper { Self::Zypper } else { dnf };
@@ -270,7 +270,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_the_tool_behind_links() {
+    fn detects_the_tool_through_symlinks() {
         let find = |program: &str, links: &[&str]| {
             let directory = tempfile::tempdir().unwrap();
             let bin = directory.path().join("usr/bin");

@@ -1,4 +1,4 @@
-//! Runs transactions that start no services and keep edited configuration files.
+//! Runs package transactions without starting services and without replacing edited configuration files.
 
 use super::change::Change;
 use super::journal::{self, Journal};
@@ -119,8 +119,8 @@ impl Rpm {
                 self.restore(file, "rpmsave")?;
             }
         }
-        // Restore configuration files that existed before a package owned them. rpm renames such a file to `.rpmorig`,
-        // not to `.rpmsave`.
+        // Restore the configuration files that already existed when a package first claimed their paths. rpm renames
+        // such a file to `.rpmorig`, not to `.rpmsave`.
         for file in self.database.files("--configfiles", &journal.names())? {
             if !journal.configuration.contains_key(&file) && Journal::is_older_than(&format!("{file}.rpmorig")) {
                 self.restore(&file, "rpmorig")?;
