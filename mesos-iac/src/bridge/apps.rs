@@ -120,7 +120,7 @@ impl Apps {
         Some(tasks)
     }
 
-    /// Removes from `tasks` each service port that HAProxy cannot serve or that the labels of its app exclude.
+    /// Removes a service port from `tasks` if HAProxy cannot serve the port, or if the app's labels exclude it.
     pub(super) fn filter(&self, tasks: &mut Tasks, options: &Options) {
         let apps: BTreeMap<String, &App> = self.apps.iter().map(|app| (app.name(), app)).collect();
         let skipped = &mut tasks.skipped;

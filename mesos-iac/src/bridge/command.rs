@@ -7,7 +7,7 @@ use std::process::ExitCode;
 mesos_iac_core::agent_command!("haproxy-bridge" => haproxy_bridge);
 
 /// Runs the bridge once, as the command `mesos-iac-agent haproxy-bridge --config FILE`. Prints changes, skipped
-/// services and errors. Prints nothing if nothing changed, because a timer runs the command every few seconds.
+/// services and errors. A timer runs the command every few seconds, so a run without changes prints nothing.
 fn haproxy_bridge(arguments: &[OsString]) -> ExitCode {
     let (output, exit_code) = match arguments {
         [option, file] if option == "--config" => match run(Path::new(file)) {

@@ -23,7 +23,7 @@ pub struct BridgeConfig {
     /// because the mesos-iac agent does not resolve them.
     pub marathons: Vec<SocketAddr>,
     /// Credentials file for each Marathon server that requires a login. A file contains `name:password`. The bridge
-    /// sends each server only its own credentials.
+    /// never sends the credentials of one server to another server.
     #[serde(default)]
     pub credentials: BTreeMap<SocketAddr, AbsPath>,
     /// Routing method: clients select an app either by port or by host name.

@@ -133,15 +133,16 @@ impl Writer<'_> {
         }
     }
 
-    /// Writes a `frontend` section, and a `backend` section for each service port with a host name.
+    /// Writes one shared `frontend` section. Also writes a `backend` section for each service port that has a host
+    /// name.
     fn write_host_names(&mut self, tasks: &Tasks, names: &HostNames, domain: &str, port: u16) {
         let bind = bind_address(self.config.bind, port);
         self.write_line(format_args!(
             "\nfrontend http-in\n    bind {bind}\n    option forwardfor"
         ));
         self.rendered.ports.insert(port);
-        // Reserve the default host names of the service ports that have no host name label. Another app then cannot
-        // take one of these names with a label.
+        // A service port without a `HAPROXY_<n>_VHOST` label keeps its default host name. Reserve these names, so that
+        // another app cannot claim them in its own label.
         let owners: BTreeMap<String, &ServicePort> = tasks
             .services
             .iter()
@@ -264,8 +265,8 @@ fn host_names(service: &ServicePort, names: &HostNames, domain: &str) -> Vec<Str
     default.into_iter().collect()
 }
 
-/// Returns the default host name of an app's first service port: `web.shop.example.com` for the app `shop_web`. Returns `None`
-/// if that would be an invalid or ambiguous host name.
+/// Returns the default host name of an app's first service port. For example, the app `shop_web` gets
+/// `web.shop.example.com`. Returns `None` if the name would be invalid or ambiguous.
 #[must_use]
 pub fn own_host_name(app: &str, domain: &str) -> Option<String> {
     // Give no default name to an app whose ID contains a dot. Otherwise `/a/z` and `/z.a` would both get the name

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 /// inner key is the index `<n>` of the service port.
 pub type HostNames = BTreeMap<String, BTreeMap<usize, Vec<String>>>;
 
-/// Parses the host names in Marathon's response to `GET /v2/apps`. The label `HAPROXY_<n>_VHOST` of an app contains the
-/// host names for the app's service port with the index `<n>`, separated by commas. Indices start at 0.
+/// Parses the host names in Marathon's response to `GET /v2/apps`. An app's label `HAPROXY_<n>_VHOST` is a
+/// comma-separated list of host names for service port `<n>`. The ports are counted from 0.
 ///
 /// # Errors
 /// The JSON is invalid.

@@ -17,7 +17,7 @@
 //!
 //! # Labels of marathon-lb
 //!
-//! The bridge supports these labels of marathon-lb, with the same meaning. It ignores all others.
+//! The following labels have the same meaning for the bridge as for marathon-lb. The bridge ignores all other labels.
 //!
 //! | label | effect |
 //! |---|---|
@@ -40,8 +40,8 @@
 //! # Empty responses
 //!
 //! A Marathon server that does not know of a leader responds with status 503, and the bridge tries the next server. An
-//! empty list of apps is valid only if Marathon also reports a leader. A response is rejected if it lists apps and all
-//! of them are invalid.
+//! empty list of apps is valid only if Marathon also reports a leader. A non-empty list is rejected if all of its apps
+//! are invalid.
 
 mod apps;
 mod command;

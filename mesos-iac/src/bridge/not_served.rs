@@ -69,7 +69,7 @@ impl NotServed {
 }
 
 impl fmt::Display for NotServed {
-    /// Writes a line for each of the first 50 entries, and a last line with the number of further entries.
+    /// Writes one line for each of the first 50 entries. If there are more entries, a final line gives their number.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for entry in &self.entries {
             writeln!(f, "not served: {entry}")?;

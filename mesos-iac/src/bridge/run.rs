@@ -133,7 +133,7 @@ fn validate(config: &BridgeConfig, file: &Path) -> Result<(), BridgeError> {
     }
 }
 
-/// Runs a command. Returns its exit status and output if it fails.
+/// Runs a command. If the command fails, the error contains its exit status and output.
 fn execute(command: &CommandLine) -> Result<(), (String, String)> {
     let output = Command::new(command.program())
         .args(command.arguments())

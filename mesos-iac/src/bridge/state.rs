@@ -84,8 +84,8 @@ impl Lock {
     }
 }
 
-/// Returns the temporary path for the new content of `path`: `.NAME.new` in the same directory. When HAProxy loads a
-/// whole directory, it skips names that start with a dot or do not end with `.cfg`, so it never reads this file.
+/// Returns the temporary path for the new content of `path`: `.NAME.new` in the same directory. HAProxy never reads
+/// this file, even if it loads the whole directory: it skips names that start with a dot or do not end with `.cfg`.
 pub(super) fn temporary_path(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.new"))

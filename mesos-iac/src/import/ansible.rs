@@ -73,8 +73,8 @@ struct Setting<'a> {
     variable: &'a Variable,
 }
 
-/// Unique key of a setting: its location, its `NAME = VALUE` text, and a pointer to its variable. The pointer
-/// distinguishes identical settings on the same line.
+/// Unique key that identifies a setting. Consists of the setting's location, its `NAME = VALUE` text, and a pointer to
+/// its variable. The pointer distinguishes identical settings on the same line.
 type SettingId = (Location, String, *const Variable);
 
 impl<'a> Setting<'a> {
@@ -228,8 +228,8 @@ impl<'a> Importer<'a> {
             .for_each(|(name, of_type)| self.site.declare(name, *of_type));
     }
 
-    /// Declares a boolean attribute for each group, and sets it on the group's hosts. A non-empty group gets no
-    /// attribute if it has become the appliance of all its hosts.
+    /// Declares a boolean attribute for each group, and sets it on the group's hosts. Skips a non-empty group if all of
+    /// its hosts already have that group as their appliance.
     fn add_groups(&mut self, members: &mut [ImportedHost<'a>]) {
         for group in self
             .inventory

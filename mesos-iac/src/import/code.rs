@@ -108,7 +108,7 @@ impl<T> Built<T> {
     }
 }
 
-/// A value that can be passed as an argument in `built!` and `call!`, which also need its source code.
+/// An argument for the macros `built!` and `call!`. Provides both a value and the source code for that value.
 pub(super) trait Argument {
     type Value;
 

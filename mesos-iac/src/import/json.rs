@@ -115,8 +115,8 @@ impl Node {
         }
     }
 
-    /// Returns whether the importer has handled any part of the value, either by converting it or by marking it as
-    /// status information from the server.
+    /// Returns whether any part of the value has been converted, or has been marked as status information from the
+    /// server.
     pub(super) fn is_partly_handled(&self) -> bool {
         self.leaves()
             .iter()
@@ -160,8 +160,8 @@ pub(super) fn child_pointer(parent: &str, name: &str) -> String {
     format!("{parent}/{}", name.replace('~', "~0").replace('/', "~1"))
 }
 
-/// Replaces the passwords in a command's argument list with placeholders. Searches the arguments joined into one line,
-/// because some passwords are only recognizable in context, as in `["mysql", "-pSECRET"]`.
+/// Replaces the passwords in a command's argument list with placeholders. Joins the arguments into one line before
+/// searching, because some passwords are only recognizable in context, as in `["mysql", "-pSECRET"]`.
 fn hide_arguments(arguments: &mut [Node]) {
     let words: Vec<String> = arguments.iter().map(|node| node.text().unwrap_or_default()).collect();
     let found = passwords::find(&words.join(" "));
@@ -234,8 +234,8 @@ impl Parser<'_> {
         Some(value)
     }
 
-    /// Parses the next JSON value. Replaces the value with a placeholder if it looks like a secret, judging by its text
-    /// and by `label`, the name that describes the value.
+    /// Parses the next JSON value. Replaces the value with a placeholder if its text or `label` suggests a secret.
+    /// `label` is the name that describes the value.
     fn parse_value(&mut self, name: String, pointer: String, label: &str) -> Result<Node, ConvertError> {
         if pointer.matches('/').count() > MAX_DEPTH {
             return Err(self.error(&format!("expected at most {MAX_DEPTH} nested values")));

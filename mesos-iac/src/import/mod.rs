@@ -91,8 +91,8 @@ impl Conversion {
     }
 }
 
-/// One item of an imported file: a JSON value, a line of an XML or `.repo` file, or a host, group or variable of an
-/// inventory or table.
+/// One item of an imported file. In JSON, an item is a value. In an XML or `.repo` file, it is a line. In an inventory
+/// or table, it is a host, group or variable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct SourceItem {

@@ -1,4 +1,5 @@
-//! Detects passwords in imported text from their context, such as the name of a variable or the surrounding command.
+//! Detects passwords in imported text. A password is recognized by its context, such as the name of a variable or the
+//! surrounding command.
 
 use regex::bytes::Regex;
 use std::ops::Range;
@@ -7,7 +8,7 @@ use std::sync::LazyLock;
 /// Placeholder that replaces a password in the comments of the generated program.
 pub(super) const HIDDEN: &str = "<hidden>";
 
-/// Substrings that mark a name as the name of a secret, wherever they occur in the name.
+/// Substrings that indicate a secret anywhere in a name.
 const SECRET_SUBSTRINGS: [&str; 21] = [
     "password",
     "passwd",
@@ -32,7 +33,7 @@ const SECRET_SUBSTRINGS: [&str; 21] = [
     "snmpcommunity",
 ];
 
-/// Words that indicate a secret at the end of a name.
+/// Words that indicate a secret if a name ends with them.
 const SECRET_SUFFIXES: [&str; 6] = ["pass", "pw", "pwd", "psk", "salt", "shadow"];
 
 /// Name endings that indicate a harmless setting, even if the name mentions a secret, as in `password_file`.

@@ -79,7 +79,7 @@ impl Program {
         self.record(&at.file, at.line as usize, text, outcome);
     }
 
-    /// Records each warning from reading an inventory or table as an item that was not converted.
+    /// Records the warnings that an inventory or table caused. Each warning becomes an unconverted item.
     pub(super) fn record_warnings(&mut self, warnings: &Problems) {
         for warning in warnings.iter() {
             let (file, line) = warning
@@ -103,7 +103,7 @@ impl Program {
         }
     }
 
-    /// Adds a TODO to the generated program, which asks the user to supply or review a value that the imported files
+    /// Adds a TODO to the generated program. The TODO asks the user to supply or review a value that the imported files
     /// lack.
     pub(super) fn todo(&mut self, text: impl Into<String>) {
         let text = text.into();

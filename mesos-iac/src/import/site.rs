@@ -71,8 +71,8 @@ pub(super) fn with_values(code: Chain, values: Vec<[String; 2]>) -> Chain {
     values.iter().fold(code, |code, arguments| code.call("set", arguments))
 }
 
-/// Attributes of the generated struct `Site`. Maps each attribute name from the imported files to its Rust field name
-/// and type.
+/// Attributes of the generated struct `Site`. Each key is an attribute name from the imported files. The value holds
+/// the name and type of the Rust field.
 #[derive(Debug, Default)]
 pub(super) struct Site(BTreeMap<String, (String, Type)>);
 

@@ -15,8 +15,8 @@ const STATISTICS_FIELDS: [&str; 5] = [
     "lastError",
 ];
 
-/// Groups of job fields that are managed together. If the definition sets any field of a group, the group's fields that
-/// the definition omits are removed from the job.
+/// Groups of job fields that are managed together. If the definition sets only some fields of a group, the group's
+/// other fields are removed from the job.
 const FIELD_GROUPS: [&[&str]; 2] = [&["schedule", "scheduleTimeZone", "parents"], &["command", "container"]];
 
 /// URL path prefix of the scheduler API in Chronos 3 and later.
@@ -92,8 +92,7 @@ impl ChronosJob {
             (None, None) => {}
             (None, Some(_)) => diff.push("job", "present", Shown::Absent),
             (Some(desired), None) => {
-                // Resolve the secrets and discard the result, so that `plan` already reports a secret that cannot be
-                // used.
+                // Resolve the secrets only to validate them, so that an unusable secret is reported as early as `plan`.
                 reveal_secrets(desired, system)?;
                 diff.push("job", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }

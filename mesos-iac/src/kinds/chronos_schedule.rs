@@ -10,8 +10,8 @@ const DAY: i64 = 24 * HOUR;
 /// offset of the time zone. In that case, only the local times are compared. Local times are also compared if the
 /// desired start has no UTC offset.
 ///
-/// A daylight saving time change shifts the local start time by an hour if the job's period is in hours or minutes. For
-/// jobs with such a period, local times that differ by exactly one hour therefore count as equal.
+/// If the job's period is in hours or minutes, a switch to or from daylight saving time shifts the local start time by
+/// an hour. For jobs with such a period, local times that differ by exactly one hour therefore count as equal.
 pub(super) fn is_same_schedule(desired: &str, current: &str, has_time_zone: bool) -> bool {
     if desired == current {
         return true;
@@ -171,7 +171,7 @@ impl Period {
             }
         }
         // Reject a period whose length in seconds overflows, because `is_same_schedule` computes that length without
-        // checks.
+        // checking for overflow.
         period.days.checked_mul(DAY)?.checked_add(period.seconds)?;
         (period != Self::default()).then_some(period)
     }

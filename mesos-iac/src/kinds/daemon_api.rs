@@ -1,4 +1,5 @@
-//! Clients with which health checks and drains connect to ZooKeeper, Mesos and the other daemons of the built-in roles.
+//! API clients for ZooKeeper, Mesos and the other daemons of the built-in roles. Health checks and drain operations use
+//! these clients.
 
 use super::http_api::{describe_failure, parse_json};
 use crate::model::{

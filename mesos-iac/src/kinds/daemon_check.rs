@@ -115,6 +115,6 @@ fn count_leaders(
         return Ok(leaders);
     }
     // No leader was found, but some masters could not be queried, perhaps because they still use their old port or
-    // password. Ask the local master, which is a standby, whether it knows a leader. Status 503 means that it does not.
+    // password. Ask the local standby master instead: it responds with status 503 if it knows of no leader.
     Ok(usize::from(master.get("/master/maintenance/status")?.status != 503))
 }

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Timeout for one request. Longer operations, such as deployments, are awaited by polling their status.
+/// Timeout for one request. For longer operations, such as deployments, the caller polls the status.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum number of items from an API response that an error message lists.

@@ -16,8 +16,8 @@ const COMPLETE_MAPS: [&str; 3] = ["env", "labels", "secrets"];
 /// the diff has to show their removal.
 const REPLACED_FIELDS: [&str; 4] = ["container", "healthChecks", "portDefinitions", "readinessChecks"];
 
-/// Nested fields to which the server adds default values, grouped by the name of their parent field. An update keeps
-/// the current values of these fields, even inside [`REPLACED_FIELDS`].
+/// Nested fields that the server fills with default values. The fields are grouped by the name of their parent field.
+/// An update keeps the current values of these fields, even inside [`REPLACED_FIELDS`].
 const SERVER_FIELDS: [(&str, &[&str]); 5] = [
     ("container", &["type"]),
     ("portMappings", &["protocol", "servicePort"]),
@@ -96,7 +96,7 @@ fn compare_objects(path: &str, desired: &Json, revealed: &Json, current: Option<
 }
 
 fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, current: Option<&Json>, diff: &mut Diff) {
-    // Hide the current values of environment variables in the diff, because a manually set value may be a secret.
+    // A manually set environment variable may hold a secret, so the diff hides the current values of all variables.
     let is_env = path.starts_with("env.") || path == "environmentVariables";
     let is_secret = desired.get(SECRET_FIELD).is_some();
     match (desired, current) {
@@ -194,7 +194,8 @@ fn is_replaced(path: &str) -> bool {
     REPLACED_FIELDS.contains(&first)
 }
 
-/// Returns whether the server itself may have added the field `name` with this value to the object named `parent`.
+/// Returns whether the server itself may have set the field `name` to `value`. `parent` is the name of the enclosing
+/// object.
 fn is_server_value(parent: &str, name: &str, value: &Json) -> bool {
     let is_server_field = SERVER_FIELDS
         .iter()
@@ -325,8 +326,8 @@ pub(super) fn to_pretty_json(json: &Json) -> String {
     text
 }
 
-/// Sorts the fields of all nested objects by name. `serde_json` normally keeps fields sorted, but not if another crate
-/// enables its feature `preserve_order`.
+/// Sorts the fields of all nested objects by name. This is needed if another crate enables the `preserve_order` feature
+/// of `serde_json`. Without that feature, fields are always sorted.
 fn sort_fields(json: &Json) -> Json {
     match json {
         Json::Object(map) => {
@@ -469,8 +470,8 @@ mod tests {
                 "container": { "portMappings": [{ "containerPort": 80, "servicePort": 10001 }] },
             })
         );
-        // Marathon has two checks, with delays of 5 s and 6 s. The definition claims the first one by setting 5 s, so
-        // its two checks without a delay must inherit 6 s.
+        // Marathon has two checks, with delays of 5 s and 6 s. The definition has three checks. The one that sets 5 s
+        // is paired with Marathon's first check, so the two without a delay must inherit 6 s.
         let checks = |checks: Json| json!({ "healthChecks": checks });
         assert_eq!(
             keep_current_values(

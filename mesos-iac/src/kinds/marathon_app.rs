@@ -30,17 +30,17 @@ pub(crate) const MANAGED_FIELDS: [&str; 11] = [
     "versionInfo",
 ];
 
-/// Renamed fields, as pairs of current and old name. Marathon returns both names, but rejects requests that contain
-/// both.
+/// Fields that Marathon has renamed, as `(new name, old name)`. Marathon returns both names, but rejects requests that
+/// contain both.
 const RENAMED_FIELDS: [(&str, &str); 2] = [("fetch", "uris"), ("portDefinitions", "ports")];
 
 /// First version of Marathon with complete updates, which can remove fields.
 const FIRST_WITH_COMPLETE_UPDATES: (u64, u64) = (1, 4);
 
-/// Text that the diff shows as the new value of the property `app` if the app must be deleted and recreated.
+/// Diff text for an app that must be deleted and recreated. It appears as the new value of the property `app`.
 const RECREATED: &str = "deleted and recreated";
 
-/// Name of the property in the diff that shows whether running tasks are replaced.
+/// Name of the diff property that shows whether running tasks are replaced.
 const TASKS_PROPERTY: &str = "tasks";
 
 /// Diff properties that can change without Marathon replacing the app's running tasks.
@@ -52,7 +52,7 @@ const PROPERTIES_WITHOUT_RESTART: [&str; 2] = ["instances", "deployment"];
 /// Fields that are missing in the JSON keep their values, with these exceptions:
 ///
 /// - `env`, `labels`, `secrets`, `container`, `portDefinitions` and checks are replaced as a whole. Within them, only
-///   service ports and the intervals, timeouts and counts of checks keep their values.
+///   these values are kept: service ports, and each check's intervals, timeouts and counts.
 /// - If the JSON sets one of `cmd`, `args`, `container` and `ipAddress`, those that it omits are removed from the app.
 ///
 /// Marathon before 1.4 cannot remove any of these four fields from an app. To remove such a field, the resource deletes
@@ -125,8 +125,7 @@ impl MarathonApp {
             (None, None) => {}
             (None, Some(app)) => diff.push("app", summarize_app(app), Shown::Absent),
             (Some(desired), None) => {
-                // Resolve the secrets and discard the result, so that `plan` already reports a secret that cannot be
-                // used.
+                // Resolve the secrets only to validate them, so that an unusable secret is reported as early as `plan`.
                 reveal_secrets(desired, system)?;
                 diff.push("app", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }
@@ -307,8 +306,8 @@ impl MarathonApp {
         }
     }
 
-    /// Describes the progress of the first running deployment that affects the app or has the ID `deployment`. Returns
-    /// `None` once all such deployments have finished.
+    /// Finds the first running deployment that affects the app or has the ID `deployment`, and describes its progress.
+    /// Returns `None` once all such deployments have finished.
     fn describe_deployment_progress(&self, system: &dyn System, deployment: Option<&str>) -> Result<Option<String>> {
         let action = "read the deployments";
         let response = self.api.get(system, "/v2/deployments")?;

@@ -1,8 +1,8 @@
 //! Drains the Mesos agent on this host before a rolling update changes the host, and reactivates the agent afterwards.
 //!
-//! A journal file on the host records each drain before the drain starts. With the journal, a later run can end a drain
-//! that an interrupted run left behind. A run ends a drain only if the journal records it, and so never ends a drain or
-//! maintenance window that an operator started.
+//! Before a run starts a drain, it records the drain in a journal file on the host. If the run is interrupted, a later
+//! run uses the journal to end the drain. Runs end only the drains in the journal, so a drain or maintenance window
+//! that an operator started is left alone.
 
 use super::daemon_api::{Client, DaemonApi, Metrics};
 use crate::model::{Check, Converge, Diff, Error, FileWrite, ReadSystem, Result, Step, System, SystemError};
@@ -82,8 +82,8 @@ struct Journal {
     format: u32,
     /// ID of the Mesos agent, if it was drained with the API call `DRAIN_AGENT`.
     agent_id: Option<String>,
-    /// The machine and the start time (Unix seconds) of its maintenance window, if the drain uses the maintenance
-    /// schedule.
+    /// The scheduled maintenance window, as the machine and the start time in Unix seconds. `None` if the drain does
+    /// not use the maintenance schedule.
     window: Option<(Machine, u64)>,
 }
 
@@ -227,8 +227,9 @@ impl MesosDrain {
             let master = DaemonApi::at(host, self.master_port, self.agent.login.clone()).connect(system)?;
             master.get_json(SCHEDULE_ENDPOINT).map(|_| master)
         };
-        // First try the master that the agent reports as the leader. Only if that fails, look for the leader in the
-        // metrics of all masters. The metrics endpoint is rate-limited, which would slow down a large batch of hosts.
+        // First try the master that the agent reports as the leader. If that fails, look for the leader in the metrics
+        // of all masters. The metrics are only the fallback because their endpoint is rate-limited, which would slow
+        // down a large batch of hosts.
         named().or_else(|error| {
             let mut masters = self.masters.iter().filter_map(|master| master.connect(system).ok());
             masters
@@ -417,8 +418,8 @@ fn remove_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
     });
 }
 
-/// Applies an idempotent `edit` to the maintenance schedule, then reads the schedule back, and retries until the
-/// schedule contains the edit.
+/// Applies an idempotent `edit` to the maintenance schedule. Reads the schedule back afterwards, and retries if the
+/// edit was lost.
 ///
 /// Mesos can only replace the whole schedule, so the hosts of a batch may overwrite each other's edits. To notice a
 /// lost edit, each host waits a random time, long enough for concurrent requests to finish, and then reads the schedule

@@ -1,4 +1,4 @@
-//! Resources that several roles declare: flag files, secrets and Upstart jobs.
+//! Helpers that several roles use to declare flag files, secrets and Upstart jobs.
 
 use crate::kinds::{FileBuilder, command, directory, file};
 use crate::model::{Content, Cx, Declare as _, Dependencies, Dependency, Error, Family, HostView, Problems, Result};
@@ -134,8 +134,8 @@ pub(super) fn check_port_flag(flags: &[CheckedFlag], name: &str, port: u16) -> R
     }
 }
 
-/// Returns the file that stores the secret with which a framework logs in to Mesos. The file has no trailing newline,
-/// because Mesos would read the newline as part of the secret.
+/// Returns a file resource that contains a framework's secret for logging in to Mesos. The file has no trailing
+/// newline, because Mesos would read the newline as part of the secret.
 pub(super) fn principal_secret_file(path: &str, secret: &Secret<String>) -> FileBuilder {
     file(path).content(Content::secret(secret.source().clone())).mode(0o400)
 }

@@ -141,8 +141,8 @@ pub(super) async fn presented_key(route: &Route, preferred_types: &[&str]) -> Re
     .await
 }
 
-/// Runs the steps of connecting within the connection timeout. `steps` records its current stage in the `Cell` that it
-/// receives, so that a timeout error can name the stage.
+/// Runs `steps`, and fails if the connection timeout expires first. `steps` records its current stage in the given
+/// `Cell`, so that a timeout error can name the stage.
 async fn with_connect_timeout<T>(
     target: &Target,
     options: &SshOptions,
@@ -257,8 +257,8 @@ fn not_pinned_error(target: &Target, presented: Vec<HostKey>) -> TransportError 
     .into()
 }
 
-/// Returns the host key algorithms for a handshake, separated by commas. Known key types come first, rejected ones are
-/// left out.
+/// Returns the host key algorithms for a handshake, separated by commas. Algorithms for `known_types` come first.
+/// Algorithms for `rejected` key types are left out.
 fn host_key_algorithms(known_types: &[&str], rejected: &BTreeSet<&str>) -> String {
     let position = |key_type: &str| known_types.iter().position(|known| *known == key_type);
     let mut list: Vec<(&str, &str)> = HOST_KEY_ALGORITHMS

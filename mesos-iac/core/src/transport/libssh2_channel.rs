@@ -1,11 +1,11 @@
 //! Channels of in-process sessions: the task that runs one command over libssh2.
 //!
 //! A libssh2 operation that would block must be repeated with the same arguments until it completes. An abandoned
-//! operation may leave a packet half sent, which blocks all other operations on the connection forever. An operation
-//! that is repeated with a shorter buffer makes libssh2 send memory beyond that buffer. Therefore, no operation depends
-//! on a future or buffer of the caller: this task finishes each operation with its own buffers, even after the caller
-//! has dropped the channel. There is one exception: if the whole connection is unused and the server does not respond,
-//! the task closes the connection.
+//! operation may leave a packet half sent, which blocks all other operations on the connection forever. If an operation
+//! is repeated with a shorter buffer, libssh2 reads past the end of that buffer and sends the data. Therefore, no
+//! operation depends on a future or buffer of the caller: this task finishes each operation with its own buffers, even
+//! after the caller has dropped the channel. There is one exception: if the whole connection is unused and the server
+//! does not respond, the task closes the connection.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};

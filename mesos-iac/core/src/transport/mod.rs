@@ -11,11 +11,12 @@
 //! uses one local task per host.
 //!
 //! **Host keys.** The host key is verified before any login data is sent. It must match a key that is pinned in the
-//! definition or listed in a known-hosts file. Otherwise the connection is rejected: see [`KnownHosts`]. The command
-//! `trust` consists of [`scan_host_key`] and [`append`].
+//! definition or listed in a known-hosts file. Otherwise the connection is rejected: see [`KnownHosts`]. The `trust`
+//! command is built from [`scan_host_key`] and [`append`].
 //!
 //! **Environment.** This module reads neither environment variables nor the home directory: [`SshOptions`] and
-//! [`LocalUser`] have all settings. If an error contains output of a host, control characters in this output are escaped.
+//! [`LocalUser`] supply all settings. If an error contains output of a host, control characters in this output are
+//! escaped.
 
 mod agent;
 mod authentication;

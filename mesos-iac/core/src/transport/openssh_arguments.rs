@@ -80,7 +80,7 @@ pub(super) fn arguments(
     Ok(arguments)
 }
 
-/// Returns a `KnownHostsCommand` that accepts only keys with a pinned fingerprint.
+/// Returns a `KnownHostsCommand` script that accepts only keys with a pinned fingerprint.
 ///
 /// The client runs the command without a shell, and passes the fingerprint, the host name, the key type and the key as
 /// arguments. The script's text contains only constants and base64, so it needs no escaping. The script also prints

@@ -54,8 +54,8 @@ impl Route {
             .collect()
     }
 
-    /// Returns the address and login at the end of this route. For a jump host, `host` is a description such as
-    /// `web-1's jump host gate`.
+    /// Returns the target (address and login) that this route leads to. If the target is a jump host, its `host` field
+    /// is a description such as `web-1's jump host gate`.
     #[must_use]
     pub fn target(&self) -> Target {
         let mut target = self.target.clone();
@@ -74,7 +74,7 @@ impl Route {
             (target.address, target.port) = (alias.clone(), None);
         }
         if let Some(name) = &self.jump_name {
-            // Look up a jump host's keys under the jump host's own name, so that it cannot authenticate with a key of
+            // Look up the keys under the jump host's own name, so that the jump host cannot authenticate with a key of
             // the final host. The name may be an IPv6 address, so replace the characters that are invalid in host
             // names.
             target.host = name.replace([':', '%'], "-");

@@ -6,7 +6,8 @@ use super::libssh2;
 use super::route::Route;
 use super::target::{SshOptions, Target};
 
-/// Returns the key that a host presents, to be compared by the user and recorded with [`append`](super::append).
+/// Returns the key that a host presents. The user can then check the key, and the caller can record it with
+/// [`append`](super::append).
 ///
 /// The key is not verified: it may belong to an impostor until the user has compared its fingerprint. No login takes
 /// place. A server with several keys presents the one that the in-process transport prefers, Ed25519 first. Always

@@ -37,9 +37,9 @@ impl Session {
         })
     }
 
-    /// Starts a command line, which is interpreted by the login shell on the host. Build it only from constants and
-    /// from values without special characters of the shell, such as hexadecimal digests. Several commands may run at
-    /// once.
+    /// Starts a command line, which is interpreted by the login shell on the host. Build the command line only from
+    /// constants and from values that contain no shell metacharacters (hexadecimal digests, for example). Several
+    /// commands may run at once.
     ///
     /// # Errors
     /// [`TransportError::Exec`] for a command that cannot be started, and [`TransportError::Lost`] if disconnected.

@@ -84,13 +84,13 @@ impl Target {
         Ok(())
     }
 
-    /// Returns the login user of the definition, or `root`. `ssh_config` may override this default.
+    /// Returns the login user that the definition sets. The default is `root`, which `ssh_config` may override.
     #[must_use]
     pub fn login(&self) -> &str {
         self.user.as_deref().unwrap_or("root")
     }
 
-    /// Returns the port of the definition, or 22. `ssh_config` may override this default.
+    /// Returns the port that the definition sets. The default is 22, which `ssh_config` may override.
     #[must_use]
     pub fn ssh_port(&self) -> u16 {
         self.port.unwrap_or(22)

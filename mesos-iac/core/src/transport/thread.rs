@@ -28,8 +28,8 @@ pub enum SshThreadError {
 /// Blocks until the future has finished. Remaining sessions and tasks are dropped.
 ///
 /// `make` is called on the new thread, so the future need not be `Send`. Both `make` and the future may borrow from the
-/// caller. Within the future, [`tokio::task::spawn_local`] runs one task per host. Resolve names and read files on the
-/// blocking threads of the runtime: anything that blocks the SSH thread blocks all hosts.
+/// caller. Within the future, [`tokio::task::spawn_local`] runs one task per host. Anything that blocks the SSH thread
+/// blocks all hosts, so use the runtime's blocking threads for DNS lookups and file reads.
 ///
 /// # Errors
 /// [`SshThreadError::Start`] if the thread or its runtime cannot be created, [`SshThreadError::Panicked`] if the future

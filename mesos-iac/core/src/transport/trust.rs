@@ -13,8 +13,8 @@ use super::target::Target;
 /// Adds `key` to the known-hosts file `file` for the address and port of the target. Returns `false` without writing if
 /// the file already has the key for this target.
 ///
-/// Creates a missing file with mode 0600 and a missing directory with mode 0700. Keeps all other lines, so if a host's
-/// key has changed, the user has to remove the old key.
+/// Creates a missing file with mode 0600 and a missing directory with mode 0700. Never removes a line. If a host's key
+/// has changed, the user has to remove the old key.
 ///
 /// # Errors
 /// [`TransportError::Target`] for an invalid address, and [`TransportError::KnownHosts`] if the file cannot be read or

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 /// has no number.
 type GroupKey = (String, String, bool);
 
-/// Combines host names into few patterns, such as `backend-0-[0-4],zk1`. The patterns expand to exactly the given
-/// names.
+/// Compresses a list of host names into patterns, such as `backend-0-[0-4],zk1`. The patterns expand to exactly the
+/// given names.
 ///
 /// Names are combined if they differ only in their last number. Other names are listed unchanged.
 #[must_use]
@@ -15,7 +15,7 @@ pub fn fold_names<'a>(names: impl IntoIterator<Item = &'a HostName>) -> String {
     let mut numbers = BTreeMap::<GroupKey, Vec<(u64, usize)>>::new();
     for name in names {
         let (stem, digits, rest) = split_at_last_number(name.as_str());
-        // Include in the key whether the name has a number, so that `a` and `a1` end up in different groups.
+        // The last field of the key marks names without a number, so that `a` and `a1` end up in different groups.
         let key = (stem.to_owned(), rest.to_owned(), digits.is_empty());
         if !groups.contains(&key) {
             groups.push(key.clone());

@@ -115,7 +115,8 @@ impl HostName {
 
 text_newtype!(HostName);
 
-/// The name of a resource kind: a namespace such as the crate name, a dot, and the kind (`core.file`, `hdfs.dir`).
+/// The name of a resource kind, in the form `namespace.kind`: `core.file`, `hdfs.dir`. The namespace can be the crate
+/// name, for example.
 ///
 /// Each kind declares its name explicitly. The name must stay stable, because it is sent to hosts and stored on disk.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -176,7 +177,7 @@ impl TryFrom<UncheckedId> for ResourceId {
 }
 
 impl ResourceId {
-    /// Creates the ID of the resource `key` of a kind.
+    /// Creates a resource ID from a kind name and a key.
     ///
     /// # Errors
     /// The kind name is invalid, or the key is empty or contains a control character.

@@ -4,8 +4,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-/// Prefix of the field names that mesos-iac reserves in serialized data, such as the field that marks a secret and the
-/// field that lists a secret's formats.
+/// Prefix of the field names that mesos-iac reserves in serialized data. For example, one reserved field marks a
+/// secret, and another lists the secret's formats.
 pub const OWN_FIELDS: &str = "mesos_iac.";
 
 /// Field name that marks a serialized [`Secret`]. Searching for this name finds the secrets in any serialized value.
@@ -23,7 +23,8 @@ pub enum SecretSource {
     Environment(String),
     /// A file on the machine that runs the cluster program. One trailing newline is removed.
     File(String),
-    /// A command that prints the secret, on the machine that runs the cluster program. One trailing newline is removed.
+    /// A command that prints the secret. The command runs on the same machine as the cluster program. One trailing
+    /// newline is removed.
     Command(CommandLine),
     /// A value that a host observes during the run. Plans and reports hide the value only if the observation is marked
     /// as secret.

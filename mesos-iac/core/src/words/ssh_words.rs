@@ -1,5 +1,5 @@
-/// Shell metacharacters, which are rejected in host names and logins. Valid names do not need them, and the user's
-/// `ssh_config` may pass a name to a shell (`ProxyCommand … %h`, `Match exec … %r`).
+/// Shell metacharacters, which are rejected in host names and logins. They are dangerous because the user's
+/// `ssh_config` may pass a name to a shell (`ProxyCommand … %h`, `Match exec … %r`). Valid names never contain them.
 const SHELL_CHARACTERS: &str = "'\"`$\\;&<>|(){}*?!#~^=,/";
 
 /// Characters that are not allowed in addresses. `:` and `%` are allowed, because IPv6 addresses use them.

@@ -22,7 +22,7 @@ pub(crate) fn check_account_name(name: &str) -> Result<(), NameError> {
     Err(NameError::new("user or group name", name, reason))
 }
 
-/// Checks the name of a user or group that is created on a host, by the rules of Debian's `useradd`.
+/// Checks the name of a new user or group against the rules of Debian's `useradd`.
 ///
 /// # Errors
 /// The name fails [`check_account_name`], has more than 32 bytes, contains white space or `/`, or starts with `~`.
@@ -62,8 +62,8 @@ pub(crate) fn check_package_name(name: &str) -> Result<(), NameError> {
     Err(NameError::new("package name", name, reason))
 }
 
-/// Checks the version of a Debian package. A version that ends in `-` has an empty revision, which dpkg rejects and
-/// apt-get interprets as a request to remove the package.
+/// Checks the version of a Debian package. A version that ends in `-` has an empty revision, which dpkg rejects.
+/// apt-get would read the trailing `-` as a request to remove the package.
 ///
 /// # Errors
 /// The version is invalid. A valid version contains only letters, digits, `.`, `+`, `~`, `:` and `-`. It starts with a
@@ -104,7 +104,7 @@ pub(crate) fn check_rpm_name(name: &str) -> Result<(), NameError> {
     Err(NameError::new("package name", name, reason))
 }
 
-/// Returns whether the text is a name with any number of arguments in parentheses, such as `libc.so.6()(64bit)`.
+/// Returns whether the text is a name followed by zero or more parenthesized arguments, such as `libc.so.6()(64bit)`.
 fn is_rpm_capability(text: &str) -> bool {
     let mut parts = text.split('(');
     text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')

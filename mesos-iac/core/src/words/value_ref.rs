@@ -16,8 +16,8 @@ pub struct ValueRef {
 }
 
 impl ValueRef {
-    /// Returns the name of the value for a message about `host`. The observing host is named only if it differs from
-    /// `host`.
+    /// Describes the value for use in a message about `host`. If a different host observes the value, the description
+    /// also names that host.
     pub(crate) fn describe(&self, host: &HostName) -> String {
         match self.host == *host {
             true => format!("value[{}]", self.name),

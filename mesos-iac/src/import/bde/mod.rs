@@ -129,13 +129,13 @@ impl<'a> ClassifiedFiles<'a> {
     }
 }
 
-/// Returns the field of `node` that has either of the two alternative `names`.
+/// Looks up a field of `node` that has two alternative names.
 fn field_by_either_name<'n>(node: &'n Node, names: [&str; 2]) -> Option<&'n Node> {
     names.iter().find_map(|name| node.get(name))
 }
 
-/// Finds the entry of the `map` file whose `path` matches the specification file, and returns its field `type`. Returns
-/// `None` unless exactly one entry matches.
+/// Finds the entry of the `map` file whose `path` matches the specification file, and returns that entry's `type`
+/// field. Returns `None` unless exactly one entry matches.
 fn find_cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n Node> {
     let fits = |path: String| Path::new(&path).ends_with(&spec.name) || Path::new(&spec.name).ends_with(&path);
     let mut matching = entries

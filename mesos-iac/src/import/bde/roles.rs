@@ -1,4 +1,4 @@
-//! Converts the roles of the Mesos cookbook of Big Data Extensions to roles of the library.
+//! Maps the Chef roles that Big Data Extensions uses for Mesos to the roles of this library.
 
 use crate::import::code::{Built, built, call, indent};
 use crate::import::json::Node;
@@ -40,8 +40,8 @@ pub(super) struct Software<'a> {
     pub(super) roles: BTreeSet<String>,
 }
 
-/// Moves the code of `built` into a function `name` of the generated program. Returns the same value, with a call to
-/// that function as its code.
+/// Adds a function called `name` to the generated program, with the code of `built` as its body. Returns `built` with
+/// its code replaced by a call to that function.
 fn extract_function<T>(name: &str, type_name: &str, built: Built<T>, program: &mut Program) -> Built<T> {
     let function = format!("fn {name}() -> {type_name} {{\n{}\n}}", indent(&built.code.to_string()));
     if !program.declarations.contains(&function) {

@@ -214,8 +214,7 @@ fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program
     cluster
 }
 
-/// Returns the IDs of the app's dependencies that refer to other imported apps. Marks all other dependencies as not
-/// converted.
+/// Returns the IDs of the imported apps that this app depends on. Marks all other dependencies as not converted.
 fn convert_dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet<&'e str> {
     let mut found = BTreeSet::new();
     for (node, id) in &entry.dependencies {

@@ -19,8 +19,8 @@ const CHECK_URL_HINT: &str = "check that Marathon runs at this URL and has a lea
 
 pub(super) const GROUP_SETTING_REASON: &str = "the settings of a running group stay in Marathon and are not managed";
 
-/// Converts the apps of the running Marathon at `url` (`http://HOST:PORT`) to a program that leaves those apps
-/// unchanged when it is deployed. Sends only read requests. `credentials` has the form `NAME:PASSWORD`.
+/// Converts the apps of the running Marathon at `url` (`http://HOST:PORT`) to a program. Deploying that program leaves
+/// the apps unchanged. Sends only read requests. `credentials` has the form `NAME:PASSWORD`.
 ///
 /// # Errors
 /// The URL is invalid, the server does not respond like Marathon, or the server has no apps.

@@ -40,8 +40,8 @@ struct AppReader<'a> {
 }
 
 impl AppReader<'_> {
-    /// Applies the JSON field `name` to the app with `change`, unless the result would be invalid. Returns whether the
-    /// field was applied.
+    /// Calls `change` to apply the JSON field `name` to the app. Discards the result if it is invalid. Returns whether
+    /// the field was applied.
     fn apply(&mut self, name: &str, change: impl FnOnce(Built<App>, &Node) -> Option<Built<App>>) -> bool {
         let Some(field) = self.node.get(name).filter(|field| !field.is_empty()) else {
             return false;
@@ -161,8 +161,8 @@ impl AppReader<'_> {
         });
     }
 
-    /// Marks the legacy list `old` as converted if it is redundant. It is redundant if its items equal the `part`
-    /// fields of the items in the list `new`. For example, `ports` usually repeats each `port` of `portDefinitions`.
+    /// Marks the legacy list `old` as converted if it only repeats the field `part` of each item in the list `new`. For
+    /// example, `ports` usually repeats each `port` of `portDefinitions`.
     fn mark_legacy_list_converted(&self, old: &str, new: &str, part: &str) {
         let parts = self
             .node

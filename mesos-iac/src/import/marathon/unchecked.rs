@@ -1,4 +1,4 @@
-//! Converts the secrets of a Marathon app, and the fields for which `App` has no method.
+//! Converts the secrets of a Marathon app, and the fields for which `App` has no builder method.
 
 use crate::import::code::{Built, call};
 use crate::import::json::{Node, child_pointer};
@@ -111,8 +111,8 @@ impl ImportedApp<'_> {
         &node.pointer[self.node.pointer.len()..]
     }
 
-    /// Returns the JSON pointer of `node` without list indices and environment variable names, which is the form that
-    /// `KNOWN_FIELDS` and `DEFAULTS` use.
+    /// Returns the JSON pointer of `node` without list indices and environment variable names. `KNOWN_FIELDS` and
+    /// `DEFAULTS` list their paths in this form.
     fn path_without_indices(&self, node: &Node) -> String {
         let mut names: Vec<&str> = self.pointer(node).split('/').collect();
         if let ["", "env", _, ..] = names[..] {

@@ -7,8 +7,8 @@ use crate::model::{AttributeValue, Condition, Error, HostView, Key, attribute_js
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Placeholder with which Stacki replaces each dot in a condition, so that `os.version` becomes a valid Python
-/// identifier.
+/// Placeholder for a dot. Stacki substitutes it for each dot in a condition, so that `os.version` becomes a valid
+/// Python identifier.
 pub(super) const DOT_PLACEHOLDER: &str = "_DOT_";
 
 /// Releases of Stacki that evaluate conditions differently.

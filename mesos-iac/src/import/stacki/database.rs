@@ -245,8 +245,8 @@ impl Database {
         }
     }
 
-    /// Sets a default, a secret or a placeholder as the value of an attribute that no table sets. An attribute that a
-    /// condition uses gets no placeholder; instead, a TODO asks the user to set the attribute.
+    /// Supplies a value for an attribute that no table sets. The value is a default, a secret or a placeholder. If a
+    /// condition uses the attribute, adds a TODO for the user instead of a placeholder.
     fn assume_value(&mut self, name: &str, usage: AttributeUsage, program: &mut Program) {
         let is_address = ["_ip", ".ip", "addr", "address"]
             .iter()
@@ -331,7 +331,8 @@ impl Database {
         )
     }
 
-    /// Returns the source code of the two arguments of `.set(KEY, VALUE)` for each attribute that is set on `target`.
+    /// Generates the arguments for `.set(KEY, VALUE)` calls. Returns one pair for each attribute that is set on
+    /// `target`.
     fn generate_set_arguments(&self, target: &Target, program: &mut Program) -> Vec<[String; 2]> {
         let values = self
             .values

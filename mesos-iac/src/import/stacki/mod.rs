@@ -25,9 +25,10 @@ use resource::{Declaration, FileSpec, Preview, Spec, is_boolean, is_secret_file,
 use std::collections::{BTreeMap, BTreeSet};
 use xml::{Piece, entities, split_entities};
 
-/// Converts node files, host tables and attribute tables to a program. Each node file becomes a role of all hosts.
+/// Converts node files, host tables and attribute tables to a program. Each node file becomes a role that is assigned
+/// to all hosts.
 ///
-/// Without a `release`, the root element `<kickstart>` selects [`Release::Stacki4`], and `<stack:stack>` selects
+/// If `release` is `None`, the root element `<kickstart>` selects [`Release::Stacki4`], and `<stack:stack>` selects
 /// [`Release::Stacki5`].
 ///
 /// # Errors

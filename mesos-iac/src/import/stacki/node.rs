@@ -16,8 +16,8 @@ use std::ops::Range;
 const DESCRIPTION_ELEMENTS: [&str; 5] = ["description", "changelog", "copyright", "si_copyright", "rocks"];
 const CONDITIONAL_CODE_REASON: &str = "the surrounding shell code decides whether this part runs";
 
-/// XML attributes that restrict an element to certain hosts, in the order in which Stacki joins them into one
-/// condition.
+/// XML attributes that restrict an element to certain hosts. Stacki joins these attributes into one condition, in this
+/// order.
 const SELECTORS: [&str; 4] = ["arch", "os", "release", "cond"];
 
 /// Conditions of an XML element and of its ancestors, or the reason why the element cannot be converted.
@@ -121,8 +121,8 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    /// Returns the conditions that apply inside `element`: those of its parents (`outer`) and its own. Returns an error
-    /// if the element has an XML attribute that is neither in `known` nor in `SELECTORS`.
+    /// Adds the condition of `element` to `outer`, the conditions of its ancestors, and returns the combined list.
+    /// Returns an error if the element has an XML attribute that is neither in `known` nor in `SELECTORS`.
     fn enter_scope(&self, element: &Element, outer: &ScopeConditions, known: &[&str]) -> ScopeConditions {
         let mut conds = outer.clone()?;
         let is_known = |name: &str| known.contains(&name) || SELECTORS.contains(&name) || name.starts_with("xmlns");

@@ -160,8 +160,8 @@ pub(super) struct Declaration {
     pub(super) place: String,
     /// Conditions that must all be true for a host to get the resource.
     pub(super) conds: Vec<Cond>,
-    /// One list of conditions for each later declaration of the same resource. A later declaration overrides this
-    /// declaration on the hosts that meet all conditions in its list.
+    /// Conditions of the later declarations of the same resource, one list per declaration. This declaration is
+    /// overridden on a host that meets all conditions in any one list.
     pub(super) overridden_by: Vec<Vec<Cond>>,
     /// Reason why the resource is not converted.
     pub(super) problem: Option<String>,

@@ -63,8 +63,8 @@ fn strip_quotes_and_comments(line: &str) -> Option<String> {
     quote.is_none().then_some(code)
 }
 
-/// Parses a `chkconfig` or `systemctl` command that enables or disables services. Returns the service names, and `true`
-/// if the command enables them.
+/// Parses a `chkconfig` or `systemctl` command that enables or disables services. Returns the service names and a
+/// boolean: `true` for enabling, `false` for disabling.
 pub(super) fn parse_enable_command(line: &str) -> Option<(Vec<&str>, bool)> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let (program, arguments) = words.split_first()?;

@@ -345,8 +345,8 @@ impl Parser {
         self.require("]").map(|()| expr)
     }
 
-    /// Parses the start or end index of a slice. Returns Python's `None` if the index is omitted, which is the case if
-    /// the next token is one of `symbols`.
+    /// Parses the start or end index of a slice. If the next token is one of `symbols`, the index is omitted, and the
+    /// result is Python's `None`.
     fn parse_bound(&mut self, symbols: &[&str]) -> Result<Expr> {
         match self.peek(symbols) {
             Some(_) => Ok(Expr::Constant(Value::None)),

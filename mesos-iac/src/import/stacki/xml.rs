@@ -9,8 +9,8 @@ use std::ops::Range;
 const MAX_DEPTH: usize = 64;
 const HINT: &str = "correct the file; write `&amp;` for `&` and `&lt;` for `<`";
 
-/// Marker for a literal `&` in decoded text, where a plain `&` always starts an entity. The marker is NUL, which cannot
-/// occur in XML.
+/// Marker that replaces a literal ampersand in decoded text, so that every remaining `&` starts an entity. The marker
+/// is NUL, which cannot occur in XML.
 pub(super) const AMPERSAND: &str = "\0";
 
 #[derive(Debug, Clone, PartialEq, Eq)]

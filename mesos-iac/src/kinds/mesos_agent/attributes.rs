@@ -72,8 +72,8 @@ impl Attributes {
         Ok(())
     }
 
-    /// Returns the name and content of one file per attribute. The init scripts of the Mesos packages read these files
-    /// from a directory such as `/etc/mesos-slave/attributes`.
+    /// Converts each attribute to a file, and returns the names and contents of these files. The init scripts of the
+    /// Mesos packages read these files from a directory such as `/etc/mesos-slave/attributes`.
     ///
     /// # Errors
     /// [`check`](Self::check) fails, or a key contains `/` or starts with `.`. The init scripts would not find such a

@@ -1,6 +1,6 @@
-//! Types for the description of a Mesos agent: its attributes, resources, host name and port, in Mesos syntax. The
-//! agent sends this description to the masters when it registers. This module also determines whether the agent keeps
-//! its ID and its tasks when the description changes.
+//! Types that describe a Mesos agent in Mesos syntax. A description consists of the agent's attributes, resources, host
+//! name and port. The agent sends this description to the masters when it registers. This module also determines
+//! whether the agent keeps its ID and its tasks when the description changes.
 
 mod attributes;
 mod identity;

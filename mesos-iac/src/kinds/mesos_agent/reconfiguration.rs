@@ -193,10 +193,11 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
     changes
 }
 
-/// Resources that an agent detects if the definition does not configure them for any role.
+/// Resources that an agent detects automatically, unless the definition configures them for some Mesos role.
 const DETECTED_RESOURCES: [&str; 5] = ["cpus", "mem", "disk", "gpus", "ports"];
 
-/// Returns whether `new` includes everything in `old`, as a larger number or a set with additional items does.
+/// Returns whether `new` includes everything in `old`. For example, `new` may be a larger number, or a set with
+/// additional items.
 fn is_addition(old: Option<&Value>, new: Option<&Value>) -> bool {
     match (old, new) {
         (None, _) => true,

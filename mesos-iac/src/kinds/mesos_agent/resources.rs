@@ -380,8 +380,8 @@ impl Resources {
         Ok(())
     }
 
-    /// Returns the name and content of one file per resource. The init scripts of the Mesos packages read these files
-    /// from a directory such as `/etc/mesos-slave/resources`.
+    /// Converts each resource to a file, and returns the names and contents of these files. The init scripts of the
+    /// Mesos packages read these files from a directory such as `/etc/mesos-slave/resources`.
     ///
     /// # Errors
     /// [`check`](Self::check) fails, or a disk has a source, which requires JSON. It is also an error if a file name

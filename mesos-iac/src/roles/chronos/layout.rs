@@ -46,9 +46,9 @@ impl ChronosLayout {
         }
     }
 
-    /// Sets the path of the Chronos executable, which the generated Upstart job or systemd unit starts. Defaults to
-    /// `/usr/bin/chronos`, or to `bin/chronos` in the directory of the archive. Early packages install the executable
-    /// in `/usr/local/bin`.
+    /// Sets the path of the Chronos executable. The generated Upstart job or systemd unit starts this program. Defaults
+    /// to `/usr/bin/chronos`, or to `bin/chronos` in the directory of the archive. Early packages install the
+    /// executable in `/usr/local/bin`.
     pub fn program(mut self, path: impl Into<String>) -> Self {
         self.program = Some(path.into());
         self

@@ -190,9 +190,9 @@ impl Declares for Chronos {
     }
 }
 
-/// Renders the flags for the systemd unit. Returns the content of an environment file that contains the flag values,
-/// and command-line arguments that refer to the variables in that file. The values are kept out of the unit file,
-/// because some values are secret and every user can read unit files.
+/// Renders the flags for the systemd unit. Returns the content of an environment file, and a list of command-line
+/// arguments. The file defines a variable for each flag value, and the arguments refer to these variables. The values
+/// are kept out of the unit file, because some values are secret and every user can read unit files.
 ///
 /// # Errors
 /// Returns an error for each flag whose value is invalid in an environment file or on a command line.

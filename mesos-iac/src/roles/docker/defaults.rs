@@ -1,9 +1,10 @@
-//! Renders the daemon options for Docker before 1.12, which does not support `daemon.json`. These versions get
-//! command-line options from a variable in a file that the start script or systemd reads.
+//! Renders the daemon options for Docker before 1.12, which does not support `daemon.json`. For these versions, the
+//! options are stored in a variable in a file. The start script or systemd reads the file and passes the options on the
+//! command line.
 
 use serde_json::{Map, Value as Json};
 
-/// File from which a Docker package reads the daemon's options, with the name of the variable that holds them.
+/// Location of the daemon's options in a Docker package: a file, and the name of a variable in that file.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OptionsFile {
     pub(super) path: &'static str,
@@ -20,8 +21,8 @@ pub(super) const RED_HAT_OPTIONS_FILE: OptionsFile = OptionsFile {
     variable: "OPTIONS",
 };
 
-/// Options that can have several values, as pairs of the name in `daemon.json` and the name on the command line. In
-/// `daemon.json` the value is a list; on the command line the option is repeated.
+/// Options that can have several values. Each pair holds the option's name in `daemon.json` and its name on the command
+/// line. In `daemon.json` the value is a list; on the command line the option is repeated.
 const LIST_OPTIONS: [(&str, &str); 13] = [
     ("authorization-plugins", "authorization-plugin"),
     ("cluster-store-opts", "cluster-store-opt"),
@@ -44,7 +45,7 @@ const OBJECT_OPTIONS: [&str; 2] = ["cluster-store-opt", "log-opt"];
 /// Renders the file from which Docker before 1.12 gets its options: one line of the form `VARIABLE="OPTIONS"`.
 ///
 /// # Errors
-/// Returns a message that lists each option that cannot be written on a command line, with the reason.
+/// Some options cannot be written on a command line. The message lists each of them with the reason.
 pub(super) fn render(
     OptionsFile { path, variable }: OptionsFile,
     options: &Map<String, Json>,

@@ -129,7 +129,8 @@ impl Declares for Docker {
         if is_old && !(is_rpm && options.is_empty()) {
             if is_rpm {
                 self.require_red_hat_package(cx)?;
-                // Keep SELinux support enabled by default, as in the package's options file, which the role replaces.
+                // The role replaces the package's options file, which enables SELinux support. Keep that setting as the
+                // default.
                 options.entry("selinux-enabled").or_insert(Json::Bool(true));
             }
             let text = defaults::render(options_file, &options)

@@ -199,7 +199,7 @@ impl<P: Program> Flags<P> {
         check::validate_flags(P::KNOWN, &self.entries, version)
     }
 
-    /// Returns a problem for each flag that the program needs to start, but that is not set.
+    /// Returns a problem for each missing flag without which the program cannot start.
     #[must_use]
     pub fn missing(&self, version: Version) -> Problems {
         check::find_missing_flags(P::KNOWN, &self.entries, version)

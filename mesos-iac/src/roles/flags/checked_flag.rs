@@ -101,13 +101,13 @@ impl CheckedFlag {
         self.form
     }
 
-    /// Returns the location in the source that set the flag.
+    /// Returns the source location at which the flag was set.
     #[must_use]
     pub const fn at(&self) -> &Location {
         &self.location
     }
 
-    /// Returns how certain it is that the flag exists in the version that it was validated against.
+    /// Returns the kind of evidence that the flag exists in the target version of the program.
     #[must_use]
     pub const fn basis(&self) -> Basis {
         self.basis
@@ -184,8 +184,8 @@ impl CheckedFlag {
         Ok(Some(FlagFile { name, content }))
     }
 
-    /// Renders the flag as the environment variable `MESOS_NAME` or `MARATHON_NAME`. Returns `None` for a switch that
-    /// is set to `false` and has no negating flag, because such a switch is off by default.
+    /// Renders the flag as an environment variable: `MESOS_<NAME>` or `MARATHON_<NAME>`. Returns `None` for a switch
+    /// that is set to `false` and has no negating flag, because such a switch is off by default.
     ///
     /// # Errors
     /// The program reads no flags from its environment, or an environment file cannot express the value.

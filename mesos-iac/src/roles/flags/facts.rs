@@ -71,7 +71,7 @@ pub struct Facts {
 /// meaning in those versions.
 type SpecialItems = &'static [(&'static str, &'static str, ItemMeaning)];
 
-/// Meaning that an item of a list flag, such as `cgroups` in `--isolation`, has in a range of versions.
+/// Meaning of a list item in a range of versions. An example is the item `cgroups` of the flag `--isolation`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ItemMeaning {
     /// The item is valid.
@@ -139,7 +139,8 @@ impl Facts {
         self
     }
 
-    /// Sets the name of the flag that turns this switch off, and the first version with that flag.
+    /// Sets the name of the negating flag, which turns this switch off. `since` is the first version with the negating
+    /// flag.
     pub(super) const fn off(mut self, name: &'static str, since: &'static str) -> Self {
         self.off = Some(name);
         self.off_since = since;
@@ -312,8 +313,8 @@ impl Facts {
         .flatten()
     }
 
-    /// Returns the name that the flag has in `version`, and how certain it is that this version has the flag. Returns
-    /// `None` if the version lacks the flag.
+    /// Returns the flag's name in `version`, with a `Presence` that indicates how certain it is that the flag exists
+    /// there. Returns `None` if the version lacks the flag.
     pub(super) fn name_in(&self, version: Version, known: &[Version]) -> Option<(&'static str, Presence)> {
         let newest = self.spans.presence(version, known);
         let likely = match self.likely.presence(version, known) {
@@ -331,7 +332,8 @@ impl Facts {
     }
 }
 
-/// Returns the value that applies in `version`. Each entry pairs a first version with a value, in ascending order.
+/// Returns the value that applies in `version`. Each entry pairs a version with the value that applies from that
+/// version on. The entries are sorted by version.
 fn value_in_version<T: Copy>(entries: &[(&str, T)], version: Version) -> Option<T> {
     let applies = |(since, _): &&(&str, T)| since.parse::<Version>().is_ok_and(|since| since <= version);
     entries.iter().rev().find(applies).map(|(_, value)| *value)

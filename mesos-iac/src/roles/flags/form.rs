@@ -29,7 +29,7 @@ impl FormError {
         Self::new(format!("invalid {label} {text:?}: expected {expected}"))
     }
 
-    /// Adds a valid value that the error message suggests.
+    /// Sets the replacement value that the error message suggests.
     pub(super) fn suggest(mut self, value: impl Into<String>) -> Self {
         self.suggestion = Some(value.into());
         self
@@ -63,7 +63,7 @@ pub(super) fn check(facts: &Facts, dialect: Dialect, version: Version, text: &st
         )));
     }
     // If the value is `file://PATH`, Mesos reads the real value from that file, so check only that PATH is absolute.
-    // This does not apply to flags whose value is a path or a boolean.
+    // Path flags and boolean flags are exceptions: their values are validated as written.
     let from_file = dialect == Dialect::Mesos && text.starts_with("file://");
     if from_file && !matches!(facts.form, Form::Path | Form::Bool) {
         return match text.strip_prefix("file://").is_some_and(|path| path.starts_with('/')) {
@@ -231,8 +231,8 @@ fn check_list(facts: &Facts, version: Version, text: &str) -> Result<(), FormErr
         let mut known: Vec<&str> = facts.members.iter().copied().chain(added).collect();
         known.dedup();
         let close = find_closest_word(item, &known);
-        // An unknown item may be the name of a Mesos module. Assume so if the flag has built-in items with a slash
-        // (such as `cgroups/cpu`) and this item has no slash. Still reject an item that looks like a misspelled
+        // An unknown item may be the name of a Mesos module. Treat the item as a module name if it has no slash, while
+        // some built-in items of the flag do (such as `cgroups/cpu`). Still reject an item that looks like a misspelled
         // built-in item.
         let may_be_module = facts.members.iter().any(|member| member.contains('/')) && !item.contains('/');
         if !may_be_module || close.is_some() {
@@ -286,7 +286,7 @@ fn check_choice(facts: &Facts, version: Version, text: &str) -> Result<(), FormE
     }
 }
 
-/// Creates the error for a word outside a fixed set. Lists the known words only if there is no suggestion.
+/// Creates the error for a word that is not in `known`. Lists the known words only if there is no suggestion.
 fn unknown_word_error(item: &str, known: &[&str], suggestion: Option<String>) -> FormError {
     match suggestion {
         Some(suggestion) => FormError::new(format!("unknown value {item:?}")).suggest(suggestion),

@@ -1,4 +1,5 @@
-//! Typed flags of mesos-master, mesos-agent, Marathon and Chronos, validated against the version that reads them.
+//! Typed flags of mesos-master, mesos-agent, Marathon and Chronos. The flags are validated against the version of each
+//! program.
 //!
 //! [`master`], [`agent`], [`marathon`] and [`chronos`] contain a constant for each flag, with the type of its value.
 //! [`Flags`] collects values, and [`Flags::checked`] reports all errors before any host is changed. The resulting
@@ -41,7 +42,7 @@ pub use value::{FlagPath, FlagValue, Form, Json, List, Milliseconds, NameAndPass
 
 use program::Dialect;
 
-/// Returns the versions of the program `P` whose source code was read to build its flag table, in ascending order.
+/// Returns the versions that the flag table of program `P` is based on, in ascending order.
 pub(in crate::roles) fn releases<P: Program>() -> &'static [crate::roles::Version] {
     P::KNOWN.versions
 }

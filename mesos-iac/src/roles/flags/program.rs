@@ -33,7 +33,7 @@ pub struct Known {
     /// its environment.
     pub(super) prefix: Option<&'static str>,
     pub(super) flags: &'static [&'static Facts],
-    /// Versions whose source code the flag table is based on, in ascending order.
+    /// Versions that the flag table covers, in ascending order. The table was built from their source code.
     pub(super) versions: &'static [Version],
     pub(super) rules: Rules,
 }
@@ -126,8 +126,7 @@ const MESOS_VERSIONS: [Version; 65] = [
     v(1, 7, 2), v(1, 7, 3), v(1, 8, 0), v(1, 8, 1), v(1, 9, 0), v(1, 10, 0), v(1, 11, 0), v(1, 12, 0),
 ];
 
-/// Releases of Marathon whose source code the flag table is based on. The last commit, which was never released, counts
-/// as 1.12.0.
+/// Marathon releases that the flag table is based on. The last commit, which was never released, counts as 1.12.0.
 const MARATHON_VERSIONS: [Version; 8] = [
     v(0, 8, 2),
     v(0, 15, 3),

@@ -34,8 +34,8 @@ const TIME_UNITS: [(&str, u128); 8] = [
     ("weeks", 604_800_000_000_000),
 ];
 
-/// Common spellings of time units that Mesos rejects, each with the correct unit to suggest. For a number without a
-/// unit, the suggestion is seconds.
+/// Common misspellings of time units, each paired with the spelling that Mesos accepts. For a number without a unit,
+/// the suggestion is seconds.
 const TIME_UNIT_CORRECTIONS: [(&str, &str); 23] = [
     ("", "secs"),
     ("s", "secs"),

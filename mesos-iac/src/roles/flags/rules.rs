@@ -11,7 +11,7 @@ use crate::words::Location;
 pub(super) struct Rules {
     /// Reports combinations that the program rejects.
     pub(super) forbidden: fn(&Settings<'_>, &mut Problems),
-    /// Reports flags that the program needs to start, but that are not set.
+    /// Reports missing flags without which the program cannot start.
     pub(super) missing: fn(&Settings<'_>, &mut Problems),
 }
 

@@ -36,7 +36,7 @@ flags! {
     AUTHENTICATE_HTTP_READWRITE: bool = "authenticate_http_readwrite" in "1.0..", default("false");
     /// Mechanism for authenticating with the master.
     AUTHENTICATEE: String = "authenticatee" in "0.22..", default("crammd5");
-    /// Factor of the randomized exponential backoff between the agent's authentication attempts.
+    /// Backoff factor for authentication. The delay between attempts is random and grows exponentially.
     AUTHENTICATION_BACKOFF_FACTOR: MesosDuration = "authentication_backoff_factor" in "0.28.3..", default("1secs");
     /// Maximum timeout of an attempt to authenticate.
     AUTHENTICATION_TIMEOUT_MAX: MesosDuration = "authentication_timeout_max" in "1.4.3..1.5 1.5.2..1.6 1.6.2..",
@@ -54,7 +54,7 @@ flags! {
     DEFAULT_ROLE: RoleName = "default_role" in "0.19..", default("*");
     /// Fault domain of the agent: its region and zone. Must contain a `fault_domain`.
     DOMAIN: Json = "domain" in "1.4..";
-    /// Log file that the web interface shows when another program, such as syslog, writes the agent's log.
+    /// Log file to show in the web interface. Set this flag if another program, such as syslog, writes the agent's log.
     EXTERNAL_LOG_FILE: FlagPath = "external_log_file" in "0.22..";
     /// Rules that disable HTTP endpoints.
     FIREWALL_RULES: Json = "firewall_rules" in "0.23..";
@@ -104,7 +104,7 @@ flags! {
     RECOVER: Recover = "recover" in "0.19..", default("reconnect");
     /// Time that executors wait for the agent to come back before they stop themselves.
     RECOVERY_TIMEOUT: MesosDuration = "recovery_timeout" in "0.19..", default("15mins");
-    /// Factor of the randomized exponential backoff between the agent's attempts to register with the master.
+    /// Backoff factor for registering with the master. The delay between attempts is random and grows exponentially.
     REGISTRATION_BACKOFF_FACTOR: MesosDuration = "registration_backoff_factor" in "0.19..", default("1secs");
     /// Module that estimates how many resources can be oversubscribed.
     RESOURCE_ESTIMATOR: String = "resource_estimator" in "0.23..";
@@ -144,7 +144,7 @@ flags! {
     CGROUPS_ENABLE_CFS: bool = "cgroups_enable_cfs" in "0.19..", default("false"), linux();
     /// Directory where the cgroup hierarchies are mounted.
     CGROUPS_HIERARCHY: FlagPath = "cgroups_hierarchy" in "0.19..", default("/sys/fs/cgroup"), linux();
-    /// Limits memory and swap together instead of memory alone.
+    /// Applies the memory limit to the sum of memory and swap, instead of to memory alone.
     CGROUPS_LIMIT_SWAP: bool = "cgroups_limit_swap" in "0.20..", default("false"), linux();
     /// Primary handle of the `net_cls` cgroup: 16 bits, such as `0xAAAA`.
     CGROUPS_NET_CLS_PRIMARY_HANDLE: String = "cgroups_net_cls_primary_handle" in "0.28..", linux();

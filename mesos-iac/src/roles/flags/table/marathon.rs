@@ -14,8 +14,8 @@ flags! {
 
     // General flags
 
-    /// Selects which resources an app may use if it does not set `acceptedResourceRoles`: any, only unreserved or only
-    /// reserved resources.
+    /// Selects the resources for apps that do not set `acceptedResourceRoles`. Such apps may use all resources, only
+    /// unreserved resources, or only reserved resources.
     ACCEPTED_RESOURCE_ROLES_DEFAULT_BEHAVIOR: String = "accepted_resource_roles_default_behavior" in "1.10.26..",
         default("any"), choices(&[("1.10.26", &["any", "unreserved", "reserved"])]);
     /// Origins from which browsers may use the API; `*` allows all.
@@ -30,7 +30,7 @@ flags! {
     CHECKPOINT: bool = "checkpoint" in "0.8.2..", off("disable_checkpoint", "0.15.3"), default("true");
     /// Time before Mesos offers declined resources again.
     DECLINE_OFFER_DURATION: Milliseconds = "decline_offer_duration" in "0.15.3..", default("120000");
-    /// Roles whose resources are used for apps that do not set `acceptedResourceRoles`.
+    /// Mesos roles to use for apps that do not set `acceptedResourceRoles`.
     DEFAULT_ACCEPTED_RESOURCE_ROLES: List = "default_accepted_resource_roles" in "0.15.3..", deprecated("1.10.26");
     /// Default container network for apps that do not specify a network.
     DEFAULT_NETWORK_NAME: String = "default_network_name" in "1.4.13..";
@@ -51,7 +51,7 @@ flags! {
     FAILOVER_TIMEOUT: Seconds = "failover_timeout" in "0.8.2..", default("604800");
     /// Name under which Marathon registers with Mesos.
     FRAMEWORK_NAME: String = "framework_name" in "0.8.2..", default("marathon");
-    /// Policy for placing apps that need no GPU on agents with GPUs.
+    /// Policy that decides whether agents with GPUs may run apps that need no GPU.
     GPU_SCHEDULING_BEHAVIOR: String = "gpu_scheduling_behavior" in "1.5.15..",
         defaults(&[("1.5.15", Some("undefined")), ("1.8.244", Some("restricted"))]),
         choices(&[("1.5.15", &["undefined", "restricted", "unrestricted"]), ("1.8.244", &["restricted",
@@ -85,7 +85,7 @@ flags! {
     LOCAL_PORT_MIN: u16 = "local_port_min" in "0.8.2..", default("10000");
     /// Minimum level of log messages.
     LOGGING_LEVEL: String = "logging_level" in "0.8.2..", deprecated("1.5.15");
-    /// Declines offers of agents with a maintenance window.
+    /// Declines resource offers from agents that have a maintenance window.
     MAINTENANCE_MODE: bool = "maintenance_mode" in "1.8.244..", off("disable_maintenance_mode", "1.8.244"),
         default("true");
     /// Time limit for operations of the state store.
