@@ -1,12 +1,12 @@
-//! Output and exit codes of `import` in the program `mesos-iac`.
+//! Tests the output and exit codes of `mesos-iac import`.
 #![cfg(test)]
 
 use std::process::Command;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/imported");
 
-/// Returns the exit code, standard output and standard error.
-fn import(directory: &str, arguments: &str) -> (i32, String, String) {
+/// Runs `mesos-iac import`, and returns its exit code, standard output and standard error.
+fn run_import(directory: &str, arguments: &str) -> (i32, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_mesos-iac"));
     command.arg("import").args(arguments.split(' ')).env_clear();
     let output = command.current_dir(format!("{FILES}/{directory}")).output().unwrap();
@@ -15,14 +15,14 @@ fn import(directory: &str, arguments: &str) -> (i32, String, String) {
 }
 
 #[test]
-fn exit_code_shows_whether_anything_is_left_over() {
+fn exit_code_shows_whether_import_is_complete() {
     for (directory, arguments, program, code) in [
         ("ansible", "ansible hosts", "mesos", 0),
         ("marathon", "marathon www.json", "www", 0),
         ("stacki", "stacki extend-base.xml hosts.csv attributes.csv", "mesos", 3),
         ("bde", "bde spec.json map manifest mesos.repo", "masters", 3),
     ] {
-        let (status, stdout, stderr) = import(directory, arguments);
+        let (status, stdout, stderr) = run_import(directory, arguments);
         assert_eq!(status, code, "{stderr}");
         assert_eq!(
             stdout,
@@ -34,7 +34,7 @@ fn exit_code_shows_whether_anything_is_left_over() {
 
 #[test]
 fn json_output_lists_all_items() {
-    let (_, stdout, _) = import("marathon", "marathon www.json --format json");
+    let (_, stdout, _) = run_import("marathon", "marathon www.json --format json");
     let json: serde_json::Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!(json["items"].as_array().unwrap().len(), 7);
     assert_eq!(json["items"][0]["outcome"], "carried");
@@ -51,7 +51,7 @@ fn invalid_input_prints_no_program() {
         ("marathon ansible/hosts", "ansible/hosts:1: invalid JSON in column 2"),
         ("marathon x.json --credentials-from anna:hunter2", "only with a URL"),
     ] {
-        let (status, stdout, stderr) = import(".", arguments);
+        let (status, stdout, stderr) = run_import(".", arguments);
         assert_eq!((status, stdout.as_str()), (1, ""), "{arguments}");
         assert!(stderr.contains(message) && !stderr.contains("hunter2"), "{stderr}");
     }

@@ -28,7 +28,8 @@ use std::time::{Duration, Instant};
 /// HAProxy versions to test: each version that needs a different configuration, plus a few versions in between.
 const VERSIONS: [&str; 8] = ["1.4", "1.5", "1.6", "1.7", "1.8", "2.0", "2.6", "3.0"];
 
-/// Test cases, each with a description, Marathon's task list as text, and the apps with their labels as JSON.
+/// Test cases. Each case has three parts: a description, Marathon's task list (text), and the apps with their labels
+/// (JSON).
 const TASK_LIST_CASES: [(&str, &str, &str); 5] = [
     ("nothing", "", "[]"),
     (
@@ -56,7 +57,7 @@ const TASK_LIST_CASES: [(&str, &str, &str); 5] = [
     ),
 ];
 
-fn config(routing: Routing, version: &str) -> BridgeConfig {
+fn bridge_config(routing: Routing, version: &str) -> BridgeConfig {
     BridgeConfig {
         format: BRIDGE_FORMAT,
         marathons: vec!["10.0.0.1:8080".parse().unwrap()],
@@ -134,7 +135,7 @@ fn haproxy_accepts_generated_configurations() {
         ),
     ] {
         std::fs::write(&main_config, configuration_text(role)).unwrap();
-        // Also test with an empty configuration directory, as HAProxy finds it before the bridge's first run.
+        // Also test with an empty configuration directory, because the directory is empty until the bridge's first run.
         let empty = directory.path().join("empty");
         std::fs::create_dir_all(&empty).unwrap();
         assert_accepted(description, &[&main_config]);
@@ -145,7 +146,8 @@ fn haproxy_accepts_generated_configurations() {
         let (names, _) = parse_labels(&format!("{{\"apps\":{apps}}}")).unwrap();
         for routing in routing_modes() {
             for version in VERSIONS {
-                let file = render_without_foreign_ports(&config(routing.clone(), version), &parse_tasks(tasks), &names);
+                let file =
+                    render_without_foreign_ports(&bridge_config(routing.clone(), version), &parse_tasks(tasks), &names);
                 std::fs::write(&served, &file.text).unwrap();
                 assert_accepted(
                     &format!("{description}, {routing:?}, {version}:\n{}", file.text),
@@ -263,7 +265,7 @@ fn dead_task_fails_over_to_a_live_one() {
     let file = directory.path().join("marathon.cfg");
     let config = BridgeConfig {
         bind: "127.0.0.1".parse().unwrap(),
-        ..config(Routing::Ports { lowest: 1 }, "2.6")
+        ..bridge_config(Routing::Ports { lowest: 1 }, "2.6")
     };
     std::fs::write(
         &file,
@@ -306,8 +308,11 @@ fn ten_thousand_tasks_are_rendered_quickly() {
     }
     for routing in routing_modes() {
         let began = Instant::now();
-        let file =
-            render_without_foreign_ports(&config(routing.clone(), "2.6"), &parse_tasks(&text), &HostNames::new());
+        let file = render_without_foreign_ports(
+            &bridge_config(routing.clone(), "2.6"),
+            &parse_tasks(&text),
+            &HostNames::new(),
+        );
         let took = began.elapsed();
         assert_eq!((file.services, file.servers), (1000, 10_000));
         // The limit is generous enough for a slow machine, but still catches a quadratic algorithm.

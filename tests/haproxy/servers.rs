@@ -23,7 +23,7 @@ impl Declares for OneServer {
     }
 }
 
-fn build(server: HaProxyServerBuilder) -> Result<HaProxyServer, String> {
+fn build_server(server: HaProxyServerBuilder) -> Result<HaProxyServer, String> {
     let cluster = Cluster::new("x")
         .hosts(host("a").role(OneServer(server)))
         .build()
@@ -75,7 +75,7 @@ impl Balancer {
 
 /// Checks the resource and applies it if needed. Returns whether it needed a change.
 fn apply(server: HaProxyServerBuilder) -> Result<bool, String> {
-    let server = build(server)?;
+    let server = build_server(server)?;
     let system = FakeSystem::new()
         .with_real_http()
         .with_file(&AbsPath::new("/notes").unwrap(), "not a state file\n");

@@ -1,5 +1,5 @@
-//! A cluster program with an inventory. Its extra subcommand `dump INVENTORY [PLAYBOOK_DIRECTORY]` prints an inventory,
-//! which `compare.py` compares with Ansible's output.
+//! A cluster program with an inventory. Its extra subcommand `dump INVENTORY [PLAYBOOK_DIRECTORY]` prints an inventory.
+//! The script `compare.py` compares this output with Ansible's.
 
 mod listing;
 

@@ -13,8 +13,8 @@ use std::time::Duration;
 struct Case {
     what: &'static str,
     after: &'static str,
-    /// Function that declares the two resources. It declares the dependent resource first, so that the order is correct
-    /// only if the automatic dependency works.
+    /// Function that declares the two resources in the wrong order: the dependent resource comes first. Only the
+    /// automatic dependency can then correct the order.
     declare: fn(&mut Cx<'_>),
     dependent: &'static str,
     dependency: &'static str,
@@ -304,7 +304,7 @@ fn automatic_edges_match_documented_table() {
 }
 
 #[test]
-fn created_file_follows_command_that_names_it() {
+fn file_is_ordered_after_command_that_creates_it() {
     let compiled = compile(|cx| {
         cx.add(file("/etc/ssl/x.pem").mode(0o600));
         cx.add(

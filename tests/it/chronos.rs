@@ -206,8 +206,8 @@ fn deploy_creates_and_updates_jobs() {
         "{outcomes:?}"
     );
     assert_eq!(chronos.take_write_requests(), [""; 0]);
-    // An update must preserve both the start time that Chronos has advanced and the properties that the definition does
-    // not set.
+    // An update must keep the start time that Chronos moved forward. The update must also keep properties that the
+    // definition does not set.
     let mut edited = nightly_jobs();
     edited[1] = edited[1].clone().mem(512).env("MODE", "half");
     let outcomes = deploy(addr, &edited);

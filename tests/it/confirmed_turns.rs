@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 
 /// Script that replaces `ssh`. It forwards an agent's connection to a local port, and treats any other call as a
-/// connection test. Each connection test appends the hosts with a pending revert to the file `armed`. The first
+/// connection test. Each connection test logs to the file `armed` which hosts have a pending revert. The first
 /// connection test of each host also copies the state directories of all app hosts to `at-HOST`. On the host
 /// `$LOCKED_OUT`, the connection test fails until the role `cache` has changed that host.
 const FAKE_SSH: &str = r#"#!/bin/bash -e
@@ -35,7 +35,8 @@ cat <&3 &
 exec cat >&3
 "#;
 
-/// Fake machine on which healthy services run an old release of the app. The field is the path of its state directory.
+/// Fake machine whose services are healthy and which runs an old release of the app. The field is the path of the
+/// machine's state directory.
 struct FakeMachine(PathBuf);
 
 impl Machinery for FakeMachine {
@@ -110,8 +111,8 @@ fn apply(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> ProgramOutput
     })
 }
 
-/// Returns the paths that a revert would restore on a host and the services that it would restart, or `None` if no
-/// revert is pending.
+/// Describes a host's pending revert: the paths to restore and the services to restart. Returns `None` if no revert is
+/// pending.
 fn pending_revert(lab: &Lab, host: &str) -> Option<String> {
     let log = UndoLog::of(&lab.path(host));
     log.armed().unwrap()?;
@@ -206,7 +207,7 @@ fn untested_changes_stay_revertible_after_a_turn() {
         pending_revert(&lab, "at-app-4/app-1").unwrap(),
         "/etc/certificate /etc/sshd_config /etc/sshd_config.d /etc/sshd_config.d/old service[ssh]"
     );
-    // A revert would remove the certificate that the app has already read, so the ledger that the revert restores must
+    // The app has already read the certificate, but a revert would remove that file. The restored ledger must therefore
     // contain a pending restart of the app.
     let restored = UndoLog::of(&lab.path("at-app-4/app-1")).ledger().unwrap();
     let pending: Vec<String> = restored.owed.keys().map(ToString::to_string).collect();
@@ -214,7 +215,7 @@ fn untested_changes_stay_revertible_after_a_turn() {
 }
 
 #[test]
-fn host_stays_unconfirmed_after_one_failed_test() {
+fn host_stays_unconfirmed_after_failed_ssh_test() {
     let lab = Lab::new("coordinated");
     let options = [
         "--confirm=5s",

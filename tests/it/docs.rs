@@ -14,7 +14,7 @@ use syn::{
     Visibility,
 };
 
-const UPDATE: &str = "INSTA_UPDATE=always cargo test --test it docs::";
+const UPDATE_COMMAND: &str = "INSTA_UPDATE=always cargo test --test it docs::";
 
 #[test]
 fn resources_page_is_current() {
@@ -29,7 +29,7 @@ fn lints_page_is_current() {
 /// Compares a page with its generated text. With `INSTA_UPDATE=always`, writes the page instead.
 fn assert_current(name: &str, generated: &str) {
     let path = repository().join("docs").join(name);
-    if is_update() {
+    if should_update_pages() {
         fs::write(path, generated).unwrap();
         return;
     }
@@ -41,12 +41,12 @@ fn assert_current(name: &str, generated: &str) {
     let first = equal.count();
     assert!(
         current == generated,
-        "docs/{name} is outdated from line {}; update it with `{UPDATE}`",
+        "docs/{name} is outdated from line {}; update it with `{UPDATE_COMMAND}`",
         first + 1
     );
 }
 
-fn is_update() -> bool {
+fn should_update_pages() -> bool {
     std::env::var("INSTA_UPDATE").is_ok_and(|update| update == "always")
 }
 
@@ -85,7 +85,8 @@ const PARTLY_TESTED_KINDS: [(&str, &str); 6] = [
     ("volume_group", "real tools on loop devices, without activation"),
 ];
 
-/// Resource kinds that only areas marked `.on_request()` apply to a host. CI does not run those areas.
+/// Resource kinds that CI does not test on a host. They are used only in testbed areas marked `.on_request()`, which CI
+/// skips.
 const KINDS_TESTED_OUTSIDE_CI: [&str; 12] = [
     "firewalld_default_zone",
     "firewalld_rule",
@@ -137,9 +138,10 @@ struct Kind {
 }
 
 fn resources_page() -> String {
-    let kinds = kinds();
+    let kinds = read_kinds();
     let mut page = String::from(RESOURCES_INTRODUCTION);
-    // Workloads are benchmarks. They do not verify the state of a host, so they prove nothing about a kind.
+    // Skip the files `*_workload.rs`. They are benchmarks that do not verify the state of a host, so they do not count
+    // as tests of a resource kind.
     let files = HOST_DEFINITIONS
         .iter()
         .flat_map(|directory| rust_files(&repository().join(directory)))
@@ -171,19 +173,19 @@ fn resources_page() -> String {
 
 /// Reads the documentation of all resource kinds from their source files. Panics if a kind has no summary or no
 /// example.
-fn kinds() -> Vec<Kind> {
+fn read_kinds() -> Vec<Kind> {
     let directory = repository().join(KINDS);
     let shared_methods = shared_methods(&directory);
     let mut kinds = Vec::new();
     let mut missing = Vec::new();
     for (module, name) in exported_functions(&directory) {
-        let source = parse(&directory.join(format!("{module}.rs")));
-        let function = function(&source, &name).unwrap();
+        let source = parse_rust_file(&directory.join(format!("{module}.rs")));
+        let function = find_function(&source, &name).unwrap();
         let doc = doc(&function.attrs);
         let kind = Kind {
             summary: first_sentence(&doc),
-            example: example(&doc),
-            methods: methods(&source, &returned_type(function), &shared_methods),
+            example: first_example(&doc),
+            methods: builder_methods(&source, &returned_type(function), &shared_methods),
             name,
         };
         if !kind.summary.starts_with("Ensures that ") {
@@ -207,7 +209,7 @@ fn kinds() -> Vec<Kind> {
     kinds
 }
 
-fn parse(path: &Path) -> syn::File {
+fn parse_rust_file(path: &Path) -> syn::File {
     let text = fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     syn::parse_file(&text).unwrap()
 }
@@ -215,7 +217,7 @@ fn parse(path: &Path) -> syn::File {
 /// Returns the functions that `mod.rs` exports, each with its module.
 fn exported_functions(directory: &Path) -> Vec<(String, String)> {
     let mut functions = Vec::new();
-    for item in parse(&directory.join("mod.rs")).items {
+    for item in parse_rust_file(&directory.join("mod.rs")).items {
         if let Item::Use(item) = item
             && matches!(item.vis, Visibility::Public(_))
             && let UseTree::Path(path) = item.tree
@@ -242,7 +244,7 @@ fn collect_names(tree: &UseTree, names: &mut Vec<String>) {
     }
 }
 
-fn function<'s>(source: &'s syn::File, name: &str) -> Option<&'s ItemFn> {
+fn find_function<'s>(source: &'s syn::File, name: &str) -> Option<&'s ItemFn> {
     source.items.iter().find_map(|item| match item {
         Item::Fn(function) if function.sig.ident == name => Some(function),
         _ => None,
@@ -264,7 +266,11 @@ fn returned_type(function: &ItemFn) -> String {
 }
 
 /// Returns the public methods of a builder, including those that come from a macro.
-fn methods(source: &syn::File, builder: &str, shared: &BTreeMap<String, Vec<ImplItem>>) -> Vec<(String, String)> {
+fn builder_methods(
+    source: &syn::File,
+    builder: &str,
+    shared: &BTreeMap<String, Vec<ImplItem>>,
+) -> Vec<(String, String)> {
     let mut methods = Vec::new();
     for item in &source.items {
         if let Item::Impl(block) = item
@@ -275,11 +281,11 @@ fn methods(source: &syn::File, builder: &str, shared: &BTreeMap<String, Vec<Impl
                 match item {
                     ImplItem::Macro(call) => {
                         match call.mac.path.get_ident().and_then(|name| shared.get(&name.to_string())) {
-                            Some(items) => methods.extend(items.iter().filter_map(method)),
-                            None => methods.push(call.mac.parse_body_with(method_of_macro).unwrap()),
+                            Some(items) => methods.extend(items.iter().filter_map(describe_method)),
+                            None => methods.push(call.mac.parse_body_with(parse_method_macro).unwrap()),
                         }
                     }
-                    item => methods.extend(method(item)),
+                    item => methods.extend(describe_method(item)),
                 }
             }
         }
@@ -287,19 +293,19 @@ fn methods(source: &syn::File, builder: &str, shared: &BTreeMap<String, Vec<Impl
     methods
 }
 
-fn method(item: &ImplItem) -> Option<(String, String)> {
+fn describe_method(item: &ImplItem) -> Option<(String, String)> {
     let ImplItem::Fn(method) = item else { return None };
     if !matches!(method.vis, Visibility::Public(_)) {
         return None;
     }
-    let arguments: Vec<String> = method.sig.inputs.iter().filter_map(argument).collect();
+    let arguments: Vec<String> = method.sig.inputs.iter().filter_map(argument_name).collect();
     let call = format!(".{}({})", method.sig.ident, arguments.join(", "));
     Some((call, first_sentence(&doc(&method.attrs)).replace('|', "\\|")))
 }
 
 /// Parses a macro call that generates a one-argument method. The call contains a doc comment, the method name and
 /// further comma-separated arguments.
-fn method_of_macro(input: ParseStream<'_>) -> syn::Result<(String, String)> {
+fn parse_method_macro(input: ParseStream<'_>) -> syn::Result<(String, String)> {
     let attributes = input.call(Attribute::parse_outer)?;
     let name: Ident = input.parse()?;
     while input.parse::<Option<Token![,]>>()?.is_some() {
@@ -311,7 +317,7 @@ fn method_of_macro(input: ParseStream<'_>) -> syn::Result<(String, String)> {
     ))
 }
 
-fn argument(argument: &FnArg) -> Option<String> {
+fn argument_name(argument: &FnArg) -> Option<String> {
     match argument {
         FnArg::Typed(typed) => match &*typed.pat {
             Pat::Ident(name) => Some(name.ident.to_string()),
@@ -321,10 +327,11 @@ fn argument(argument: &FnArg) -> Option<String> {
     }
 }
 
-/// Returns the macros of `builder.rs`, `sql.rs` and `tool.rs` that add methods to builders, each with its methods.
+/// Returns the builder methods that each shared macro generates, keyed by the macro's name. The macros are defined in
+/// `builder.rs`, `sql.rs` and `tool.rs`.
 fn shared_methods(directory: &Path) -> BTreeMap<String, Vec<ImplItem>> {
     let mut macros = BTreeMap::new();
-    let files = ["builder.rs", "sql.rs", "tool.rs"].map(|file| parse(&directory.join(file)));
+    let files = ["builder.rs", "sql.rs", "tool.rs"].map(|file| parse_rust_file(&directory.join(file)));
     for item in files.into_iter().flat_map(|file| file.items) {
         if let Item::Macro(item) = item
             && let Some(name) = item.ident.filter(|name| name != "impl_declare")
@@ -359,7 +366,7 @@ fn doc(attributes: &[Attribute]) -> String {
     doc
 }
 
-/// Returns the first sentence of the first paragraph, with links of rustdoc as plain text.
+/// Returns the first sentence of a doc comment. Converts rustdoc links to plain text.
 fn first_sentence(doc: &str) -> String {
     let paragraph: Vec<&str> = doc.lines().take_while(|line| !line.is_empty()).collect();
     let text = without_links(&paragraph.join(" "));
@@ -371,7 +378,7 @@ fn first_sentence(doc: &str) -> String {
     end.map_or(text.as_str(), |(at, _)| &text[..=at]).to_owned()
 }
 
-/// Replaces the links of rustdoc, `[text](path)` and `[`text`]`, by their text.
+/// Replaces each rustdoc link, `[text](path)` or `[`text`]`, with its text.
 fn without_links(text: &str) -> String {
     let mut plain = String::new();
     let mut rest = text;
@@ -416,7 +423,7 @@ fn closing_parenthesis(text: &str) -> Option<usize> {
 }
 
 /// Returns the first example without its hidden lines, or an empty string if the comment has no example.
-fn example(doc: &str) -> String {
+fn first_example(doc: &str) -> String {
     let from_example = doc.lines().skip_while(|line| !line.starts_with("```")).skip(1);
     let example = from_example.take_while(|line| !line.starts_with("```"));
     let shown = example.filter(|line| *line != "#" && !line.starts_with("# "));
@@ -455,9 +462,9 @@ If a finding is intended, [allow the lint](definitions.md#allow-a-lint) with a r
 errors. You can also [write your own lint](custom-kinds.md#write-your-own-lint).
 ";
 
-/// Lint groups with their source files. A lint from any other file belongs to the group Mesos if the role library
-/// defines the lint, and otherwise to the group General.
-const GROUPS: [(&str, &[&str]); 6] = [
+/// Lint groups with their source files. Other lints of the role library belong to the group "Mesos". All remaining
+/// lints belong to the group "General".
+const LINT_GROUPS: [(&str, &[&str]); 6] = [
     ("General", &[]),
     ("ZooKeeper", &["ensembles", "zk_addresses", "zookeeper"]),
     ("Mesos", &[]),
@@ -467,7 +474,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
 ];
 
 fn lints_page() -> String {
-    let groups = groups();
+    let groups = lints_by_group();
     let mut page = String::from(LINTS_INTRODUCTION);
     for (group, lints) in &groups {
         write!(page, "\n## {group}\n\n| lint | level | summary |\n|---|---|---|\n").unwrap();
@@ -484,10 +491,10 @@ fn lints_page() -> String {
     page
 }
 
-fn groups() -> Vec<(&'static str, Vec<&'static Lint>)> {
+fn lints_by_group() -> Vec<(&'static str, Vec<&'static Lint>)> {
     let mut sources = Vec::new();
     read_sources(&repository().join("mesos-iac"), &mut sources);
-    let mut groups = GROUPS.map(|(group, _)| (group, Vec::new()));
+    let mut groups = LINT_GROUPS.map(|(group, _)| (group, Vec::new()));
     for lint in lint::all() {
         assert!(
             !lint.summary.is_empty() && !lint.page.trim().is_empty(),
@@ -500,15 +507,15 @@ fn groups() -> Vec<(&'static str, Vec<&'static Lint>)> {
             .find(|(_, text)| definitions.iter().any(|definition| text.contains(definition)));
         // Skip lints whose source file is not in this library. They come from crates that only the tests link.
         if let Some((path, _)) = defined {
-            groups[group_of(path)].1.push(lint);
+            groups[lint_group_index(path)].1.push(lint);
         }
     }
     groups.into()
 }
 
-fn group_of(source: &Path) -> usize {
+fn lint_group_index(source: &Path) -> usize {
     let stem = source.file_stem().unwrap().to_str().unwrap();
-    let listed = GROUPS.iter().position(|(_, files)| files.contains(&stem));
+    let listed = LINT_GROUPS.iter().position(|(_, files)| files.contains(&stem));
     let is_in_role_library = source.components().any(|part| part.as_os_str() == "roles");
     listed.unwrap_or(if is_in_role_library { 2 } else { 0 })
 }
@@ -584,11 +591,15 @@ fn anchors(page: &str) -> BTreeSet<String> {
 /// quotes.
 #[test]
 fn quoted_output_is_current() {
-    const START: &str = "```text\n$ my-cluster ";
+    const QUOTE_START: &str = "```text\n$ my-cluster ";
     let lab = Lab::new("stacki_mesos");
     for (path, text) in pages() {
         let mut updated = text.clone();
-        for quote in text.split(START).skip(1).filter_map(|rest| rest.split("```").next()) {
+        for quote in text
+            .split(QUOTE_START)
+            .skip(1)
+            .filter_map(|rest| rest.split("```").next())
+        {
             let (command, _) = quote.split_once('\n').unwrap();
             let arguments: Vec<&str> = command.split(' ').map(|word| word.trim_matches('\'')).collect();
             let output = lab.run(&arguments).expect(0).stdout;
@@ -596,8 +607,8 @@ fn quoted_output_is_current() {
         }
         if updated != text {
             assert!(
-                is_update(),
-                "{}: outdated output; update it with `{UPDATE}`",
+                should_update_pages(),
+                "{}: outdated output; update it with `{UPDATE_COMMAND}`",
                 path.display()
             );
             fs::write(path, updated).unwrap();

@@ -150,8 +150,8 @@ fn restart_replaces_reload_in_any_order() {
     }
 }
 
-/// Applies the catalog, but allows only the changes in the plan `bounds`. Returns the outcomes of the refreshes, and
-/// the number of refreshes that remain pending.
+/// Applies the catalog, but allows only the changes that the saved plan `bounds` contains. Returns the outcomes of the
+/// refreshes, and the number of refreshes that remain pending.
 fn run_within_plan(
     bounds: &Plan,
     catalog: &Catalog,
@@ -299,8 +299,8 @@ static CHECK_BARRIER: Rendezvous = Rendezvous::new();
 static DRAFT_BARRIER: Rendezvous = Rendezvous::new();
 static APPLY_BARRIER: Rendezvous = Rendezvous::new();
 
-/// Resource that creates a file. Its methods `check`, `draft` and `apply` each block until another resource calls the
-/// same method, so they succeed only if resources are processed in parallel.
+/// Resource that creates a file. Each of its methods `check`, `draft` and `apply` blocks until the same method is
+/// called on another resource. The methods therefore succeed only if resources are processed in parallel.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.parallel", key = name)]
 struct ParallelFile {

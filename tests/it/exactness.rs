@@ -87,7 +87,7 @@ impl Rerun for Watcher {}
 #[role(name = "exactness-paths")]
 struct TestPaths(Vec<TestPath>);
 
-fn path(number: usize, test_path: &TestPath) -> String {
+fn absolute_path(number: usize, test_path: &TestPath) -> String {
     // `/srv/0` exists before the run, the catalog creates `/srv/1`, and `/srv/2` never exists.
     format!("/srv/{}/{number}", test_path.parent)
 }
@@ -98,7 +98,7 @@ impl Declares for TestPaths {
         cx.add(directory("/srv/1"));
         let octal = |mode: u8| format!("{:04o}", MODES[usize::from(mode)]);
         for (number, test_path) in self.0.iter().enumerate() {
-            let path = path(number, test_path);
+            let path = absolute_path(number, test_path);
             let watcher = |name: String| Watcher { name };
             macro_rules! add {
                 ($declared:expr) => {{
@@ -137,7 +137,7 @@ fn create_existing_paths(root: &Path, paths: &[TestPath]) {
         std::fs::create_dir(root.join(directory)).unwrap();
     }
     for (number, test_path) in paths.iter().enumerate().filter(|(_, test_path)| test_path.parent == 0) {
-        let path = root.join(path(number, test_path).trim_start_matches('/'));
+        let path = root.join(absolute_path(number, test_path).trim_start_matches('/'));
         let chmod = |mode: &Option<u8>| {
             if let Some(mode) = mode {
                 let mode = MODES[usize::from(*mode)];

@@ -149,8 +149,8 @@ fn examples_are_short_and_documented() {
     }
 }
 
-/// Reproduces the upgrade that the published setup describes. Changing only the release setting must also update the
-/// paths of the programs that the new release installs elsewhere.
+/// Reproduces the upgrade that the published setup describes. The new release installs its programs in another
+/// directory. Changing the release setting alone must update these paths.
 #[test]
 fn storage_profiles_upgrade_with_one_setting() {
     let changes = |init, host: &str| {
@@ -234,7 +234,7 @@ fn templates_of_examples_render() {
 }
 
 #[test]
-fn examples_are_all_tested() {
+fn every_example_is_tested() {
     let this = std::fs::read_to_string(repository().join("tests/it/examples.rs")).unwrap();
     for entry in std::fs::read_dir(repository().join("examples")).unwrap() {
         let path = entry.unwrap().path();

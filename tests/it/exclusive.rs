@@ -14,9 +14,9 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-/// Declares the flag directory of a Mesos master as exclusive. Also declares the files and the command that create its
-/// entries. The directory keeps unmanaged `*.local` files.
-fn flags(cx: &mut Cx<'_>) {
+/// Declares the flag directory of a Mesos master as exclusive, but keeps unmanaged `*.local` files. Also declares the
+/// files in that directory, and a command that creates an entry there.
+fn declare_flag_directory(cx: &mut Cx<'_>) {
     let directory = cx.add(directory("/etc/mesos-master").exclusive().keeping(["*.local"]));
     let quorum = cx.add(file("/etc/mesos-master/quorum").content("2\n"));
     cx.add(command(["make-ip"]).name("ip").creates("/etc/mesos-master/ip"));
@@ -99,7 +99,7 @@ fn changed_resources(events: &[Event]) -> Vec<(String, Diff)> {
 
 #[test]
 fn catalog_lists_owned_entries() {
-    let flags = catalog(flags);
+    let flags = catalog(declare_flag_directory);
     let json = flags.to_canonical_json().unwrap();
     let owned = r#""exclusive":{"keeping":["*.local"],"owned":["attributes","gone","ip","quorum"]}"#;
     assert!(json.contains(owned), "{json}");
@@ -115,7 +115,7 @@ fn catalog_lists_owned_entries() {
 
 #[test]
 fn unowned_entries_are_planned_and_removed() {
-    let (catalog, system) = (catalog(flags), host_with_unowned_entries());
+    let (catalog, system) = (catalog(declare_flag_directory), host_with_unowned_entries());
     let Planned::WouldChange(diff) = plan_flag_directory(&catalog, &system) else {
         panic!("{:?}", plan_flag_directory(&catalog, &system));
     };
@@ -148,7 +148,7 @@ fn unowned_entries_are_planned_and_removed() {
 
 #[test]
 fn entry_created_after_the_check_is_kept() {
-    let (catalog, system) = (catalog(flags), host_with_unowned_entries());
+    let (catalog, system) = (catalog(declare_flag_directory), host_with_unowned_entries());
     let directory: &Directory = catalog.get("/etc/mesos-master").unwrap();
     let Check::Change(diff) = directory.check(&system).unwrap() else {
         panic!("the check found no entries");
@@ -165,7 +165,7 @@ fn entry_created_after_the_check_is_kept() {
 #[test]
 fn unconfirmed_run_restores_removed_entries() {
     let temporary = tempfile::tempdir().unwrap();
-    let (catalog, system) = (catalog(flags), host_with_unowned_entries());
+    let (catalog, system) = (catalog(declare_flag_directory), host_with_unowned_entries());
     let state = |system: &FakeSystem| {
         let entries = [
             "link",
@@ -205,7 +205,7 @@ fn unconfirmed_run_restores_removed_entries() {
 #[test]
 fn plan_is_unknown_until_package_is_installed() {
     fn with_package(cx: &mut Cx<'_>) {
-        flags(cx);
+        declare_flag_directory(cx);
         cx.add(package("mesos").provides_path("/etc/mesos-master"));
     }
     let catalog = catalog(with_package);

@@ -30,7 +30,7 @@ fn apply_twice(declare: fn(&mut Cx<'_>), system: &FakeSystem) {
     assert_eq!((first.failed, second.failed, second.changed), (0, 0, 0));
 }
 
-/// Returns the error in the plan of a definition with a single resource.
+/// Plans a definition that has a single resource, and returns that resource's error.
 #[track_caller]
 fn plan_error(declare: fn(&mut Cx<'_>), system: &FakeSystem) -> String {
     let catalog = compile(declare).hosts.remove(0).catalog;
@@ -65,7 +65,7 @@ fn replace_existing_changes_the_type_of_a_path() {
 }
 
 #[test]
-fn file_that_replaces_a_link_keeps_its_content() {
+fn file_replacing_a_link_keeps_target_content() {
     let system = FakeSystem::new().with_file(&path("/srv/app.conf"), "kept");
     system.write_symlink(&path("/etc/app.conf"), "/srv/app.conf").unwrap();
     apply_twice(
@@ -137,7 +137,7 @@ fn errors_suggest_replace_existing() {
 }
 
 #[test]
-fn plans_name_missing_archives() {
+fn plan_reports_missing_archives() {
     let error = plan_error(
         |cx| {
             cx.add(archive("/opt/app").from("/srv/app.tgz").sha256(EMPTY_FILE_DIGEST));

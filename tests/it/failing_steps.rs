@@ -117,7 +117,8 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> (Summary, V
     (summary, events)
 }
 
-/// Returns a host and its state store, ready for the run that will fail. Applies the catalog `start` first, if given.
+/// Creates a host and its state store before a failure is injected. If `start` is given, applies that catalog to the
+/// host.
 fn prepare_host(start: Option<&Catalog>) -> (FakeSystem, Store) {
     let system = (0..SERVERS).fold(FakeSystem::new(), |system, server| {
         system.with_command(["index", &*format!("server-{server}")], 0)
@@ -205,8 +206,8 @@ impl Step {
     }
 }
 
-/// Performs one run for each step of the given type, and makes that step fail. Returns the number of steps and the
-/// number of refreshes left pending.
+/// Makes each step of the given type fail in turn, with one run per step. Returns the number of steps and the number of
+/// refreshes left pending.
 fn fail_at_each_step(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (usize, usize) {
     let (undisturbed, mut store) = prepare_host(start);
     let before = step.count(&undisturbed);

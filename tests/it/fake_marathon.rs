@@ -15,7 +15,7 @@ pub(crate) enum Behavior {
     /// Responds as documented.
     #[default]
     Normal,
-    /// Rejects all changes, because the deployment with this id locks the app.
+    /// Rejects all changes, because the deployment with this ID locks the app.
     Locked(&'static str),
     /// Rejects all changes as invalid.
     Invalid,
@@ -230,8 +230,8 @@ impl FakeMarathon {
         }
         let (target, query) = target.split_once('?').unwrap_or((target, ""));
         let version = state.version;
-        // Answer 404 unless the request names an app. The fake does not support other requests, such as those of the
-        // HAProxy bridge.
+        // Answer 404 unless the request names an app. This fake server does not support other requests, such as those
+        // of the HAProxy bridge.
         let id = match (target.strip_prefix("/v2/apps"), body["id"].as_str()) {
             (Some(""), Some(id)) => id.to_owned(),
             (Some(id), _) if !id.is_empty() => id.to_owned(),

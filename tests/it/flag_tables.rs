@@ -25,7 +25,7 @@ struct Facts {
 }
 
 /// Parses the version of a release. The unreleased branch `main` counts as 1.12.0, as in the flag tables.
-fn release(text: &str) -> Version {
+fn parse_release(text: &str) -> Version {
     if text == "main" {
         Version::new(1, 12, 0)
     } else {
@@ -33,9 +33,9 @@ fn release(text: &str) -> Version {
     }
 }
 
-fn facts() -> Facts {
+fn parse_facts() -> Facts {
     let mut lines = FACTS.lines().filter(|line| !line.starts_with('#'));
-    let releases: Vec<Version> = lines.next().unwrap().split(' ').skip(1).map(release).collect();
+    let releases: Vec<Version> = lines.next().unwrap().split(' ').skip(1).map(parse_release).collect();
     let mut facts = Facts {
         releases,
         meanings: BTreeMap::new(),
@@ -48,7 +48,7 @@ fn facts() -> Facts {
         facts.names.insert(name.clone());
         for run in words {
             let (first, last) = run.split_once('-').unwrap();
-            let run = release(first)..=release(last);
+            let run = parse_release(first)..=parse_release(last);
             for version in facts.releases.iter().filter(|version| run.contains(version)) {
                 let meaning = match declared.strip_prefix("alias:") {
                     Some(of) => Meaning::Alias(of.to_owned()),
@@ -70,8 +70,12 @@ fn type_in_release(declared: &str, version: Version) -> String {
     let parts = declared
         .split(',')
         .map(|part| part.split_once('@').unwrap_or((part, "0.0")));
-    let applicable = parts.filter(|(_, since)| release(since) <= version);
-    applicable.max_by_key(|(_, since)| release(since)).unwrap().0.to_owned()
+    let applicable = parts.filter(|(_, since)| parse_release(since) <= version);
+    applicable
+        .max_by_key(|(_, since)| parse_release(since))
+        .unwrap()
+        .0
+        .to_owned()
 }
 
 /// Returns the value formats that the flag tables may use for a type in the Mesos sources. A `string` allows several
@@ -164,7 +168,7 @@ fn validate_flag_with_samples<P: Program>(name: &str, version: Version) -> Resul
 
 #[test]
 fn flag_tables_match_mesos_sources() {
-    let facts = facts();
+    let facts = parse_facts();
     let mut names = facts.names.clone();
     // Check the other direction too: every flag in the tables must exist in the Mesos sources.
     for (program, flags) in [

@@ -21,7 +21,7 @@ struct Step {
 }
 
 impl Step {
-    fn path(number: usize) -> AbsPath {
+    fn step_path(number: usize) -> AbsPath {
         AbsPath::new(format!("/srv/{number}")).unwrap()
     }
 
@@ -30,29 +30,29 @@ impl Step {
         AbsPath::new(format!("/tmp/{number}")).unwrap()
     }
 
-    fn content(number: usize) -> Vec<u8> {
+    fn step_content(number: usize) -> Vec<u8> {
         format!("step {number}\n").into_bytes()
     }
 }
 
 impl Converge for Step {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let found = system.read(&Self::path(self.number))?;
+        let found = system.read(&Self::step_path(self.number))?;
         let mut diff = Diff::new();
-        diff.compare("done", Some(found == Some(Self::content(self.number))), Some(true));
+        diff.compare("done", Some(found == Some(Self::step_content(self.number))), Some(true));
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         for needed in &self.needs {
-            let is_done = system.read(&Self::path(*needed))? == Some(Self::content(*needed));
+            let is_done = system.read(&Self::step_path(*needed))? == Some(Self::step_content(*needed));
             assert!(is_done, "step {} ran before step {needed}", self.number);
         }
         if system.entry(&Self::failure_marker(self.number))?.is_some() {
             return Err(Error::message("the step has a trap"));
         }
-        let content = Self::content(self.number);
-        Ok(system.write_file(&Self::path(self.number), &FileWrite::new(&content))?)
+        let content = Self::step_content(self.number);
+        Ok(system.write_file(&Self::step_path(self.number), &FileWrite::new(&content))?)
     }
 
     fn work(&self, _: &Diff) -> Work {
@@ -60,7 +60,7 @@ impl Converge for Step {
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        let found = system.read(&Self::path(self.number))?;
+        let found = system.read(&Self::step_path(self.number))?;
         Ok(Some(format!("{found:?}")))
     }
 
@@ -109,8 +109,8 @@ struct StepProperties {
     fails: bool,
     /// True if the step depends on the previous stage. Ignored in graphs without stages.
     is_after_previous_stage: bool,
-    /// True if the step's stage N depends on stage N - 2. This field is ignored unless the step is the first of its
-    /// stage.
+    /// True if this step's stage (number N) depends on stage N - 2. Only the value in the first step of each stage is
+    /// used.
     has_stage_dependency: bool,
 }
 
@@ -255,7 +255,7 @@ fn prepare_host(graph: &[StepProperties], has_failures: bool) -> FakeSystem {
     let mut system = FakeSystem::new();
     for (number, properties) in graph.iter().enumerate() {
         if properties.is_done {
-            system = system.with_file(&Step::path(number), Step::content(number));
+            system = system.with_file(&Step::step_path(number), Step::step_content(number));
         }
         if properties.fails && has_failures {
             system = system.with_file(&Step::failure_marker(number), "");
@@ -386,8 +386,8 @@ proptest! {
                 prop_assert_eq!(is_held, is_blocked(number), "{}: {:?}", number, outcome);
                 prop_assert_eq!(outcome == Some(&RefreshOutcome::Done), !is_blocked(number), "{}: {:?}", number, outcome);
             } else {
-                // None of the steps that trigger this step made a successful change. A failed trigger may have made a
-                // partial change, so the refresh of this step may stay pending for the next run, but must not run now.
+                // No trigger of this step made a successful change, so the refresh must not run now. The refresh may
+                // stay pending for the next run, because a failed trigger may have made a partial change.
                 prop_assert!(matches!(outcome, None | Some(RefreshOutcome::Held { .. })), "{}: {:?}", number, outcome);
             }
         }

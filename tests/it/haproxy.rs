@@ -19,7 +19,7 @@ use tempfile::TempDir;
 
 const WEB: &str = "web\t20001\t10.0.0.1:31000\t10.0.0.2:31000\t\n";
 
-/// Returns the responses of a fake Marathon that has a leader, these tasks and no labels.
+/// Returns the responses of a fake Marathon that has a leader and runs `tasks`. Its apps have no labels.
 fn answers_with_tasks(tasks: &str) -> Answers {
     Answers {
         tasks: Some(tasks.to_owned()),
@@ -353,7 +353,7 @@ fn credentials_are_sent_to_their_marathon() {
     assert!(bridge.run().unwrap().has_changed);
     assert_eq!(bridge.services(), ["web-20001"]);
     assert!(!bridge.run().unwrap().has_changed);
-    // The requests for the leader and for labels must carry the credentials too.
+    // The bridge must also send the credentials when it asks Marathon for the leader and for labels.
     bridge.answer_with(answers_with_authorization(ANNA_AUTHORIZATION, ""));
     bridge.run().unwrap();
     assert_eq!(bridge.services(), [""; 0]);

@@ -1,5 +1,6 @@
-//! Code that the roles for Marathon and Chronos share. Both are Java programs that load the Mesos library. They are
-//! installed from packages or an archive, and started by a systemd unit, an Upstart job or a System V script.
+//! Code that the roles for Marathon and Chronos share. The two frameworks are Java programs that load the Mesos
+//! library. They are installed from packages or an archive, and started by a systemd unit, an Upstart job or a System V
+//! script.
 
 use super::common::{Changes, check_plain_path, declare_upstart_job, uses_rpm};
 use super::java::{self, JavaPackages};
@@ -157,8 +158,7 @@ impl Framework<'_> {
     }
 
     /// Declares the framework's package or archive, Java and the configuration directory. The callback `provides`
-    /// records which paths and users the package creates. The callback need not record the unit and the environment
-    /// file, because this method records them.
+    /// records which paths and users the package creates. This method itself records the unit and the environment file.
     pub(super) fn declare_software(
         &self,
         cx: &mut Cx<'_>,
@@ -171,8 +171,8 @@ impl Framework<'_> {
             None => Some(java::default_package(cx)?),
         };
         if let Some(java) = java {
-            // On rpm hosts that do not use Upstart, order the Java package before the service. On all other hosts, omit
-            // this ordering, because adding it would change their catalogs and invalidate their saved plans.
+            // Order the Java package before the service only on rpm hosts that do not use Upstart. On other hosts, this
+            // ordering would change the catalog and so invalidate saved plans.
             let is_ordered = uses_rpm(cx) && placement.init != Init::Upstart;
             cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
         }

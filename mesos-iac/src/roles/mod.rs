@@ -2,7 +2,7 @@
 //!
 //! A [`mesos::Mesos`] value holds the settings that masters and agents share, and creates their roles. A layout type,
 //! such as [`mesos::MesosLayout`], describes the paths that a package uses. A [`Source`] installs the software from
-//! packages or an archive, and has no default repository. Flags are typed, and are validated against the version of
+//! packages or an archive. No repository is added by default. Flags are typed, and are validated against the version of
 //! the program ([`flags`]). `apply` updates running daemons in a [`RollingUpdate`](crate::RollingUpdate). The module
 //! [`lints`] finds common mistakes in Mesos clusters.
 

@@ -72,26 +72,26 @@ pub(super) fn check_pin(names: &[String], pin: Option<&str>, software: &str, ver
 mod tests {
     use super::*;
 
-    fn lint(pin: Option<&str>, version: Version) -> Option<&'static str> {
+    fn reported_lint(pin: Option<&str>, version: Version) -> Option<&'static str> {
         check_pin(&["mesos".to_owned()], pin, "Mesos", version).map(|finding| finding.lint.name)
     }
 
     #[test]
     fn ignores_epoch_and_revision_of_a_pin() {
         let version = Version::new(0, 21, 1);
-        assert_eq!(lint(None, version), Some("unpinned-version"));
+        assert_eq!(reported_lint(None, version), Some("unpinned-version"));
         for pin in ["0.21.1-1", "1:0.21.1-1.1.debian77", "0.21.1~rc2-1", "0.21.*", "0.21"] {
-            assert_eq!(lint(Some(pin), version), None, "{pin}");
+            assert_eq!(reported_lint(Some(pin), version), None, "{pin}");
         }
         for pin in ["0.22.0-1", "1:0.22.1-1", "0.21.10-1", "1.*", "7"] {
-            assert_eq!(lint(Some(pin), version), Some("version-differs"), "{pin}");
+            assert_eq!(reported_lint(Some(pin), version), Some("version-differs"), "{pin}");
         }
     }
 
     #[test]
     fn reports_a_version_pin_without_packages() {
-        let lint = |pin| check_pin(&[], pin, "Docker", Version::new(1, 8, 1)).map(|finding| finding.lint.name);
-        assert_eq!(lint(None), None);
-        assert_eq!(lint(Some("1.8.1-1")), Some("pin-without-packages"));
+        let reported_lint = |pin| check_pin(&[], pin, "Docker", Version::new(1, 8, 1)).map(|finding| finding.lint.name);
+        assert_eq!(reported_lint(None), None);
+        assert_eq!(reported_lint(Some("1.8.1-1")), Some("pin-without-packages"));
     }
 }

@@ -95,7 +95,7 @@ impl Source {
     }
 
     /// Makes the host download an archive from `url`, verify the digest, and unpack the archive. The archive must have
-    /// a single top-level directory, whose content is unpacked to `prefix`.
+    /// a single top-level directory. The content of that directory is unpacked to `prefix`.
     pub fn archive(prefix: impl Into<String>, url: impl Into<String>, sha256: impl Into<String>) -> Self {
         Self::new(Origin::Archive {
             prefix: prefix.into(),
@@ -129,7 +129,8 @@ impl Source {
         self
     }
 
-    /// Returns the source that applies to a host, with the overrides for the host's Linux family resolved.
+    /// Returns the source to use on `host`. Any overrides for the host's Linux family are already applied to the
+    /// result.
     pub(super) fn for_host(&self, host: &HostView<'_>) -> Result<Self> {
         let mut source = match self.alternatives.get(host)? {
             Some(alternative) => alternative.for_host(host)?,

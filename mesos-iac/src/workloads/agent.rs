@@ -4,7 +4,8 @@ use crate::roles::mesos::{MesosAgent, MesosAgentAt};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// Properties of a Mesos agent that constraints can refer to, and the resources that it offers.
+/// Description of a Mesos agent for placement checks: the agent's resources, and the properties that constraints can
+/// refer to.
 ///
 /// Attribute values use the syntax of Mesos, as in `--attributes=rack:r1;level:10`. The values are normalized in the
 /// same way as in Marathon and Chronos: numbers are rounded to three decimals, and ranges are sorted and merged.
@@ -101,7 +102,7 @@ impl AgentView {
         self.ports.as_deref()
     }
 
-    /// Returns the agent's value for `field`, against which constraints are evaluated. The field is the name of an
+    /// Returns the agent's value for `field`. Constraints are evaluated against this value. The field is the name of an
     /// attribute, `hostname`, `@hostname`, `@region` or `@zone`. If several attributes have the same name, the first
     /// one is used.
     #[must_use]
@@ -143,8 +144,9 @@ impl AgentView {
         let mut view = Self::new(host)
             .hostname(&*agent.hostname)
             .ports(offered_ports(&agent.resources));
-        // Add up the agent's resources regardless of the Mesos role they are reserved for. An app may not be allowed to
-        // use all of them, so `check` may miss a shortage, but never reports a false one.
+        // Add up the agent's resources regardless of the Mesos role they are reserved for. The total may include
+        // resources that an app cannot use. `check` may therefore miss a shortage, but it never reports a false
+        // shortage.
         for resource in agent.resources.iter() {
             if let Some(Value::Scalar(amount)) = resource.value() {
                 view.add(resource.name(), *amount);

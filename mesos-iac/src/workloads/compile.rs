@@ -8,7 +8,7 @@ use crate::model::{Code, Edge, Entry, Problem, Problems, Reason, Resource, neare
 use crate::words::{Location, NameError, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Workload with the names of its dependencies.
+/// A workload and the names of the workloads that it depends on.
 pub(super) struct Item<'a> {
     pub(super) name: &'a str,
     pub(super) location: &'a Location,
@@ -130,7 +130,7 @@ pub(super) fn catalog_entry<'a>(
     })
 }
 
-/// Requirements of a workload for the agents that run it.
+/// Requirements that Mesos agents must meet to run a workload.
 pub(super) struct Requirements<'a> {
     /// Description of the workload for messages, such as "app `/web`".
     pub(super) label: String,
@@ -254,7 +254,8 @@ fn format_thousandths(thousandths: u64) -> String {
     }
 }
 
-/// Formats the values of an agent field for an error hint, each with the number of agents that have the value.
+/// Lists each value that the agents have for `field`, and how many agents have that value. Error hints include this
+/// list.
 fn format_value_counts<'a>(field: &str, agents: impl Iterator<Item = &'a AgentView>) -> String {
     let mut counts = BTreeMap::<&str, usize>::new();
     for agent in agents {

@@ -1,4 +1,5 @@
-//! Evaluates Java regular expressions, as far as their syntax has the same meaning in the Rust crate `regex`.
+//! Evaluates Java regular expressions with the Rust crate `regex`. Supports only syntax that has the same meaning in
+//! both engines.
 
 use regex::bytes::{Regex, RegexBuilder};
 use std::fmt;
@@ -7,8 +8,8 @@ use std::fmt;
 ///
 /// This type can match only the syntax that Java and the Rust crate `regex` have in common: literals, `.`, classes
 /// without set operations, groups, `|`, `*`, `+`, `?`, `{n,m}`, `^`, `$`, `\d`, `\w`, `\s` and their negations, and
-/// escaped punctuation. Patterns with features that only Java has, such as lookaround, back references and possessive
-/// quantifiers, are not checked.
+/// escaped punctuation. A pattern is not checked if it uses a Java-only feature, such as lookaround, back references or
+/// possessive quantifiers.
 #[derive(Clone)]
 pub struct Pattern {
     text: String,

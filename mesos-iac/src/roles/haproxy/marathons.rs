@@ -83,7 +83,7 @@ fn parse_addresses(addresses: &[String]) -> Result<Vec<SocketAddr>> {
 }
 
 /// Returns the error for a cluster in which the bridge finds no Marathon address. Either no host has the Marathon role,
-/// or those hosts have DNS names instead of the IP addresses that the bridge requires.
+/// or the Marathon hosts have only DNS names, but the bridge requires IP addresses.
 fn no_address_error(cx: &Cx<'_>) -> Error {
     let hosts = cx.hosts_with::<Marathon>();
     let hosts = join_list(hosts.iter().map(|host| match host.addr() {

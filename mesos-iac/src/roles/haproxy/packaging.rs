@@ -37,8 +37,8 @@ pub(super) fn install(cx: &mut Cx<'_>, source: Option<&Source>) -> Result<Instal
     }
 }
 
-/// Declares the prerequisites that the distribution's package does not set up: the account and `/var/lib/haproxy` on
-/// Photon OS, and an `SELinux` boolean on Red Hat and SUSE systems.
+/// Declares prerequisites that the distribution's package lacks. On Photon OS, these are HAProxy's account and
+/// `/var/lib/haproxy`. On Red Hat and SUSE systems, HAProxy needs an `SELinux` boolean.
 pub(super) fn declare_prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> Result<Vec<Dependency>> {
     let mut handles = Vec::new();
     match cx.family() {
@@ -60,7 +60,7 @@ pub(super) fn declare_prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> R
     Ok(handles)
 }
 
-/// Declares the start options that make HAProxy also load the configuration that the bridge generates from Marathon's apps.
+/// Declares HAProxy's start options. They make HAProxy also load the app configuration that the bridge generates.
 pub(super) fn declare_start_options(cx: &mut Cx<'_>, installed: &Installed) -> Handle<File> {
     if !uses_rpm(cx) {
         // Repeat the package's default option `-S …`, because setting `EXTRAOPTS` replaces the default options.

@@ -15,7 +15,8 @@ use std::time::Duration;
 /// Path at which the role installs the mesos-iac agent. A systemd timer runs the agent to update HAProxy's configuration.
 const AGENT_PATH: &str = "/usr/local/lib/mesos-iac/agent";
 
-/// Configuration file of the bridge, the command that generates HAProxy's configuration from Marathon's apps.
+/// Configuration file of the bridge. The bridge is the command that generates HAProxy's configuration from Marathon's
+/// apps.
 pub(in crate::roles) const BRIDGE_CONFIG: &str = "/etc/mesos-iac/haproxy-bridge.json";
 
 /// Directory into which the bridge writes the HAProxy configuration for Marathon's apps.

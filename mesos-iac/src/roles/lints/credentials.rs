@@ -61,13 +61,13 @@ enum AcceptedAgents<'c> {
     Principals(Vec<String>, Setting<'c>),
 }
 
-/// Reports agents that a master of their cluster rejects, because their credential is missing or unknown to the master.
+/// Reports each agent that a master would reject because the agent's credential is missing or unknown to that master.
 pub(super) fn check_agent_credentials(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
     for (host, agent) in &group.agents {
         let credential = agent.get("credential");
         let rejection = group.masters.iter().find_map(|(master_host, master)| {
-            // Do not check the agent's credential against this master if the master or the agent uses a custom
-            // authentication module, because the module's rules are unknown.
+            // The rules of a custom authentication module are unknown, so skip this master if it or the agent uses a
+            // custom module.
             if master.get("authenticators").is_some() || agent.get("authenticatee").is_some() {
                 return None;
             }

@@ -150,7 +150,7 @@ fn parse_arguments<'c>(id: &'c ResourceId, source: String, arguments: &[String])
     }
 }
 
-/// Returns whether the text is a network of more than one host, such as `10.0.0.0/8`.
+/// Returns whether `name` is a network of more than one host, such as `10.0.0.0/8`.
 fn is_network(name: &str) -> bool {
     name.rsplit_once('/').is_some_and(|(address, length)| {
         let full_length = if address.contains(':') { 128 } else { 32 };

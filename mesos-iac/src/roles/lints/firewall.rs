@@ -85,7 +85,7 @@ fn flushes_rules(words: &[String]) -> bool {
     }
 }
 
-/// Returns whether the command `words` adds rules to the firewall that was cleared by the command `flush`.
+/// Returns whether the command `words` adds filtering rules to the firewall that the command `flush` cleared.
 fn adds_rules(flush: &[String], words: &[String]) -> bool {
     let ([flushed, ..], [program, arguments @ ..]) = (flush, words) else {
         return false;

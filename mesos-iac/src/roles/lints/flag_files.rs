@@ -211,8 +211,9 @@ fn check_unread_files(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     }
 }
 
-/// Returns the part of `path` below the subdirectory `attributes` or `resources` of a Mesos flag directory, such as
-/// `rack` for `/etc/mesos-slave/attributes/rack`. Returns `None` for any other path.
+/// Returns the name of the agent attribute or resource that the file at `path` sets, such as `rack` for
+/// `/etc/mesos-slave/attributes/rack`. Returns `None` unless the file is in the subdirectory `attributes` or
+/// `resources` of a Mesos flag directory.
 fn attribute_or_resource_name(path: &str) -> Option<&str> {
     FLAG_DIRECTORIES.iter().find_map(|directory| {
         let rest = path.strip_prefix(directory)?;
@@ -222,8 +223,8 @@ fn attribute_or_resource_name(path: &str) -> Option<&str> {
     })
 }
 
-/// Reports subdirectories of `attributes` and `resources`, which prevent the Mesos agent from starting. A file in such
-/// a subdirectory is reported too, because it implies that the subdirectory exists.
+/// Reports subdirectories of `attributes` and `resources`, which prevent the Mesos agent from starting. Declared files
+/// count too: a file at a nested path implies that its subdirectory exists.
 fn check_subdirectories(cx: &LintCx<'_>, host: &LintHost<'_>) {
     for entry in host.catalog().resources() {
         let resource: &dyn Any = &*entry.resource;

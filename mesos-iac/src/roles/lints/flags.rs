@@ -120,8 +120,8 @@ fn check_flag(
             (&UNKNOWN_VARIABLE, problem)
         }
         Err(ManualFlagError::Name(problem)) => (&UNKNOWN_FLAG, problem),
-        // Do not report an invalid value if the value is not known until run time, is empty, or starts with a blank
-        // line. Other lints report the last two cases.
+        // A value that is only known at run time cannot be checked. Also skip a value that is empty or starts with a
+        // blank line, because other lints report those mistakes.
         Err(ManualFlagError::Value(_))
             if value.is_none_or(|value| value.trim().is_empty() || value.starts_with('\n')) =>
         {
@@ -265,7 +265,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_release_message_lists_nearest_ones() {
+    fn unknown_release_message_names_nearby_releases() {
         let message = |text: &str| describe_unknown_release(text.parse().unwrap());
         for known in ["0.19", "0.22.1", "1.2.3", "1.11.0"] {
             assert_eq!(message(known), None, "{known}");

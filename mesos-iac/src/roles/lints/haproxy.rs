@@ -40,7 +40,8 @@ const REMOVED_KEYWORDS: [(&str, &str); 16] = [
     ("rspirep", "http-response replace-header"),
 ];
 
-/// Timeouts that every HAProxy proxy needs. Each pair holds the name after `timeout` and the equivalent deprecated keyword.
+/// Timeouts that every HAProxy proxy needs. Each pair holds the timeout's name, as in `timeout NAME`, and the
+/// deprecated keyword for the same timeout.
 const REQUIRED_TIMEOUTS: [(&str, &str); 3] = [
     ("client", "clitimeout"),
     ("server", "srvtimeout"),

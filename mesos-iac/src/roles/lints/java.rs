@@ -52,8 +52,8 @@ fn check_java(cx: &LintCx<'_>) {
             .catalog()
             .all::<Package>()
             .any(|(name, package)| package.is_present() && contains_java(name));
-        // Java may also be installed without a package. Assume so if the path of a resource suggests Java, or if a file
-        // sets `JAVA_HOME`.
+        // Java may also be installed without a package. Assume that Java is present if the path of a resource suggests
+        // Java, or if a file sets `JAVA_HOME`.
         let has_files = host.catalog().resources().any(|entry| {
             let key = &entry.id.key;
             ["/jvm/", "/jdk", "/jre", "java"].iter().any(|part| key.contains(part))

@@ -41,7 +41,8 @@ fn check_marathon(cx: &LintCx<'_>) {
     }
 }
 
-/// Reports variables in `/etc/default/marathon` for releases before 0.8.2, whose start scripts don't read this file.
+/// Reports variables in `/etc/default/marathon` if Marathon is older than 0.8.2. The start scripts of those releases
+/// don't read this file.
 fn check_unread_variables(cx: &LintCx<'_>, host: &LintHost<'_>) {
     const PATH: &str = "/etc/default/marathon";
     let first = Version::new(0, 8, 2);
@@ -84,7 +85,8 @@ fn check_required_variables(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Mar
                 .hint("set `MARATHON_MASTER=zk://HOST:2181/mesos` and `MARATHON_ZK=zk://HOST:2181/marathon`"),
         );
     }
-    // `MARATHON_MESOS_USER` is not needed if Marathon runs as root, as it does under a custom unit without `User=`.
+    // `MARATHON_MESOS_USER` is not needed if Marathon runs as root. A custom unit without `User=` runs Marathon as
+    // root.
     let unit = host.file("/etc/systemd/system/marathon.service");
     let runs_as_root = unit.is_some_and(|unit| !unit.text.lines().any(|line| line.starts_with("User=")));
     if marathon.get("mesos_user").is_none() && !runs_as_root {

@@ -44,7 +44,8 @@ fn check_ports(cx: &LintCx<'_>) {
 /// Reports daemons on a host that listen on the same port.
 ///
 /// To avoid comparing all pairs, the function sorts the listeners by the start of their port range. It then compares
-/// each range only with the earlier range that ends highest. If any earlier range overlaps, that one does too.
+/// each range with only one earlier range: the one with the highest end. If that range does not overlap the current
+/// range, no earlier range does.
 fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
     let mut listeners: Vec<&Listener<'_>> = listeners.iter().collect();
     listeners.sort_by_key(|listener| *listener.ports.start());
@@ -108,8 +109,8 @@ fn task_ports(host: &LintHost<'_>) -> Vec<RangeInclusive<u16>> {
     let Some(setting) = agent.get("resources") else {
         return vec![DEFAULT_TASK_PORTS];
     };
-    // Return no ports if the value cannot be parsed. Such a value either refers to a file on the host or is invalid, in
-    // which case the lint `resource-grammar` reports it.
+    // Return no ports if the value cannot be parsed. The value then refers to a file on the host, or it is invalid. The
+    // lint `resource-grammar` reports invalid values.
     let Ok(resources) = setting.value.parse::<Resources>() else {
         return Vec::new();
     };

@@ -35,7 +35,7 @@ fn check_schedulers(cx: &LintCx<'_>) {
 }
 
 /// Returns the names of the schedulers on a host.
-fn schedulers(host: &LintHost<'_>) -> Vec<&'static str> {
+fn scheduler_names(host: &LintHost<'_>) -> Vec<&'static str> {
     let has_chronos = match host.get::<Service>("chronos") {
         Some(service) => service.is_running() == Some(true),
         None => release::find_package(host, &["chronos"]).is_some(),
@@ -78,7 +78,7 @@ fn check_host_name(cx: &LintCx<'_>, host: &LintHost<'_>) {
     let daemons = Daemon::BOTH.into_iter().filter(|daemon| !has_address(daemon));
     let mut names: Vec<String> = daemons.map(|daemon| format!("the Mesos {daemon}")).collect();
     if find_variable(host, "LIBPROCESS_IP").is_none() && find_variable(host, "LIBPROCESS_ADVERTISE_IP").is_none() {
-        names.extend(schedulers(host).into_iter().map(str::to_owned));
+        names.extend(scheduler_names(host).into_iter().map(str::to_owned));
     }
     for name in names {
         let message = format!(
@@ -115,7 +115,7 @@ fn check_ports(cx: &LintCx<'_>, host: &LintHost<'_>, firewall: &Firewall<'_>) {
         }
     }
     let port = find_variable(host, "LIBPROCESS_PORT").and_then(|port| port.trim().parse::<u16>().ok());
-    for scheduler in schedulers(host) {
+    for scheduler in scheduler_names(host) {
         let ports = port.map_or(EPHEMERAL_PORTS, |port| port..=port);
         if !firewall.opens(&ports) {
             let name = match port {

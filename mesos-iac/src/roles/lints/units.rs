@@ -63,7 +63,7 @@ fn check_init_system(cx: &LintCx<'_>, host: &LintHost<'_>) {
 
 const MESOS_AGENT: &str = "the Mesos agent";
 
-/// Returns the display name of the daemon that a unit starts: Mesos, Marathon, Chronos or ZooKeeper. Returns `None` for
+/// If a unit starts Mesos, Marathon, Chronos or ZooKeeper, returns the display name of that daemon. Returns `None` for
 /// any other program. These four daemons sometimes exit on purpose and rely on systemd to restart them.
 fn find_daemon(unit: &Unit<'_, '_>) -> Option<&'static str> {
     unit.start_commands().iter().find_map(|words| {
@@ -85,8 +85,8 @@ fn check_kill_mode(cx: &LintCx<'_>, host: &LintHost<'_>, unit: &Unit<'_, '_>) {
     let is_delegated = unit
         .service_value("Delegate")
         .is_some_and(|value| !matches!(value, "no" | "false" | "0" | "off"));
-    // Tasks survive a restart of the unit if they run in a separate systemd slice. Agents use a separate slice since
-    // Mesos 0.28, unless their systemd support is disabled.
+    // Tasks survive a restart of the unit if they run in a separate systemd slice. Since Mesos 0.28, an agent runs its
+    // tasks in a separate slice, unless the agent's systemd support is disabled.
     let has_separate_slice = release::mesos_release(host, Daemon::Agent)
         .is_some_and(|release| release.is_at_least(0, 28))
         && !unit.start_commands().concat().iter().any(|word| {

@@ -110,7 +110,8 @@ fn read_client<'a, 'c>(
     }
 }
 
-/// Hint on how to keep a ZooKeeper password off the command line, for flags that accept a `file://` value.
+/// Hint that explains how to keep a ZooKeeper password off the command line. The hint applies only to flags that accept
+/// a `file://` value.
 const FILE_HINT: &str = "write the address to a file with mode 0400, and set the flag to `file:///PATH`";
 
 fn report_password(
@@ -161,8 +162,8 @@ fn check_chronos_passwords(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-/// Reports agents and Marathon instances with a ZooKeeper path that is not used by any master. Two masters may use
-/// different paths, because several Mesos clusters can share one ZooKeeper ensemble.
+/// Reports agents and Marathon instances that look for Mesos under a ZooKeeper path that no master uses. Two masters
+/// may use different paths, because several Mesos clusters can share one ZooKeeper ensemble.
 fn check_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     let mut master_paths: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for master in clients
@@ -293,8 +294,8 @@ fn check_missing_ensemble_servers(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_
 
 fn check_localhost(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     for client in clients {
-        // The ZooKeeper address is known only if the definition sets it, or if the definition installs the Mesos
-        // package, which has a default address. Do not check an unknown address.
+        // Check the ZooKeeper address only if it is known. The address is known if the definition sets it or installs
+        // the Mesos package, which provides a default.
         let is_declared = client.setting.id.is_some() || release::find_package(client.host, &["mesos"]).is_some();
         if client.url.is_loopback() && is_declared && cx.hosts().len() > 1 && !has_zookeeper(client.host) {
             let message = format!(

@@ -106,8 +106,8 @@ impl Marathon {
         self
     }
 
-    /// Returns whether Marathon runs as the unprivileged user [`SERVICE_USER`], as it does with packages of version 1.5
-    /// or later.
+    /// Returns whether Marathon runs as the unprivileged user [`SERVICE_USER`]. Packages of version 1.5 or later use
+    /// this account.
     fn has_service_user(&self) -> bool {
         self.layout.flag_storage(self.version) == FlagStorage::Environment && !self.layout.placement.generates_unit()
     }

@@ -42,7 +42,8 @@ pub enum AclAction {
     RunTasks,
     /// Tear down frameworks of the given principals. Before 0.23 the action was called `shutdown_frameworks`.
     TeardownFrameworks,
-    /// Any other action, such as `reserve_resources`, whose objects are `roles`. **The names are not validated.**
+    /// Any other action. For example, the action `reserve_resources` lists its objects in the field `roles`. **The
+    /// names are not validated.**
     Other {
         /// Name of the action.
         action: String,

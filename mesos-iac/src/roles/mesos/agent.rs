@@ -26,7 +26,7 @@ const FIRST_VERSION_WITH_MAINTENANCE: Version = Version::new(0, 25, 0);
 const FIRST_VERSION_WITH_DRAIN_CALL: Version = Version::new(1, 9, 0);
 const LONGEST_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
 
-/// Role that runs a Mesos agent, which was called slave before Mesos 1.0. [`Mesos::agent`] creates the role.
+/// Role that runs a Mesos agent. Before Mesos 1.0, agents were called slaves. [`Mesos::agent`] creates the role.
 ///
 /// Frameworks select agents by their Mesos attributes. The value of a Mesos attribute can come from one of the host's
 /// mesos-iac attributes:
@@ -185,8 +185,8 @@ impl MesosAgent {
         self
     }
 
-    /// Allows changes of the attributes, resources, host name or port that require a new agent ID. These changes kill
-    /// the agent's tasks, so remove this call after the run that applies them.
+    /// Allows changes that require a new agent ID, such as certain changes to the attributes, resources, host name or
+    /// port. These changes kill the agent's tasks, so remove this call once they have been applied.
     pub const fn tasks_may_be_lost(mut self) -> Self {
         self.tasks_may_be_lost = true;
         self
@@ -239,8 +239,8 @@ impl MesosAgent {
         Ok(())
     }
 
-    /// Returns an `undrained-agent` finding if this agent cannot be drained, because its HTTP API or that of a master
-    /// is inaccessible.
+    /// Returns an `undrained-agent` finding if rolling updates cannot access the HTTP API of this agent or of a master.
+    /// Draining the agent requires both APIs.
     fn undrained_agent_finding(&self, cx: &Cx<'_>) -> Option<Finding> {
         match self.mesos.master_api_obstacle(cx) {
             Some(obstacle) => Some(obstacle.finding("a master")),
@@ -284,7 +284,8 @@ impl MesosAgent {
         Ok(attributes)
     }
 
-    /// Reports the lint `docker-version` if the agent uses Docker and does not support the Docker version on its host.
+    /// Reports the lint `docker-version` if the agent uses Docker but the host's Docker version is incompatible with
+    /// Mesos.
     fn check_docker(&self, cx: &mut Cx<'_>, flags: &[CheckedFlag]) {
         let uses_docker = |flag: &CheckedFlag| {
             let names = |text: &str| text.split(',').any(|name| name.trim() == "docker");

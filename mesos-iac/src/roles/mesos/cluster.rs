@@ -136,9 +136,9 @@ impl Mesos {
     /// of these programs get the same TLS environment variables, and restart when the variables change.
     ///
     /// The certificates and the key must exist on the hosts. Declare them as files
-    /// (`file(…).content(Secret::from_file(…))`) or include them in the image. The lint `missing-directory` reports a
-    /// declared file if no resource creates its parent directory. The users that run the daemons must be able to read
-    /// the files. The daemons run as root, except that Marathon's packages since 1.5 use the user `marathon`.
+    /// (`file(…).content(Secret::from_file(…))`) or include them in the image. Also declare their parent directories;
+    /// the lint `missing-directory` reports any that no resource creates. The users that run the daemons must be able
+    /// to read the files. The daemons run as root, except that Marathon's packages since 1.5 use the user `marathon`.
     ///
     /// Rolling updates call the daemons' APIs over plain HTTP, which requires [`Tls::support_downgrade`]. Without that
     /// setting, an update only waits until each daemon's port is open, and cannot find the leader or drain agents. The
@@ -181,7 +181,7 @@ impl Mesos {
         let url = match &self.zookeeper {
             ZooKeeperLocation::Url(url) => url.with_path(&self.path),
             ZooKeeperLocation::Ensemble(name) => {
-                let servers: Vec<(String, u16)> = Self::servers(cx)
+                let servers: Vec<(String, u16)> = Self::zookeeper_servers(cx)
                     .iter()
                     .filter(|server| server.ensemble == *name)
                     .map(|server| (server.address.clone(), server.client_port))
@@ -208,8 +208,8 @@ impl Mesos {
         }
     }
 
-    /// Returns the ZooKeeper ensemble or URL, and the path under which the masters elect their leader. Daemons with the
-    /// same result belong to the same Mesos cluster.
+    /// Returns a key that identifies the Mesos cluster. The key consists of the ZooKeeper ensemble or URL, and the path
+    /// under which the masters elect their leader.
     pub(super) fn election_key(&self) -> (ZooKeeperLocation, String) {
         (self.zookeeper.clone(), self.path.clone())
     }
@@ -276,7 +276,7 @@ impl Mesos {
     }
 
     /// Returns the ZooKeeper servers of all ensembles in the definition, sorted by ID.
-    fn servers(cx: &Cx<'_>) -> Vec<ZooKeeperServer> {
+    fn zookeeper_servers(cx: &Cx<'_>) -> Vec<ZooKeeperServer> {
         let mut servers: Vec<_> = cx
             .endpoints::<ZooKeeperServer>()
             .into_iter()

@@ -37,14 +37,14 @@ impl Daemon {
     }
 }
 
-/// Settings from which the packages, files and service of a Mesos master or agent are declared.
+/// Settings of one Mesos master or agent. They determine the daemon's packages, files and service.
 pub(super) struct DaemonSetup<'a> {
     pub(super) mesos: &'a Mesos,
     pub(super) daemon: Daemon,
     pub(super) flags: Vec<CheckedFlag>,
-    /// Attributes of an agent, for layouts that read them from separate files.
+    /// Attributes of an agent. Only used if the layout stores each attribute in its own file.
     pub(super) attributes: Option<&'a Attributes>,
-    /// Resources of an agent, for layouts that read them from separate files.
+    /// Resources of an agent. Only used if the layout stores each resource in its own file.
     pub(super) resources: Option<&'a Resources>,
     pub(super) port: u16,
     /// Environment variables that are not flags.
@@ -127,7 +127,7 @@ impl DaemonSetup<'_> {
         check_port_flag(&self.flags, "port", self.port)
     }
 
-    /// Returns the flag with this name if it is set.
+    /// Returns the flag `name`, or `None` if that flag is not set.
     fn flag(&self, name: &str) -> Option<&CheckedFlag> {
         self.flags.iter().find(|flag| flag.name() == name)
     }
@@ -239,7 +239,7 @@ impl DaemonSetup<'_> {
     }
 
     fn declare_etc_default_files(self, cx: &mut Cx<'_>, mut changes: Changes) -> Result<()> {
-        let mut content = self.variables()?;
+        let mut content = self.render_variables()?;
         if let Some(program) = self.address_program {
             content = content.and(Content::text(format!("MESOS_IP=`{program}`\n")));
         }
@@ -260,7 +260,7 @@ impl DaemonSetup<'_> {
     }
 
     fn declare_environment_file(self, cx: &mut Cx<'_>, mut changes: Changes) -> Result<()> {
-        let content = self.variables()?;
+        let content = self.render_variables()?;
         let path = format!("/etc/default/{}", self.name());
         changes.add(cx.add(file(&path).content(content).after(self.gate.clone())));
         let unit = self.generate_unit(&[], Some(&path));
@@ -290,7 +290,7 @@ impl DaemonSetup<'_> {
     }
 
     /// Renders the flags as environment variables, followed by the daemon's other variables, one per line.
-    fn variables(&self) -> Result<Content> {
+    fn render_variables(&self) -> Result<Content> {
         Ok(render_flag_variables(&self.flags)?.and(render_environment(&self.environment)))
     }
 
@@ -334,8 +334,8 @@ impl DaemonSetup<'_> {
         self.add_unit_settings(unit).wanted_by("multi-user.target")
     }
 
-    /// Returns a drop-in that adds the user's settings to the package's systemd unit, and declares the drop-in's
-    /// directory. Returns `None` if there are no settings or the layout does not use systemd.
+    /// Declares the drop-in directory of the package's systemd unit, and returns a drop-in with the user's unit
+    /// settings. Returns `None` if there are no settings or the layout does not use systemd.
     fn prepare_drop_in(&self, cx: &mut Cx<'_>, service: &str) -> Option<UnitFileBuilder> {
         let (_, key, _) = self.unit.first()?;
         if self.mesos.layout.init != Init::Systemd {

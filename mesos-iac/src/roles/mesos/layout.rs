@@ -2,7 +2,8 @@ use super::Daemon;
 use crate::model::Family;
 use crate::roles::{Source, Version};
 
-/// File layout of a Mesos package. It determines where the daemons read their flags, and the names of their services.
+/// File layout of a Mesos package. The layout determines the daemons' service names and the files from which the
+/// daemons read their flags.
 ///
 /// You must choose the layout explicitly. mesos-iac cannot detect the layout, because the definition is compiled before
 /// any host is contacted.
@@ -48,8 +49,7 @@ pub enum Init {
     /// The host uses systemd units.
     Systemd,
     /// Upstart, as in Ubuntu up to 14.04 and Enterprise Linux 6. Roles write the jobs, and start and stop them with
-    /// `initctl`. If a daemon is installed on a host that does not have the daemon's role, its job does not start
-    /// automatically.
+    /// `initctl`. A daemon's job starts automatically only on hosts that have the daemon's role.
     Upstart,
     /// The host uses System V init scripts.
     SysV,
@@ -155,8 +155,8 @@ impl MesosLayout {
         }
     }
 
-    /// Returns the name of a daemon in the paths of its configuration files: `mesos-master`, `mesos-slave` or
-    /// `mesos-agent`.
+    /// Returns the name (`mesos-master`, `mesos-slave` or `mesos-agent`) that appears in a daemon's configuration
+    /// paths.
     pub(super) fn config_name(&self, daemon: Daemon, version: Version) -> &'static str {
         match (daemon, self.flags) {
             (Daemon::Master, _) => "mesos-master",

@@ -12,7 +12,7 @@ pub static UNDRAINED_AGENT: Lint = Lint {
     page: include_str!("../lints/pages/undrained-agent.md"),
 };
 
-/// `ignored-unit-setting`: a Mesos agent has settings for a systemd unit, but its layout has another init system.
+/// `ignored-unit-setting`: a Mesos agent has settings for a systemd unit, but its layout does not use systemd.
 pub static IGNORED_UNIT_SETTING: Lint = Lint {
     name: "ignored-unit-setting",
     level: Level::Warning,

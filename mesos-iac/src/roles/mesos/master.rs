@@ -171,8 +171,8 @@ impl Declares for MesosMaster {
         let peers = masters.iter().filter(|master| master.address != address);
         let peers = peers.map(|peer| mesos.api(&peer.address, peer.port)).collect();
         let checks = match self.flags.text("quorum").and_then(|quorum| quorum.parse().ok()) {
-            // If the user sets `--quorum`, do not give the health check a list of the other masters, because some
-            // masters may be outside this definition.
+            // If the user sets `--quorum`, some masters may be outside this definition. The list of masters could then
+            // be incomplete, so do not pass it to the health check.
             Some(quorum) => DaemonChecks::mesos_master(quorum, None),
             None => DaemonChecks::mesos_master(u32::try_from(quorum(masters.len())).unwrap_or(u32::MAX), Some(peers)),
         };

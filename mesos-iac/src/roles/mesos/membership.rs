@@ -7,7 +7,7 @@ pub(super) const fn quorum(masters: usize) -> usize {
     masters / 2 + 1
 }
 
-/// A change of the number of masters, as set by `MesosMaster::changing_from`.
+/// A change in the number of masters, as set by `MesosMaster::changing_from`.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Change {
     /// Number of masters before the change.

@@ -279,7 +279,7 @@ mod tests {
         Tls::new(AbsPath::new("/c").unwrap(), AbsPath::new("/k").unwrap())
     }
 
-    fn lines(tls: &Tls, version: Version) -> Vec<String> {
+    fn environment_lines(tls: &Tls, version: Version) -> Vec<String> {
         let lines = tls.environment(version).unwrap();
         lines
             .iter()
@@ -309,7 +309,7 @@ mod tests {
             .version(TlsVersion::Tls1_2, false)
             .verification_depth(2);
         assert_eq!(
-            lines(&all, Version::new(1, 10, 0)),
+            environment_lines(&all, Version::new(1, 10, 0)),
             [
                 "LIBPROCESS_SSL_CERT_FILE=/c",
                 "LIBPROCESS_SSL_CIPHERS=A:B",
@@ -320,8 +320,8 @@ mod tests {
                 "LIBPROCESS_SSL_VERIFY_SERVER_CERT=true",
             ]
         );
-        assert!(lines(&all, Version::new(1, 0, 0)).contains(&"LIBPROCESS_SSL_VERIFY_CERT=true".to_owned()));
-        assert!(lines(&all, Version::new(0, 23, 0)).contains(&"SSL_VERIFY_CERT=true".to_owned()));
+        assert!(environment_lines(&all, Version::new(1, 0, 0)).contains(&"LIBPROCESS_SSL_VERIFY_CERT=true".to_owned()));
+        assert!(environment_lines(&all, Version::new(0, 23, 0)).contains(&"SSL_VERIFY_CERT=true".to_owned()));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 
 use crate::roles::Version;
 
-/// Level of support that a Mesos release has for a TLS environment variable.
+/// Indicates whether a Mesos release reads, deprecates or ignores a TLS environment variable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::roles) enum TlsVariableSupport {
     /// The release reads the variable.
@@ -46,8 +46,8 @@ const RENAMED_VARIABLES: [(&str, &str); 2] = [
     ("REQUIRE_CERT", "REQUIRE_CLIENT_CERT"),
 ];
 
-/// Returns the name, including the prefix, that a TLS variable has in `version`. `name` is the variable's newest name
-/// without the prefix.
+/// Returns the full name of a TLS variable in Mesos `version`, including the prefix. `name` is the variable's newest
+/// name without the prefix.
 pub(super) fn full_variable_name(name: &str, version: Version) -> String {
     let prefix = match version >= Version::new(1, 0, 0) {
         true => "LIBPROCESS_SSL_",
@@ -71,8 +71,8 @@ pub(in crate::roles) fn tls_variable_support(variable_name: &str, version: Versi
     let is_newer = RENAMED_VARIABLES.iter().any(|(_, newer)| *newer == name);
     let is_known =
         is_newer || VARIABLE_NAMES.contains(&name) || (name == "ENABLE_SSL_V2" && version < Version::new(1, 0, 0));
-    // The variable may be meant for another program if Mesos does not know its name, or if it is `SSL_CERT_FILE`, which
-    // OpenSSL also reads.
+    // A variable that Mesos does not know may be meant for another program. The same applies to `SSL_CERT_FILE`,
+    // because OpenSSL also reads that variable.
     let is_foreign = !is_known || name == "CERT_FILE";
     let is_old_prefix = long.is_none() && version >= Version::new(1, 0, 0);
     if long.is_none() && is_foreign && (is_old_prefix || !is_known || version < FIRST_VERSION_WITH_TLS) {

@@ -136,7 +136,7 @@ impl ZkUrl {
         self.credentials.is_some()
     }
 
-    /// Renders the URL as the content of a file, with its password and without a newline.
+    /// Renders the URL as file content. The content includes the password and has no trailing newline.
     #[must_use]
     pub fn content(&self) -> Content {
         let rest = self.servers_and_path();
@@ -238,11 +238,11 @@ impl FlagValue for ZkUrl {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum MasterUrl {
-    /// A ZooKeeper URL, under which agents and frameworks find the current leader.
+    /// A ZooKeeper URL through which agents and frameworks find the current leader.
     Zk(ZkUrl),
     /// The host and port of a single master.
     Address(String, u16),
-    /// The URL of a single master for Marathon, `http://host:port` or `https://host:port`.
+    /// The URL of a single master, in the form that Marathon accepts: `http://host:port` or `https://host:port`.
     Http(String),
     /// A file on the host that contains the address.
     File(AbsPath),

@@ -17,8 +17,8 @@ pub struct ZooKeeperLayout {
     pub user: String,
     /// File in which the role sets the size of the Java heap.
     pub heap: HeapIn,
-    /// Command that initializes the data directory, and a path whose existence shows that the command has already run.
-    /// `None` if the package creates the directory.
+    /// Command that initializes the data directory, and a path that the command creates. If the path exists, the
+    /// command is skipped. `None` if the package creates the directory.
     pub init: Option<(Vec<String>, String)>,
 }
 
@@ -36,8 +36,8 @@ impl ZooKeeperLayout {
     /// Returns the layout of the `zookeeperd` package of Debian and Ubuntu.
     ///
     /// The package starts ZooKeeper with a System V script. systemd therefore reports the service as active, even if
-    /// Java exits immediately. The file with the ID is in the configuration directory, and the data directory contains
-    /// a link to this file.
+    /// Java exits immediately. The file with the server's ID is in the configuration directory, and the data directory
+    /// contains a link to this file.
     #[must_use]
     pub fn debian() -> Self {
         Self {

@@ -569,7 +569,7 @@ impl Declares for ZooKeeper {
         let mut config =
             file(format!("{}/zoo.cfg", layout.config)).content(self.zoo_cfg(layout, &servers, server.observer));
         if self.super_digest.is_some() {
-            // Let only root and the service's group read `zoo.cfg`, because the file contains a password digest.
+            // Allow only root and the service's group to read `zoo.cfg`, because the file contains a password digest.
             config = config.owner("root").group(group).mode(0o640);
         }
         let config = cx.add(config);
@@ -585,8 +585,8 @@ impl Declares for ZooKeeper {
         let init = layout
             .init
             .as_ref()
-            // The layout's init command runs only if the path `created` does not exist yet. If the user has set a
-            // custom data directory, replace the default data directory in that path with the custom one.
+            // The layout's init command runs only if the path `created` does not exist yet. That path refers to the
+            // default data directory, so adjust the path if the user has set a custom data directory.
             .map(|(words, created)| {
                 let created = created.replacen(&layout.data, self.data_directory(layout), 1);
                 cx.add(

@@ -124,7 +124,8 @@ impl Job {
     }
 }
 
-/// Returns whether the text can be a name from the time zone database or an offset such as `+02:00`.
+/// Returns whether `name` looks like a time zone: either a name from the time zone database or an offset such as
+/// `+02:00`.
 fn is_time_zone(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "/_+-:".contains(c))
 }

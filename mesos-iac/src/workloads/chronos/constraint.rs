@@ -20,7 +20,7 @@ impl JobConstraint {
         }
     }
 
-    /// Allows only agents on which the regular expression matches the whole value of the attribute.
+    /// Allows only agents whose entire value for `attribute` matches the regular expression.
     #[must_use]
     pub fn like(attribute: impl Into<Field>, pattern: impl Into<String>) -> Self {
         Self {
@@ -29,8 +29,8 @@ impl JobConstraint {
         }
     }
 
-    /// Excludes agents on which the regular expression matches the whole value of the attribute. `check` assumes that
-    /// Chronos allows agents without the attribute.
+    /// Excludes agents whose entire value for `attribute` matches the regular expression. `check` assumes that Chronos
+    /// allows agents without the attribute.
     #[must_use]
     pub fn unlike(attribute: impl Into<Field>, pattern: impl Into<String>) -> Self {
         Self {
@@ -39,7 +39,7 @@ impl JobConstraint {
         }
     }
 
-    /// Returns the Marathon constraint that is satisfied by the same agents.
+    /// Returns the equivalent Marathon constraint, which allows the same agents as this job constraint.
     #[must_use]
     pub const fn same(&self) -> &Constraint {
         &self.equivalent

@@ -161,7 +161,7 @@ impl Job {
         self
     }
 
-    /// Sets the arguments of the command, which is then run without a shell.
+    /// Sets the arguments of the command. A command with arguments runs without a shell.
     pub fn arguments<T: Into<String>>(mut self, arguments: impl IntoIterator<Item = T>) -> Self {
         self.arguments = arguments.into_iter().map(Into::into).collect();
         self

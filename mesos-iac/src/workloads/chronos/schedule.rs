@@ -1,7 +1,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// Schedule of a job: the number of runs, the start and the period, written as `R[n]/start/period` of ISO 8601.
+/// Schedule of a job: the number of runs, the start and the period. It is written in the ISO 8601 format
+/// `R[n]/start/period`.
 ///
 /// ```
 /// use mesos_iac::workloads::chronos::Schedule;

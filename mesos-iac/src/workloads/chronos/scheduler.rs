@@ -86,8 +86,8 @@ impl Scheduler for Chronos {
             scheduled.hosts.push(ScheduledHost {
                 host: host.index(),
                 entries,
-                // Jobs that were removed from the definition cannot be pruned, because Chronos has no labels with which
-                // to mark a job as managed.
+                // Chronos has no labels, so mesos-iac cannot mark the jobs that it manages. It therefore cannot prune
+                // jobs that were removed from the definition.
                 leftovers: None,
             });
             if scheduled.workloads.is_empty() {

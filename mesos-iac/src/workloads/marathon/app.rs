@@ -330,8 +330,8 @@ impl App {
         self
     }
 
-    /// Manages a running app without adding the [label of the cluster](super::CLUSTER_LABEL), because a new label would
-    /// make Marathon replace the app's tasks. `deploy --prune` never removes an app without this label.
+    /// Takes over a running app without adding the [cluster label](super::CLUSTER_LABEL). Adding a label would make
+    /// Marathon replace the app's tasks. `deploy --prune` never removes an app without this label.
     pub const fn adopted(mut self) -> Self {
         self.is_adopted = true;
         self

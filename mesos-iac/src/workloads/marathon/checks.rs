@@ -95,8 +95,8 @@ impl Checker<'_> {
             .push(problem.at("declared", self.app.location.clone()).hint(hint));
     }
 
-    /// Reports a problem if the app uses `feature` (`is_used`), but the declared Marathon version is known to lack that
-    /// feature.
+    /// Reports a problem if the app uses a feature that the declared Marathon version is known to lack. `is_used`
+    /// indicates whether the app uses `feature`.
     fn require_feature(&mut self, feature: Feature, is_used: bool, label: &str) {
         if is_used && self.version.lacks(feature) {
             self.report(

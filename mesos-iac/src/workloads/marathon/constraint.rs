@@ -28,8 +28,8 @@ pub struct Constraint {
     value: Option<String>,
 }
 
-/// Field that a constraint compares: `hostname`, or the name or key of an agent attribute. Marathon 1.6 added
-/// `@hostname`, `@region` and `@zone`.
+/// Agent property that a constraint tests. It is either `hostname` or an agent attribute, which is identified by its
+/// name or key. Marathon 1.6 added `@hostname`, `@region` and `@zone`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Field(String);
 
@@ -186,14 +186,14 @@ impl Constraint {
         Self::new(field, Operator::GroupBy, Some(values.to_string()))
     }
 
-    /// Allows only agents on which the regular expression matches the whole value of the field.
+    /// Allows only agents whose entire value for `field` matches the regular expression.
     #[must_use]
     pub fn like(field: impl Into<Field>, pattern: impl Into<String>) -> Self {
         Self::new(field, Operator::Like, Some(pattern.into()))
     }
 
-    /// Excludes agents on which the regular expression matches the whole value of the field. Agents without the field
-    /// are allowed.
+    /// Excludes agents whose entire value for `field` matches the regular expression. Agents without the field are
+    /// allowed.
     #[must_use]
     pub fn unlike(field: impl Into<Field>, pattern: impl Into<String>) -> Self {
         Self::new(field, Operator::Unlike, Some(pattern.into()))
@@ -265,8 +265,8 @@ impl Constraint {
         }
     }
 
-    /// If this Marathon version does not support the constraint's operator or field, returns a description of that part
-    /// and the feature that it requires.
+    /// Checks whether this Marathon version supports the constraint's operator and field. If one of them is
+    /// unsupported, returns its description and the Marathon feature that it requires.
     pub(super) fn unsupported_part(&self, version: Version) -> Option<(String, Feature)> {
         let operator = self.operator.required_feature();
         let operator = operator.map(|feature| (format!("the operator {}", self.operator), feature));

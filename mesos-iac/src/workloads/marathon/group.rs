@@ -74,7 +74,8 @@ impl AppGroup {
         &self.location
     }
 
-    /// Returns the apps of this group and its subgroups, with absolute IDs and the dependencies of their groups.
+    /// Returns the apps of this group and its subgroups. Each returned app has an absolute ID and inherits the
+    /// dependencies of its groups.
     #[must_use]
     pub fn apps(&self) -> Vec<App> {
         let mut apps = Vec::new();
@@ -92,8 +93,8 @@ impl AppGroup {
             app.dependencies = dependencies
                 .iter()
                 .chain(&app.dependencies)
-                // Drop a dependency on a group that contains the app. Keep a dependency of the app on itself, so that
-                // validation reports that error.
+                // Drop a dependency on a group that contains the app. If the app depends on itself, keep that
+                // dependency so that validation reports the mistake.
                 .filter(|dependency| !is_within(&app.id, dependency) || **dependency == app.id)
                 .filter(|dependency| seen.insert(*dependency))
                 .cloned()

@@ -108,22 +108,22 @@ impl HealthCheck {
         self
     }
 
-    /// Sets the port to check by its index in the app's list of ports. The first port has the index 0.
+    /// Selects the health check's port by its index in the app's list of ports. The first port has the index 0.
     #[must_use]
     pub const fn port_index(mut self, index: usize) -> Self {
         self.port_index = Some(index);
         self
     }
 
-    /// Sets the port to check by its number, as an alternative to [`port_index`](Self::port_index). Requires Marathon
-    /// 0.12 or later.
+    /// Selects the health check's port by number, as an alternative to [`port_index`](Self::port_index). Requires
+    /// Marathon 0.12 or later.
     #[must_use]
     pub const fn port(mut self, port: u16) -> Self {
         self.port = Some(port);
         self
     }
 
-    /// Sets the time after the start of an instance during which failures are ignored.
+    /// Sets how long failed checks are ignored after an instance starts.
     #[must_use]
     pub const fn grace_seconds(mut self, seconds: u32) -> Self {
         self.grace = Some(seconds);

@@ -3,7 +3,7 @@ use crate::workloads::agent::{AgentView, parse_scalar};
 use crate::workloads::pattern::{Match, Pattern};
 use std::collections::BTreeSet;
 
-/// Result of checking an app's constraints: the agents that satisfy them, and the number of instances that they allow.
+/// Result of checking an app's constraints: the agents that qualify, and the maximum number of instances.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Placement {
     /// Hosts whose agents satisfy all constraints.

@@ -27,8 +27,8 @@ impl Protocol {
 /// Port of the agent, requested by an app on the host network.
 ///
 /// The port number is the service port, on which load balancers expose the app. If the number is 0, Marathon chooses
-/// one. Unless [`App::require_ports`] is set, an instance may get a different port on the agent, which it reads from
-/// the variable `$PORT0`.
+/// one. Unless [`App::require_ports`] is set, an instance may get a different port on the agent. The instance finds its
+/// actual port in the variable `$PORT0`.
 ///
 /// [`App::require_ports`]: super::App::require_ports
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -155,8 +155,8 @@ impl Container {
                 Runtime::Mesos => "MESOS",
             },
         );
-        // Outside the host network, send the list of port mappings even if it is empty. If the list is missing,
-        // Marathon adds a default mapping.
+        // If the container is not on the host network, send the list of port mappings even if it is empty. If the list
+        // is missing, Marathon adds a default mapping.
         let mappings = || {
             let mappings = self.mappings.iter().map(super::PortMapping::to_json);
             (self.network != Network::Host).then(|| mappings.collect::<Vec<_>>())

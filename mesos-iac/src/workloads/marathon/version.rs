@@ -13,8 +13,8 @@ pub(super) struct Feature {
     first_with: (u16, u16),
 }
 
-/// Known features, each with the versions between which Marathon added it. The bounds are based on Marathon's JSON
-/// schemas and release history.
+/// Known features. Each constant holds the last version known to lack the feature and the first version known to have
+/// it. The bounds are based on Marathon's JSON schemas and release history.
 impl Feature {
     pub(super) const ACCEPTED_ROLES: Self = Self::new((0, 8), (0, 11));
     pub(super) const AT_FIELDS: Self = Self::new((1, 5), (1, 6));

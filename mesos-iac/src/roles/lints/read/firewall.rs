@@ -9,8 +9,8 @@ use std::ops::RangeInclusive;
 /// A firewall that drops incoming connections, except for certain ports.
 #[derive(Debug)]
 pub(crate) struct Firewall<'c> {
-    /// Resource that lint findings name: the one whose rule drops connections by default. For firewalld, it is the
-    /// first rule that opens a port.
+    /// Resource to which lint findings refer. For `iptables` and `ufw`, this resource contains the rule that drops
+    /// connections by default. For firewalld, it is the first rule that opens a port.
     pub(crate) id: &'c ResourceId,
     open: Vec<RangeInclusive<u16>>,
 }
@@ -26,7 +26,7 @@ const RULE_FILES: [&str; 3] = [
 #[derive(Debug, PartialEq)]
 enum RuleEffect {
     /// Drops all connections that no other rule accepts.
-    DropsRest,
+    DropsByDefault,
     Opens(Vec<RangeInclusive<u16>>),
     /// The rule may accept connections, but has a condition that this parser does not understand, such as a source
     /// network.
@@ -55,7 +55,7 @@ impl<'c> Firewall<'c> {
                 && ufw.is_enabled() == Some(true)
                 && ufw.default_incoming() != Some("allow")
             {
-                rules.push((&entry.id, RuleEffect::DropsRest));
+                rules.push((&entry.id, RuleEffect::DropsByDefault));
             }
             if let Some(rule) = resource
                 .downcast_ref::<UfwRule>()
@@ -75,14 +75,14 @@ impl<'c> Firewall<'c> {
                 }
             }
         }
-        let dropping = rules.iter().find(|(_, effect)| *effect == RuleEffect::DropsRest);
+        let dropping = rules.iter().find(|(_, effect)| *effect == RuleEffect::DropsByDefault);
         let id = dropping.map(|(id, _)| *id)?;
         let mut open = Vec::new();
         for (_, effect) in rules {
             match effect {
                 RuleEffect::Opens(ports) => open.extend(ports),
                 RuleEffect::Unknown => return None,
-                RuleEffect::DropsRest | RuleEffect::Nothing => {}
+                RuleEffect::DropsByDefault | RuleEffect::Nothing => {}
             }
         }
         Some(Self { id, open })
@@ -150,7 +150,7 @@ fn read_iptables(arguments: &[String]) -> RuleEffect {
     };
     if policy.is_some() {
         return if drops(policy) {
-            RuleEffect::DropsRest
+            RuleEffect::DropsByDefault
         } else {
             RuleEffect::Nothing
         };
@@ -182,7 +182,7 @@ fn read_iptables(arguments: &[String]) -> RuleEffect {
                 RuleEffect::Unknown
             }
         }
-        (target, None) if drops(target) && after(&matches).is_none() => RuleEffect::DropsRest,
+        (target, None) if drops(target) && after(&matches).is_none() => RuleEffect::DropsByDefault,
         (Some("DROP" | "REJECT" | "LOG"), _) => RuleEffect::Nothing,
         _ => RuleEffect::Unknown,
     }
@@ -196,7 +196,7 @@ fn read_ufw(arguments: &[String]) -> RuleEffect {
         .collect();
     match words[..] {
         ["enable"] | ["default", "deny" | "reject"] | ["default", "deny" | "reject", "incoming"] => {
-            RuleEffect::DropsRest
+            RuleEffect::DropsByDefault
         }
         ["allow" | "limit", port] | ["allow" | "limit", "in", port] => {
             let (port, protocol) = port.split_once('/').unwrap_or((port, "tcp"));
@@ -244,12 +244,12 @@ mod tests {
     fn parses_common_iptables_and_ufw_rules() {
         let opens = |ports: &[RangeInclusive<u16>]| RuleEffect::Opens(ports.to_vec());
         for (line, expected) in [
-            ("-P INPUT DROP", RuleEffect::DropsRest),
-            (":INPUT DROP [0:0]", RuleEffect::DropsRest),
+            ("-P INPUT DROP", RuleEffect::DropsByDefault),
+            (":INPUT DROP [0:0]", RuleEffect::DropsByDefault),
             ("-P INPUT ACCEPT", RuleEffect::Nothing),
             (
                 "-A INPUT -j REJECT --reject-with icmp-host-prohibited",
-                RuleEffect::DropsRest,
+                RuleEffect::DropsByDefault,
             ),
             ("-A INPUT -s 10.6.6.6 -j DROP", RuleEffect::Nothing),
             ("-A INPUT -p tcp --dport 8080 -j ACCEPT", opens(&[8080..=8080])),
@@ -271,6 +271,6 @@ mod tests {
         }
         assert_eq!(read_ufw(&shell::words("allow 8080/tcp")), opens(&[8080..=8080]));
         assert_eq!(read_ufw(&shell::words("allow from 10.0.0.0/8")), RuleEffect::Unknown);
-        assert_eq!(read_ufw(&shell::words("--force enable")), RuleEffect::DropsRest);
+        assert_eq!(read_ufw(&shell::words("--force enable")), RuleEffect::DropsByDefault);
     }
 }

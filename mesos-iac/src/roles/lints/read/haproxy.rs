@@ -48,10 +48,10 @@ pub(crate) fn configs<'a, 'c>(host: &'a LintHost<'c>) -> impl Iterator<Item = (&
     host.files()
         .iter()
         .filter(move |file| is_config(file.path))
-        .map(|file| (file, sections(&file.text)))
+        .map(|file| (file, parse_sections(&file.text)))
 }
 
-fn sections(text: &str) -> Vec<Section> {
+fn parse_sections(text: &str) -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
     for (index, line) in text.lines().enumerate() {
         let number = index + 1;
@@ -140,7 +140,7 @@ mod tests {
     fn parses_sections_and_bind_addresses() {
         let text =
             "global\n  daemon # yes\n\nlisten web-80\n  bind 0.0.0.0:80,:8000-8001\n  server a\\ b 1.2.3.4:1 check\n";
-        let sections = sections(text);
+        let sections = parse_sections(text);
         assert_eq!(sections.len(), 2);
         assert!(sections[0].has(&["daemon"]));
         assert_eq!((sections[1].name.as_str(), sections[1].line), ("web-80", 4));
@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn address_in_section_header_counts_as_bind() {
-        let sections = sections("listen stats 127.0.0.1:9090\n");
+        let sections = parse_sections("listen stats 127.0.0.1:9090\n");
         let binds: Vec<_> = sections[0].binds().map(|(_, host, port)| (host, port)).collect();
         assert_eq!(binds, [("127.0.0.1", 9090..=9090)]);
     }

@@ -121,7 +121,7 @@ impl<'c> Marathon<'c> {
         start_script_reads_files(self.release)
     }
 
-    /// Returns the value of a flag if it is on the command line, where other users can see it. This includes the flags
+    /// Returns a flag's value if the flag is on the command line, which other users can see. This includes the flags
     /// `master` and `zk` if the start script copies them from `/etc/mesos/zk` to the command line.
     pub(crate) fn get_from_command_line(&self, host: &LintHost<'c>, name: &str) -> Option<Setting<'c>> {
         if let Some(setting) = self.get(name) {

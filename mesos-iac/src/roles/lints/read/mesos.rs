@@ -45,7 +45,7 @@ pub(crate) struct Setting<'c> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FlagChannel {
     CommandLine,
-    /// A variable that the start script creates from a flag file.
+    /// An environment variable that the start script creates from a flag file.
     ExportedFile,
     /// An environment variable, which the command line overrides.
     Environment,
@@ -381,8 +381,8 @@ impl<'c> Mesos<'c> {
         };
         for (name, value) in packaged {
             let path = format!("{directory}/{name}");
-            // The package's default file applies only if the definition neither replaces nor removes it. Declaring the
-            // directory as exclusive also removes the file, unless the declaration keeps that file explicitly.
+            // The package's default file applies only if the definition neither replaces nor removes the file. An
+            // exclusive directory counts as a removal, unless that directory explicitly keeps the file.
             let keeps_file = |directory: &Directory| directory.keeps(name);
             if host.get::<File>(&path).is_none() && host.get::<Directory>(&directory).is_none_or(keeps_file) {
                 self.settings.push(Setting {

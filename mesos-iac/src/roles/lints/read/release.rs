@@ -71,8 +71,8 @@ pub(crate) fn mesos_release(host: &LintHost<'_>, daemon: Daemon) -> Option<Relea
 
 /// Returns the Marathon release from the package pin, or from the role if there is no pin.
 pub(crate) fn marathon_release(host: &LintHost<'_>) -> Option<Release> {
-    // Use only an API endpoint with the host's own address, because a host may also publish the endpoint of a Marathon
-    // that runs elsewhere.
+    // A host may also publish the API endpoint of a Marathon that runs elsewhere. Use an endpoint only if it has the
+    // host's own address.
     let is_local = |api: &&MarathonApi| {
         let address = host.view().addr().ok();
         address.and_then(|address| address.parse().ok()) == Some(api.addr.ip())

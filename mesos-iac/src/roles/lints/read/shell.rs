@@ -100,8 +100,8 @@ pub(crate) fn unwrap_shell(words: &[String]) -> Vec<Vec<String>> {
     }
 }
 
-/// Removes the words before the program: wrappers such as `sudo` and `env`, their options, and assignments of
-/// variables.
+/// Skips the words that precede the program name. These words are variable assignments, wrappers such as `sudo` and
+/// `env`, and the options of the wrappers.
 pub(crate) fn skip_wrappers(words: &[String]) -> &[String] {
     let mut words = words;
     while let [first, rest @ ..] = words {
@@ -141,7 +141,7 @@ struct Splitter {
 }
 
 impl Splitter {
-    /// Starts a word before any character is added, so that empty quotes (`""`) produce an empty word.
+    /// Starts a word without adding a character. This lets empty quotes (`""`) produce an empty word.
     fn start_word(&mut self) {
         self.word.get_or_insert_default();
     }

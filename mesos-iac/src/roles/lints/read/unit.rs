@@ -8,7 +8,8 @@ pub(crate) struct Unit<'a, 'c> {
     pub(crate) file: &'a RenderedFile<'c>,
     /// Full name, such as `mesos-slave.service`.
     pub(crate) name: &'c str,
-    /// `true` if the definition contains the unit file. `false` if it contains only drop-ins for the unit of a package.
+    /// `true` if the definition contains the unit file. `false` if a package provides the unit file and the definition
+    /// only adds drop-ins.
     pub(crate) is_complete: bool,
     pub(crate) lines: Vec<UnitLine>,
 }
@@ -47,7 +48,7 @@ pub(crate) fn units<'a, 'c>(host: &'a LintHost<'c>) -> Vec<Unit<'a, 'c>> {
                 _ => continue,
             },
         };
-        let lines = parse(&file.text);
+        let lines = parse_unit_lines(&file.text);
         match units.iter_mut().find(|unit| unit.name == name) {
             None => units.push(Unit {
                 file,
@@ -68,7 +69,7 @@ pub(crate) fn units<'a, 'c>(host: &'a LintHost<'c>) -> Vec<Unit<'a, 'c>> {
     units
 }
 
-fn parse(text: &str) -> Vec<UnitLine> {
+fn parse_unit_lines(text: &str) -> Vec<UnitLine> {
     let mut result = Vec::new();
     let mut section = String::new();
     let mut lines = text.lines();
@@ -137,7 +138,10 @@ mod tests {
     #[test]
     fn reads_units_with_continued_lines() {
         let text = "[Unit]\nAfter=a\n[Service]\n# no\nExecStart=/bin/x \\\n  --y\nRestart=always\n";
-        let lines: Vec<_> = parse(text).into_iter().map(|l| (l.section, l.key, l.value)).collect();
+        let lines: Vec<_> = parse_unit_lines(text)
+            .into_iter()
+            .map(|l| (l.section, l.key, l.value))
+            .collect();
         let expected = [
             ("Unit", "After", "a"),
             ("Service", "ExecStart", "/bin/x  --y"),
