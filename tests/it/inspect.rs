@@ -112,8 +112,8 @@ fn plan_is_shown_even_if_it_cannot_be_saved() {
     assert!(!plan.stderr.contains("saved to"), "{}", plan.stderr);
 }
 
-/// Role with a service that restarts when any of `files` files changes, and a command whose effect a plan cannot
-/// predict.
+/// Role with a service and a command. The service restarts when a watched file changes; `files` is the number of
+/// watched files. A plan cannot predict the effect of the command.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "many-causes")]
 struct ManyTriggers {

@@ -1,4 +1,4 @@
-//! Runs with `--limit` while the definition of a host outside of the limit has an error.
+//! Tests `--limit` when the definition of an excluded host has an error.
 
 use crate::support::{Lab, ProgramOutput, assert_snapshot};
 

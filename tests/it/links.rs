@@ -1,5 +1,6 @@
-//! Resources whose different paths lead to the same file through a symbolic link. If the definition declares the link,
-//! compilation fails. If the link exists only on the host, the run detects the conflict before it overwrites the file.
+//! Tests resources that have different paths but reach the same file through a symbolic link. If the definition
+//! declares the link, compilation fails. If the link exists only on the host, the run detects the conflict before it
+//! overwrites the file.
 
 use crate::compile::{compile, compile_errors};
 use mesos_iac::Ledger;

@@ -53,8 +53,7 @@ impl Write for Recorder {
     }
 }
 
-/// Fake machine on which a run has nothing to change, because the machine first applies the requested catalog to
-/// itself.
+/// Fake machine that applies the requested catalog to itself before the run starts, so the run has nothing to change.
 struct FakeConvergedMachine(Recorder);
 
 impl Machinery for FakeConvergedMachine {
@@ -109,7 +108,7 @@ fn record_messages(stream: TcpStream) -> String {
 #[test]
 fn independent_hosts_exchange_no_extra_messages() {
     const HOST_COUNT: usize = 10;
-    /// The result of [`record_messages`] for each host when this test runs with the sources of release 0.1.0.
+    /// Output of [`record_messages`] for each host, recorded with release 0.1.0.
     const RELEASED_MESSAGES: &str = include_str!("../released/messages.txt");
 
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -235,8 +235,8 @@ fn sandbox_needs_only_the_lock_file() {
     }
 }
 
-/// Compiles a Mesos master that is installed from `source`. Returns the pinned package version, followed by the names
-/// of the version lints that the cluster triggers. Returns the errors instead if compilation fails.
+/// Compiles a Mesos master that is installed from `source`. Returns the pinned package version and the names of the
+/// version-related lints that report a finding. If compilation fails, returns the errors instead.
 fn pinned_version_and_lints(source: Source) -> String {
     let mesos = Mesos::new(Version::new(0, 22, 1), MesosLayout::mesosphere().source(source));
     let zookeeper = host("zk")

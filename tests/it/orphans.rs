@@ -8,7 +8,7 @@ use mesos_iac::state::Store;
 use mesos_iac::system::FakeSystem;
 use mesos_iac::{Ledger, UnitState, plan};
 
-/// Inputs that move the Mesos master from `backend-0-0` to `backend-0-1`, which was a Mesos slave before.
+/// Inputs that move the Mesos master role from `backend-0-0` to the former Mesos slave `backend-0-1`.
 const NEW_MASTER_INPUTS: &str = "[host.backend-0-0]\nset.is_mesos_master = false\n\
                         [host.backend-0-1]\nset.is_mesos_master = true\nset.is_mesos_slave = false\n";
 
@@ -207,8 +207,8 @@ fn prune_removes_nothing_after_a_failure() {
     );
 }
 
-/// If any package on the host is unconfigured, dpkg reports a failure even after it has removed the orphaned package.
-/// The run must still count that package as removed.
+/// If any package on the host is unconfigured, dpkg reports a failure even when it removes the orphaned package
+/// successfully. The run must still count the orphaned package as removed.
 #[test]
 fn removed_package_counts_despite_dpkg_failure() {
     let system = FakeSystem::new().with_command(["true"], 0);
@@ -407,7 +407,8 @@ fn partly_applied_service_is_still_pruned() {
     assert_eq!(summary.pruned, 1, "{orphans:?}");
 }
 
-/// Applies `before`, and then applies `after` with `--prune`. Asserts that the only orphan has a successor.
+/// Applies `before`, and then applies `after` with `--prune`. Asserts that there is exactly one orphan, and that
+/// another resource has taken over its management.
 #[track_caller]
 fn assert_taken_over(system: &FakeSystem, before: fn(&mut Cx<'_>), after: fn(&mut Cx<'_>)) {
     let mut store = Store::in_memory();

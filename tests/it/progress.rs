@@ -1,5 +1,5 @@
-//! Output of runs in which hosts depend on each other: waits, batches, unfinished work, and the status lines that are
-//! redrawn on a terminal.
+//! Output of runs in which hosts depend on each other. Covers waits, batches, unfinished work, and the status lines
+//! that are redrawn on a terminal.
 
 use crate::support::{Lab, ProgramOutput, assert_snapshot, example};
 use mesos_iac::state::Hold;
@@ -203,7 +203,7 @@ struct FakeScreen {
 }
 
 impl FakeScreen {
-    fn show(output: &str, columns: usize) -> Self {
+    fn from_output(output: &str, columns: usize) -> Self {
         let mut screen = Self::default();
         let mut parts = output.split("\u{1b}[");
         screen.write(parts.next().unwrap(), columns);
@@ -243,7 +243,7 @@ const STATUS_HEADING: &str = "hosts finished";
 
 #[test]
 fn terminal_shows_status_lines_then_erases_them() {
-    let screen = FakeScreen::show(&update_on_terminal("xterm", 24, 100), 100);
+    let screen = FakeScreen::from_output(&update_on_terminal("xterm", 24, 100), 100);
     let expected = [
         ("app-1", "batch 1: "),
         ("lb", "waiting for the update of app on app-1"),
@@ -257,8 +257,8 @@ fn terminal_shows_status_lines_then_erases_them() {
         })
     };
     assert!(screen.frames.iter().any(is_expected), "{:#?}", screen.frames);
-    // On a terminal that cannot redraw lines, the program must show the same results, but print one line each time a
-    // host waits instead of updating status lines.
+    // A dumb terminal cannot redraw status lines, so the program prints a new line each time a host waits. The results
+    // must be the same as on the terminal above.
     let plain = update_on_terminal("dumb", 24, 100);
     assert!(
         !plain.contains('\u{1b}') && plain.contains("waiting  for its turn"),
@@ -277,7 +277,7 @@ fn terminal_shows_status_lines_then_erases_them() {
 
 #[test]
 fn status_lines_fit_a_small_terminal() {
-    let frames = FakeScreen::show(&update_on_terminal("xterm", 8, 40), 40).frames;
+    let frames = FakeScreen::from_output(&update_on_terminal("xterm", 8, 40), 40).frames;
     assert_eq!(frames.iter().map(Vec::len).max(), Some(4), "{frames:#?}");
     let shows_last_turn = |frame: &Vec<String>| match &frame[..] {
         [_, first, _, more] => first.contains("batch 3") && more.contains("and 3 more"),

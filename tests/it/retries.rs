@@ -139,7 +139,7 @@ fn stopped_run_does_not_wait_for_a_retry() {
         std::thread::sleep(Duration::from_millis(200));
         stopping.stop();
     });
-    // Enable real HTTP, because a fake host skips the pause between attempts unless real HTTP is enabled.
+    // A fake host normally skips the pause between attempts. `with_real_http` makes it pause like a real host.
     let system = host_with_running_service().with_real_http();
     let (summary, _) = run(&catalog(1, Duration::from_secs(600)), &system, control);
     thread.join().unwrap();

@@ -238,7 +238,7 @@ fn interrupted_partial_update_resumes_safely() {
             let mut site = Site::with_store(3, QUORUM, Some(ONE_AT_A_TIME));
             site.write("h1", "/leader", "yes");
             assert_eq!(batches(&site.set_version("2").only(only).plan()), "h2|h3|h1");
-            let mut auditor = Auditor::default();
+            let mut auditor = TurnChecker::default();
             auditor.audit(&site.fake.only(only).interrupt_after(events).apply(), 1, None);
             let run = site.fake.only(only).apply();
             auditor.audit(&run, 1, None);
@@ -322,7 +322,7 @@ fn update_stops_after_too_many_failures() {
 fn pause_separates_the_batches() {
     const PAUSE: Duration = Duration::from_millis(200);
     let mut site = Site::new(3, recipe(|| RollingUpdate::one_at_a_time().pause(PAUSE)));
-    // Enable real HTTP, because a fake host skips the pause between batches unless real HTTP is enabled.
+    // A fake host normally skips the pause between batches. `with_real_http` makes it pause like a real host.
     let fake = site.set_version("2").prepare("h*", FakeSystem::with_real_http);
     let started = Instant::now();
     let run = fake.apply();
@@ -390,8 +390,8 @@ fn host_is_not_updated_if_its_drain_fails() {
 #[test]
 fn update_fails_if_drain_cannot_be_ended() {
     let mut site = Site::new(1, ONE_AT_A_TIME);
-    // Starting the drain takes two changes on `lb`: writing a file and reloading the service. Make the third change
-    // fail, because that change would end the drain.
+    // Starting the drain takes two changes on `lb`: writing a file and reloading the service. The third change would
+    // end the drain, so make that change fail.
     let run = site
         .set_version("2")
         .prepare("lb", |system| system.failing_at(3))
@@ -691,8 +691,8 @@ fn roles_with_a_shared_package_keep_their_order() {
 
 #[test]
 fn interrupted_install_needs_no_rolling_update() {
-    // Install the version that fails its health check, as a new ZooKeeper server does until its ensemble has a
-    // majority.
+    // Install the version that fails its health check. This simulates a new ZooKeeper server, which is unhealthy until
+    // its ensemble has a majority.
     let cluster = definition(3, QUORUM, None, BROKEN);
     for events in 1..30 {
         let mut fake = FakeCluster::new(&cluster).unwrap();
@@ -818,13 +818,13 @@ fn check_rejects_invalid_settings() {
 /// Checker for the events of consecutive runs. It asserts that each host changes only during its turn, and that the
 /// number of hosts that are down or drained stays within the limit.
 #[derive(Default)]
-struct Auditor {
+struct TurnChecker {
     /// Hosts with an unfinished turn, by role.
     open: BTreeMap<String, BTreeSet<String>>,
     drained: BTreeSet<String>,
 }
 
-impl Auditor {
+impl TurnChecker {
     fn audit(&mut self, run: &FakeRun, front_limit: usize, down: Option<&String>) {
         for (host, event) in run.events() {
             let host = host.to_string();
@@ -847,7 +847,7 @@ impl Auditor {
                     assert!(self.drained.len() <= front_limit, "{:?}", self.drained);
                 }
                 Event::DrainFinished(drain) => {
-                    assert!(!self.is_open("front", drain.host.as_str()));
+                    assert!(!self.has_unfinished_turn("front", drain.host.as_str()));
                     self.drained.remove(drain.host.as_str());
                 }
                 Event::ResourceFinished {
@@ -860,9 +860,10 @@ impl Auditor {
                     outcome: RefreshOutcome::Done,
                     ..
                 } => {
-                    assert!(!id.key.contains("store") || self.is_open("store", &host));
+                    assert!(!id.key.contains("store") || self.has_unfinished_turn("store", &host));
                     assert!(
-                        !id.key.contains("front") || (self.is_open("front", &host) && self.drained.contains(&host))
+                        !id.key.contains("front")
+                            || (self.has_unfinished_turn("front", &host) && self.drained.contains(&host))
                     );
                 }
                 _ => {}
@@ -870,13 +871,13 @@ impl Auditor {
         }
     }
 
-    fn is_open(&self, role: &str, host: &str) -> bool {
+    fn has_unfinished_turn(&self, role: &str, host: &str) -> bool {
         self.open.get(role).is_some_and(|open| open.contains(host))
     }
 }
 
-/// Faults to inject into one run: whether the release is broken, which host is unreachable, which host is the only one
-/// selected, and after how many events the run is interrupted.
+/// Faults to inject into one run. The fields are: whether the release is broken, the unreachable host, the only
+/// selected host, and the number of events before the run is interrupted.
 type Disturbance = (bool, Option<usize>, Option<usize>, Option<usize>);
 
 fn assert_update_survives(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]) {
@@ -895,7 +896,7 @@ fn assert_update_survives(size: usize, front: usize, store: Option<usize>, runs:
         store,
     );
     site.write("h2", "/leader", "yes");
-    let mut auditor = Auditor::default();
+    let mut auditor = TurnChecker::default();
     let name = |number: usize| format!("h{}", number % size + 1);
     for &(is_broken, down, selected, events) in runs {
         let fake = site.set_version(if is_broken { BROKEN } else { "2" });

@@ -328,7 +328,7 @@ fn definition_cannot_change_sandbox_state() {
 struct OneFile;
 
 #[test]
-fn host_level_fail_fast_spares_other_hosts() {
+fn per_host_fail_fast_does_not_stop_other_hosts() {
     let directory = tempfile::tempdir().unwrap();
     // Make the run fail on the first host by putting a directory where the role declares a file.
     std::fs::create_dir_all(directory.path().join("h-1/etc/one")).unwrap();

@@ -122,8 +122,8 @@ fn file_is_not_written_if_its_secret_is_missing() {
     assert_eq!(system.text("/etc/db.conf"), None);
 }
 
-/// Tries secret values that the format of the target file cannot represent, such as a line break in `haproxy.cfg`.
-/// Covers every file to which a role writes a secret.
+/// Uses secret values that are invalid in the target file, such as a value with a line break in `haproxy.cfg`. Covers
+/// every file to which a role writes a secret.
 #[test]
 fn unusable_secrets_are_found_before_a_run() {
     let secret = |name: &str| Secret::from_env(name);

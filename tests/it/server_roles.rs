@@ -1,5 +1,5 @@
-//! Tests the example `server_roles`: the line counts of its roles, and the settings that the testbed tests do not
-//! cover.
+//! Tests the example `server_roles`. Checks the line counts of its roles, and the settings that are not tested on the
+//! testbed.
 
 use crate::examples::server_roles::docker::{Docker, Settings};
 use crate::examples::server_roles::ssh_hardening::{Settings as Ssh, SshHardening};
@@ -8,8 +8,8 @@ use crate::support::repository;
 use mesos_iac::prelude::*;
 use mesos_iac::system::FakeSystem;
 
-/// Name and template files of each role, and the line count of each file of the original from which the role was
-/// ported. `docs/server-roles.md` lists the original files.
+/// One entry per role: the role's name, its template files, and the line counts of the original files from which the
+/// role was ported. `docs/server-roles.md` lists the original files.
 const ROLES: [(&str, &[&str], &[usize]); 5] = [
     ("docker", &[], &[26, 6, 103, 55, 53, 27, 6]),
     (

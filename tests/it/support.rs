@@ -31,8 +31,8 @@ pub(crate) fn example(name: &str) -> PathBuf {
     directory.join(name)
 }
 
-/// Test environment: a temporary directory, and an example program that runs in it without the user's environment
-/// variables.
+/// Test environment that consists of a temporary directory and an example program. The program runs in that directory
+/// and does not inherit the user's environment variables.
 pub(crate) struct Lab {
     pub(crate) directory: TempDir,
     program: PathBuf,
@@ -64,7 +64,7 @@ impl Lab {
         self.run_with(arguments, |_| {})
     }
 
-    /// Like [`Lab::run`], but first passes the command to `change`, which can set environment variables, for example.
+    /// Like [`Lab::run`], but first lets `change` modify the command, for example to set environment variables.
     pub(crate) fn run_with(&self, arguments: &[&str], change: impl FnOnce(&mut Command)) -> ProgramOutput {
         let lab = self.directory.path().to_str().expect("the path is not UTF-8");
         let mut command = Command::new(&self.program);

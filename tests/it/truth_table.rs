@@ -104,7 +104,7 @@ struct RefreshKind {
     is_immediate: bool,
 }
 
-/// Role in which a change of the resource `cause` refreshes the resource `target`.
+/// Role with two resources, `cause` and `target`. When `cause` changes, `target` is refreshed.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "refreshes")]
 struct Definition {
@@ -232,9 +232,9 @@ impl TestHost {
         self.run(|event, _| is_change_of_cause(event))
     }
 
-    /// Simulates a run that is killed after it refreshed the target, but before it recorded the refresh. Saves a copy
-    /// of the journal at the event that matches `refreshes`, kills the run at the first event that matches `ends`, and
-    /// then restores the copy.
+    /// Simulates a run that is killed after refreshing the target but before recording the refresh. The simulation
+    /// copies the journal at the event that matches `refreshes`. It kills the run at the first event that matches
+    /// `ends`, and then replaces the journal with the copy.
     fn run_killed_after_refresh(&self, refreshes: impl Fn(&Event) -> bool, ends: impl Fn(&Event) -> bool) -> String {
         let journal = self.state.path().join("journal");
         let mut content = None;
@@ -267,8 +267,8 @@ fn is_change_of_cause(event: &Event) -> bool {
     matches!(event, Event::ResourceFinished { id: found, outcome: Outcome::Changed(_), .. } if *found == id("cause"))
 }
 
-/// Performs the scenario in a row of the table, followed by a normal run. Returns the outcome of the target's refresh
-/// in each of the two runs.
+/// Performs the run that a table row describes, and then a normal run. Returns the outcome of the target's refresh in
+/// each of the two runs.
 fn run_row(row: &str, relation: RefreshKind) -> (String, String) {
     let policy = row.split('`').nth(1).unwrap_or_default();
     let policy = ["despite_failures", "unless_anything_failed"]

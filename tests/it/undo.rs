@@ -189,7 +189,7 @@ fn run_can_be_reverted_after_each_of_its_changes() {
         let (steps, _) = UndoLog::of(directory.path()).steps().unwrap();
         let mut undone = undo(&steps, &system, UndoOptions::default());
         if !undone.is_whole {
-            // The injected failure hit the revert instead of the run, so revert again.
+            // The injected failure occurred during the revert instead of the run, so repeat the revert.
             undone = undo(&steps, &system, UndoOptions::default());
         }
         assert!(undone.is_whole);

@@ -229,7 +229,7 @@ fn marathon_schemas_accept_rendered_apps() {
     assert!(ran.status.success(), "{output}{}", String::from_utf8_lossy(&ran.stderr));
 }
 
-/// Role that provides the API of Marathon.
+/// Role that exposes a Marathon API.
 #[derive(Role, Clone)]
 #[role(name = "workloads-master")]
 struct Master;
@@ -469,7 +469,7 @@ fn apps_too_large_for_all_agents_are_rejected() {
         errors.contains("closest match: agent-1 (8 cpus instead of 8.5)"),
         "{errors}"
     );
-    // Neither agent can run the app: one has only enough CPUs, and the other has only enough memory.
+    // Neither agent can run the app: one has too little memory, and the other has too few CPUs.
     let errors = compile_errors(with(app("/web").cpus(5.0).mem(8192)));
     assert!(
         errors.contains("closest match: agent-0 (4 cpus instead of 5)"),

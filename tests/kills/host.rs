@@ -19,13 +19,13 @@ pub(crate) struct Host(TempDir);
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub(crate) call: &'static str,
-    /// Position of this call among the run's calls of the same system call, such as 3 for the third `write`.
+    /// Ordinal of this call among the run's system calls with the same name, such as 3 for the third `write`.
     pub(crate) nth: usize,
     /// True if the call writes a daemon's state file, which is how a restart is simulated.
     pub(crate) is_restart: bool,
 }
 
-/// Map from each path to its mode and its content or link target.
+/// Mode and content of each file, by path. For a link, the content is the link target.
 type Files = BTreeMap<PathBuf, (u32, Vec<u8>)>;
 
 impl Host {
@@ -131,7 +131,7 @@ impl Host {
         files
     }
 
-    /// Returns the mode and content of all files. The content of the files in `.state` is left empty.
+    /// Returns the mode and content of all files. Files in `.state` are reported with empty content.
     pub(crate) fn snapshot(&self) -> Files {
         let mut files = self.files();
         for (path, (_, content)) in &mut files {

@@ -106,8 +106,8 @@ impl Converge for Daemon {
     }
 
     fn effects(&self) -> Effects {
-        // Declare the path as an effect, so that the next run cleans the path's directory of temporary files that a
-        // killed run left behind.
+        // A killed run can leave temporary files next to the daemon's file in `/run`. Declare that file as an effect,
+        // so that the next run removes the temporary files.
         match self.run_file() {
             Ok(path) => Effects::none().write(Effect::Path(path)),
             Err(_) => Effects::none(),
@@ -184,7 +184,7 @@ pub(crate) fn identity() -> HostIdentity {
     }
 }
 
-/// Prefix of the output lines that report a restart recovered from an earlier run.
+/// Prefix of each output line about a restart that an earlier run left pending.
 pub(crate) const RECOVERED_PREFIX: &str = "recovered ";
 
 /// Applies an edition to the host in the directory `root`. Uses a single thread, so that the steps are always the same.

@@ -127,7 +127,7 @@ fn sum_in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + S
     totals.into_inner().unwrap()
 }
 
-/// Distance between the steps at which the second of two consecutive runs is killed. Steps in between are skipped.
+/// Number of steps between two kill points of the second run in `kill_change_and_its_revert`.
 const STRIDE: usize = 32;
 
 /// Kills two runs in a row. The first run applies the second edition, and is killed at each step of its restart phase.

@@ -58,7 +58,7 @@ fn released_lab() -> Lab {
 const SANDBOX_OPTIONS: [&str; 4] = ["--sandbox", "{lab}/lab", "--limit", "backend-0-[0-1]"];
 
 #[test]
-fn delivers_restarts_that_the_release_left_pending() {
+fn restarts_left_pending_by_old_release_are_run() {
     let lab = released_lab();
     let pending = lab.run(&[&["pending"][..], &SANDBOX_OPTIONS].concat()).expect(0);
     for (host, unit) in [("backend-0-0", "mesos-master"), ("backend-0-1", "mesos-slave")] {

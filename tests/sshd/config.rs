@@ -216,7 +216,7 @@ fn errors_name_the_line() {
 }
 
 #[test]
-fn config_commands_fail_only_their_own_hosts() {
+fn config_command_fails_only_matching_hosts() {
     let home = Home::new("Host a\nProxyCommand touch HERE/ran\nMatch exec \"touch HERE/ran\" host b\nPort 2");
     for host in ["a", "b"] {
         assert!(home.route(host).unwrap_err().hint().contains("--transport openssh"));

@@ -101,7 +101,7 @@ fn stdin_works_after_outputs_are_closed() {
             } = session.exec(&command).await.unwrap();
             let mut nothing = Vec::new();
             stdout.read_to_end(&mut nothing).await.unwrap();
-            // Wait for the end of standard error only with libssh2, because the `ssh` program keeps that stream open.
+            // The `ssh` program keeps standard error open, so wait for the end of that stream only when using libssh2.
             if method == Method::Libssh2 {
                 stderr.read_to_end(&mut nothing).await.unwrap();
             }

@@ -156,7 +156,7 @@ fn missing_ssh_program_is_reported() {
 }
 
 #[test]
-fn address_that_is_an_option_is_rejected() {
+fn address_that_looks_like_an_option_is_rejected() {
     on_ssh_thread(async || {
         for method in METHODS {
             let target = Target {

@@ -10,7 +10,8 @@ use crate::agent::Agent;
 use crate::config::{Home, options, target};
 use crate::sshd::{Sshd, on_ssh_thread, user};
 
-/// Returns a configuration in which the last server is `web`, and the others are its jump hosts `gate-0`, `gate-1`, ….
+/// Returns a home directory whose SSH configuration names the last server `web`. The other servers become the jump
+/// hosts of `web`, named `gate-0`, `gate-1` and so on.
 fn home_with_jump_chain(servers: &[&Sshd], first_lines: &str) -> Home {
     let mut names: Vec<String> = (0..servers.len() - 1).map(|index| format!("gate-{index}")).collect();
     let mut text = vec![format!(
@@ -94,7 +95,7 @@ fn each_hop_is_verified_before_its_login() {
         );
         assert!(!web.log().contains("userauth-request"));
 
-        // Pin the RSA key to test repeated connections through the jump host: the client requests an RSA host key only
+        // Pin the RSA key to force repeated connections through the jump host. The client requests an RSA host key only
         // on its third attempt, and each attempt needs a new tunnel.
         let pinned = Target {
             host_keys: vec![web.fingerprint("rsa")],

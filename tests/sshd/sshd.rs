@@ -14,7 +14,8 @@ use tempfile::TempDir;
 /// The two SSH clients that the transport can use.
 pub(crate) const METHODS: [Method; 2] = [Method::Libssh2, Method::OpenSsh];
 
-/// A running server that accepts the current user with the key `id_ed25519` in its directory. It is stopped on drop.
+/// A running SSH server, which is stopped on drop. The current user can log in with the key `id_ed25519` from the
+/// server's directory.
 pub(crate) struct Sshd {
     directory: TempDir,
     port: u16,
@@ -179,7 +180,8 @@ pub(crate) fn on_ssh_thread<T: Send>(test: impl AsyncFnOnce() -> T + Send) -> T 
     run_on_ssh_thread(limited).unwrap().expect("the test finishes in time")
 }
 
-/// Connects and runs `true`, because the `ssh` command reports connection errors only when it runs a command.
+/// Connects and runs `true`. Running a command is necessary, because the `ssh` program reports connection errors only
+/// then.
 pub(crate) async fn try_connect(method: Method, target: &Target, options: &SshOptions) -> Result<(), TransportError> {
     let session = Session::connect(method, target, options).await?;
     let status = session.exec("true").await?.wait().await?;

@@ -11,7 +11,7 @@ pub(crate) struct Host<'b> {
     pub(crate) name: &'static str,
     /// Names of all hosts of the area.
     names: Vec<&'static str>,
-    /// Name of the attribute that selects a test case's definition, through `--set`.
+    /// Name of the attribute that the tests pass to `--set` to select the definition of a test case.
     selector: &'static str,
     program: Program<'b>,
 }
@@ -85,8 +85,8 @@ impl<'b> Host<'b> {
     /// Verifies that a plan is empty and that a run changes nothing.
     #[track_caller]
     pub(crate) fn assert_converged(&self, case: &str) {
-        // Inspect the report instead of using `--detailed-exitcode`, which would count the orphaned resources of
-        // earlier tests as differences.
+        // `--detailed-exitcode` would count the orphaned resources of earlier tests as differences, so inspect the
+        // report instead.
         let plan = self.program(case).report(&["plan"], 0);
         assert!(
             plan.planned_resources().is_empty(),

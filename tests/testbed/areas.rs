@@ -127,8 +127,8 @@ pub(crate) fn program(example: &str) -> Result<PathBuf, String> {
     build(example).and_then(strip)
 }
 
-/// Returns a stripped copy of the program. A small file speeds up the tests: unless `cargo agent` has built an agent,
-/// the program itself is hashed on each run and uploaded to each host.
+/// Returns a stripped copy of the program. The smaller file speeds up the tests, because the program is hashed on each
+/// run and uploaded to each host (unless `cargo agent` has built a separate agent).
 fn strip(program: PathBuf) -> Result<PathBuf, String> {
     let copy = program.with_extension("stripped");
     match Command::new("strip").arg("-o").args([&copy, &program]).status() {

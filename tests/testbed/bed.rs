@@ -256,8 +256,8 @@ impl Drop for Disruption<'_> {
         if let Err(why) = self.bed.script.run(&[self.repair, self.host]) {
             println!("  {why}");
         }
-        // Wait until the host is reachable again, because the kernel treats the host as unreachable for a few seconds
-        // after the repair.
+        // The kernel still treats the host as unreachable for a few seconds after the repair, so wait until the host
+        // accepts connections.
         for _ in 0..100 {
             if self.bed.is_reachable(self.host) {
                 return;

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Number of times that the baseline and an `apply` without changes are each measured.
+/// Number of measurements of the baseline, and also of an `apply` that changes nothing.
 const ROUNDS: usize = 15;
 
 /// Number of times that the subcommand `ratio` measures each of its two commands.
@@ -53,7 +53,7 @@ fn main() -> ExitCode {
 }
 
 /// Runs a command, which must end with this status, and returns its duration.
-fn time(words: &[&str], status: i32) -> Result<Duration> {
+fn time_command(words: &[&str], status: i32) -> Result<Duration> {
     let (program, arguments) = words.split_first().ok_or("fleet: missing command")?;
     let mut command = Command::new(program);
     command
@@ -77,7 +77,7 @@ fn time(words: &[&str], status: i32) -> Result<Duration> {
 }
 
 fn record(samples: &Path, label: &str, status: &str, command: &[&str]) -> Result<()> {
-    let took = time(command, status.parse()?)?;
+    let took = time_command(command, status.parse()?)?;
     let recorded = if samples.exists() {
         std::fs::read_to_string(samples)?
     } else {
@@ -98,11 +98,11 @@ fn compare(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
     let unchanged = [apply, &["--detailed-exitcode"]].concat();
     let (mut unchanged_runs, mut baselines) = (Vec::new(), Vec::new());
     // Run both commands once to warm the disk cache.
-    time(&unchanged, 0)?;
-    time(&baseline, 0)?;
+    time_command(&unchanged, 0)?;
+    time_command(&baseline, 0)?;
     for _ in 0..ROUNDS {
-        unchanged_runs.push(time(&unchanged, 0)?);
-        baselines.push(time(&baseline, 0)?);
+        unchanged_runs.push(time_command(&unchanged, 0)?);
+        baselines.push(time_command(&baseline, 0)?);
     }
     let baselines = Row::new("B: connect, log in, `true`", baselines);
     println!(
@@ -112,7 +112,7 @@ fn compare(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
     baselines.print(&baselines);
     let unchanged_runs = Row::new("A: nothing to do", unchanged_runs);
     unchanged_runs.print(&baselines);
-    for row in read(samples)? {
+    for row in read_rows(samples)? {
         row.print(&baselines);
     }
     println!(
@@ -133,8 +133,8 @@ fn print_ratio(label: &str, commands: &[&str]) -> Result<()> {
     };
     let (mut baselines, mut runs) = (Vec::new(), Vec::new());
     for _ in 0..RATIO_ROUNDS {
-        baselines.push(time(baseline, 0)?);
-        runs.push(time(command, 0)?);
+        baselines.push(time_command(baseline, 0)?);
+        runs.push(time_command(command, 0)?);
     }
     let baselines = Row::new("", baselines);
     let label = format!("{label:24} files: {:.3}", baselines.median());
@@ -178,7 +178,7 @@ impl Row {
 }
 
 /// Reads the recorded measurements and groups them by label, in the order of their first occurrence.
-fn read(samples: &Path) -> Result<Vec<Row>> {
+fn read_rows(samples: &Path) -> Result<Vec<Row>> {
     let mut groups: Vec<(String, Vec<Duration>)> = Vec::new();
     for noted in std::fs::read_to_string(samples)?.lines() {
         let (seconds, label) = noted.split_once('\t').ok_or("fleet: a measurement has no label")?;

@@ -97,7 +97,8 @@ impl Builds {
     }
 }
 
-/// Builds a variant of `definitions/lab.rs`. Returns a copy, because the next build overwrites the program.
+/// Builds a variant of `definitions/lab.rs`. Returns the path of a copy of the executable, because the next build
+/// overwrites the original.
 fn build_lab(variant: &str, command: &str, options: &[&str], variables: &[(&str, &str)]) -> Result<PathBuf, String> {
     let arguments = [&[command, "--example", "testbed_lab"], options].concat();
     let program = build(&arguments, variables)?.find_executable("testbed_lab")?;

@@ -19,8 +19,8 @@ const VALUES: [&str; 3] = [
 /// `grep` pattern that matches all secret values, but nothing else on a host.
 const MARKER: &str = "canary-[efcs]";
 
-/// Script that prints every secret in the arguments or environment of a process, and every temporary file that other
-/// users can read.
+/// Script that prints every secret found in the arguments or environment of a process. It also lists every temporary
+/// file that other users can read.
 const CHECK_PROCESSES: &str = r"for process in /proc/[0-9]*; do
     tr '\0' '\n' <$process/cmdline 2>/dev/null | grep -e 'canary-[efcs]' | grep -v grep
     tr '\0' '\n' <$process/environ 2>/dev/null | grep -e 'canary-[efcs]'
@@ -30,8 +30,8 @@ for temp in /etc/canary/.*.mesos-iac~; do
 done
 true";
 
-/// Script that lists core dumps, and every log line or file that contains a secret. It skips the one file to which the
-/// definition writes the secrets.
+/// Script that lists all core dumps. It also lists every log line or file that contains a secret, except for the file
+/// that is meant to hold the secrets.
 const FIND_LEAKS: &str = "journalctl --quiet --no-pager 2>/dev/null | grep -e 'canary-[efcs]'
 grep -rl -e 'canary-[efcs]' /var /run /tmp /root /home /opt /usr/local /etc --exclude-dir=journal | grep -vx /etc/canary/all
 find / -xdev -type f '(' -name core -o -name 'core.[0-9]*' ')' -size +0

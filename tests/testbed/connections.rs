@@ -1,5 +1,5 @@
-//! Tests many concurrent first connections. OpenSSL initializes its global tables on first use, and concurrent first
-//! uses have crashed static builds.
+//! Tests many programs that open their first connections concurrently. OpenSSL initializes its global tables on first
+//! use, and static builds have crashed when several threads triggered that initialization at once.
 
 use crate::program::FinishedRun;
 use crate::suite::{LAB, Suite};

@@ -40,8 +40,8 @@ fn zookeeper_url(stage: &Stage<'_>, hosts: &[&str], path: &str) -> String {
     format!("zk://{}/{path}", servers.join(","))
 }
 
-/// Returns the arguments of a Mesos agent that was installed from a package. `mesos-init-wrapper` builds them from its
-/// variables, from a file for each flag, and from the directory of attributes.
+/// Returns the expected arguments of a Mesos agent that was installed from a package. `mesos-init-wrapper` builds the
+/// arguments from three sources: environment variables, flag files, and the directory of attributes.
 fn expected_agent_arguments(
     stage: &Stage<'_>,
     host: &str,
@@ -186,7 +186,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
 const ANSIBLE_HOSTS: [&str; 5] = ["master-1", "master-2", "master-3", "slave-1", "slave-2"];
 
 /// Script that turns off Docker's packet forwarding, which is not permitted inside a container.
-const DOCKER_IN_A_CONTAINER: &str = "mkdir -p /etc/docker && \
+const DISABLE_DOCKER_FORWARDING: &str = "mkdir -p /etc/docker && \
      echo '{\"ip-forward\": false, \"iptables\": false, \"bridge\": \"none\"}' >/etc/docker/daemon.json";
 
 /// A process that simulates Marathon's API on a host. It is killed on drop.
@@ -216,7 +216,7 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
     let stage = Stage::new(suite, "ansible_mesos", &ANSIBLE_HOSTS);
     let masters = [ANSIBLE_HOSTS[0], ANSIBLE_HOSTS[1], ANSIBLE_HOSTS[2]];
     for slave in &ANSIBLE_HOSTS[3..] {
-        stage.run_on(slave, DOCKER_IN_A_CONTAINER);
+        stage.run_on(slave, DISABLE_DOCKER_FORWARDING);
     }
     let (_, changed) = stage.converge();
     stage.wait_for_leader(&masters);
@@ -263,7 +263,8 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
     assert_failures_stop_updates(&stage, masters, agents);
     let rolled = began.elapsed();
 
-    // Only the second master will serve the API, so `deploy` has to fall back from one master to the next.
+    // The simulated API will run only on the second master, so `deploy` must fall back from the first master to the
+    // second.
     for host in masters {
         stage.run_on(host, "systemctl stop marathon");
     }
@@ -296,10 +297,10 @@ const PHOTON_HOSTS: [&str; 3] = ["photon-1", "photon-2", "photon-3"];
 pub(crate) fn photon_agents_start_without_packages(suite: &Suite) -> String {
     let stage = Stage::new(suite, "photon_agents", &PHOTON_HOSTS);
     for (host, number) in PHOTON_HOSTS.into_iter().zip(1..) {
-        // Imitate a Photon image: unconfigured Docker and Mesos binaries, the network interface that the definition
-        // expects, and no Debian tools.
+        // Imitate a Photon image. It has unconfigured Docker and Mesos binaries and the network interface that the
+        // definition expects, and it lacks Debian's tools.
         let image = format!(
-            "{DOCKER_IN_A_CONTAINER} && apt-get install -y docker.io >/dev/null && dpkg -x /srv/apt/mesos_1.11.0-fixture1_*.deb /run/x && \
+            "{DISABLE_DOCKER_FORWARDING} && apt-get install -y docker.io >/dev/null && dpkg -x /srv/apt/mesos_1.11.0-fixture1_*.deb /run/x && \
              mkdir -p /usr/share/mesos && cp -r /run/x/usr/share/mesos/. /usr/share/mesos && cp /run/x/usr/sbin/mesos-slave /usr/sbin/ && \
              ip link add eno{number} type veth peer name other && ip address add 198.18.240.{number}/32 dev eno{number} && \
              ip link set eno{number} up && rm /etc/os-release && echo ID=photon >/etc/os-release"
@@ -550,7 +551,8 @@ END
     chmod 0755 $tree/usr/bin/shop-app
 done"#;
 
-/// Runs an SQL query from the host `app-1`, with the database settings in the environment of the running app.
+/// Runs an SQL query from the host `app-1`. Takes the database settings from the environment variables of the running
+/// app.
 fn query_as_app(stage: &Stage<'_>, sql: &str) -> String {
     let environment = "xargs -0 -a /proc/$(systemctl show -P MainPID shop-app)/environ";
     let psql = r#"sh -c 'exec env "$@" psql -Atc "$0"'"#;

@@ -193,8 +193,8 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     // The bridge has rewritten its configuration file. `apply` must not report that change as drift.
     program.run(&["apply", "--detailed-exitcode"], 0);
 
-    // HAProxy must keep the last task list while Marathon is stopped, leaderless or still starting. The list must also
-    // survive a reboot.
+    // HAProxy must keep the last task list while Marathon is stopped, has no leader or is still starting. The list must
+    // also survive a reboot.
     let kept = [BY_PORT, BY_NAME].map(&configuration);
     let times = Cell::new(0);
     let assert_tasks_are_kept = |what: &str| {

@@ -1,5 +1,5 @@
-//! Tests with agents that send invalid or malicious output. The program must report this output, and must escape it so
-//! that it cannot control the terminal.
+//! Tests with agents that send invalid or malicious output. The program must report such output in escaped form, so
+//! that the output cannot control the terminal.
 
 use crate::program::Program;
 use crate::suite::{LAB, Suite, TRANSPORTS};

@@ -119,7 +119,7 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
             "file[/etc/mesos-slave/ip] content",
-            // `mesos-master` is changed before `mesos-slave`, because on a slave host `mesos-master` depends on no file.
+            // On a slave host, `mesos-master` depends on no file, so this service is changed before `mesos-slave`.
             "service[mesos-master] enabled",
             "service[mesos-slave] running"
         ]

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// Number of runs that are killed, and number of runs that are disconnected.
+/// Number of runs to kill. `CUTS` is the number of runs to disconnect.
 const KILLS: usize = 100;
 const CUTS: usize = 20;
 

@@ -133,8 +133,8 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         "the old job is still running"
     );
 
-    // `apply` must download missing package lists again. If the repository is unreadable, `apply` must not leave
-    // `own.sources` behind.
+    // If the package lists are missing, `apply` must download them again. If the repository is unreadable, `apply` must
+    // not leave `own.sources` behind.
     bed.run_on(host, "rm /var/lib/apt/lists/_srv_own*");
     assert_eq!(edited.report(&["apply", "--detailed-exitcode"], 2).number("changed"), 1);
     bed.run_on(host, "mv /srv/own /srv/away; rm /etc/apt/sources.list.d/own.sources");

@@ -80,7 +80,7 @@ fn is_marathon_0_7(apps: &str) -> bool {
 /// A service port of an app, with the host and port of each of its tasks.
 type Service<'a> = (u16, Vec<(&'a str, u16)>);
 
-/// Builds the JSON response that embeds the tasks in their apps. If `tasks` is not a valid task list, returns that text
+/// Builds a JSON response in which each app contains its tasks. If `tasks` is not a valid task list, returns `tasks`
 /// unchanged.
 fn embed_tasks_in_apps(apps: &str, tasks: &str) -> String {
     let mut services: BTreeMap<String, Vec<Service<'_>>> = BTreeMap::new();
@@ -93,8 +93,8 @@ fn embed_tasks_in_apps(apps: &str, tasks: &str) -> String {
             let (host, port) = server.rsplit_once(':')?;
             Some((host, port.parse().ok()?))
         });
-        // Convert the name to an app ID. The task list has one app per line, so a line break in a name is escaped there
-        // as `\n`.
+        // Convert the name to an app ID. The task list has one app per line, so it encodes a line break in a name as
+        // `\n`.
         let id = format!("/{}", app.replace('_', "/").replace("\\n", "\n"));
         services.entry(id).or_default().push((port, servers.collect()));
     }

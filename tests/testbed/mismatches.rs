@@ -41,8 +41,8 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
 }
 
 pub(crate) fn host_with_other_os_is_not_changed(suite: &Suite) -> String {
-    // Give the address of `HOST` to the host `foreign`. `HOST` gets a dummy address, because two hosts must not share
-    // an address.
+    // Give the address of `HOST` to the host `foreign`. Two hosts must not share an address, so `HOST` gets a dummy
+    // address.
     let inputs = format!(
         "[host.foreign]\naddress = \"{}\"\n[host.{HOST}]\naddress = \"198.18.99.99\"\n",
         suite.bed.address(HOST)

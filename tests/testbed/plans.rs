@@ -116,8 +116,8 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
         assert_eq!(bed.run_on(host, "cat /etc/plain/plain.conf"), expected, "{host}");
     }
 
-    // A saved plan contains exact package versions, so `apply` also rejects the plan for a host whose repository now
-    // has a newer version.
+    // A saved plan contains exact package versions. `apply` must therefore also reject the plan if the host's
+    // repository now offers a newer version.
     let host = LAB[8];
     bed.run_on(host, "apt-get -qq remove tree");
     edited
@@ -142,7 +142,7 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
     )
 }
 
-/// Script that creates a repository with a newer version of the package `tree` than any other repository offers.
+/// Script that creates a repository with the package `tree`. Its version is newer than in any other repository.
 const NEWER_TREE: &str = "set -e
 mkdir -p /srv/newer/tree/DEBIAN
 printf 'Package: tree\nVersion: 99-newer\nArchitecture: all\nMaintainer: nobody <nobody@example.org>\nDescription: a newer one\n' \

@@ -51,8 +51,8 @@ impl Suite {
                 "the tests need Debian 12: hosts have the release of this machine, and the definitions declare Debian 12".to_owned(),
             );
         }
-        // Use hosts with Java preinstalled, because installing Java is slow. Only the master of `stacki_mesos` has to
-        // install Java during the test.
+        // Installing Java is slow, so use hosts that already have Java. The exception is the master of `stacki_mesos`,
+        // which installs Java during the test.
         let hosts_with_java = STACKI[1..].iter().chain(&STAGE);
         let hosts_with_java: Vec<String> = hosts_with_java.map(|host| format!("{host}:java")).collect();
         let mut hosts = [&STACKI[..1], &LAB].concat();

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// Directory on a host to which the agent is uploaded by default.
-const AGENTS: &str = "/var/lib/mesos-iac/agents";
+const AGENT_DIRECTORY: &str = "/var/lib/mesos-iac/agents";
 
 /// Removes all agents from a host.
 fn remove_agents(suite: &Suite, host: &str) {
@@ -35,8 +35,8 @@ fn is_static(program: &Path) -> bool {
     Elf::parse(&std::fs::read(program).unwrap()).unwrap().is_static
 }
 
-/// Copies a program with `cp`. If this process wrote the file, a child of a concurrent test could inherit the open
-/// file, and starting the copy would fail with "text file busy".
+/// Copies a program by running `cp`, so that this process never opens the copy for writing. A child process of a
+/// concurrent test could inherit such a descriptor, and starting the copy would then fail with "text file busy".
 fn copy_program(from: &Path, to: &Path) {
     let copied = Command::new("cp")
         .args(["--remove-destination", "--"])
@@ -62,7 +62,7 @@ pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
         let lab = suite.lab_program(&program).without_agent().limit(&[host]);
         let greeting = format!("lab.greeting={linked}");
         let first = lab.clone().with(["--set", &greeting]).report(&["apply"], 0);
-        assert_agents(suite, host, AGENTS, 1);
+        assert_agents(suite, host, AGENT_DIRECTORY, 1);
         assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), format!("{linked}\n"));
         let second = lab.report(&["apply"], 0);
         assert!(first.number("agent_bytes") > 0 && second.number("agent_bytes") == 0);
@@ -92,7 +92,9 @@ pub(crate) fn agent_from_other_sources_is_not_selected(suite: &Suite) -> String 
     let lab = suite.lab_program(&program).without_agent().limit(&[host]);
     let is_uploaded = || {
         let digest = AgentProgram::read(&agent).unwrap().digest().to_owned();
-        suite.bed.succeeds_on(host, &format!("test -e {AGENTS}/{digest}"))
+        suite
+            .bed
+            .succeeds_on(host, &format!("test -e {AGENT_DIRECTORY}/{digest}"))
     };
     remove_agents(suite, host);
     let current = lab.run(&["apply"], 0);
@@ -146,7 +148,7 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
             let refused = results.iter().filter(|result| **result == "locked").count();
             assert!(well > 0 && well + refused == TRANSPORTS.len(), "{host}: {results:?}");
             (converged, locked) = (converged + well, locked + refused);
-            assert_agents(suite, host, AGENTS, 1);
+            assert_agents(suite, host, AGENT_DIRECTORY, 1);
             assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), format!("{greeting}\n"));
         }
         // Both transports find the agent, regardless of which one uploaded it.
@@ -175,7 +177,7 @@ pub(crate) fn upload_skips_noexec_directory(suite: &Suite) -> String {
         let report = lab.clone().with_transport(transport).report(&["apply"], 0);
         assert_eq!(report.number("agent_bytes") > 0, sends);
         assert_agents(suite, host, "/opt/mesos-iac/agents", 1);
-        assert_agents(suite, host, AGENTS, 0);
+        assert_agents(suite, host, AGENT_DIRECTORY, 0);
     }
     suite.bed.unmount(host, "/var/lib/mesos-iac");
     "with /var/lib/mesos-iac mounted noexec the agent is uploaded to /opt/mesos-iac, exit 0".to_owned()
@@ -193,7 +195,7 @@ pub(crate) fn upload_reports_full_disk(suite: &Suite) -> String {
         ran.assert_output_contains("cannot upload the mesos-iac agent")
             .assert_output_contains("no space")
             .assert_safe_output();
-        assert_agents(suite, host, AGENTS, 0);
+        assert_agents(suite, host, AGENT_DIRECTORY, 0);
     }
     suite.bed.unmount(host, "/var/lib/mesos-iac");
     suite.lab().limit(&[host]).run(&["apply"], 0);

@@ -270,7 +270,7 @@ fn invalid_declarations_are_rejected() {
     rejects!(postgres_schema("pg_own", "shop") => "does not reserve");
 }
 
-/// The declarations that `docs/server-roles.md` shows for the certificate of an nginx site.
+/// Role that declares the certificate of an nginx site, as in the example in `docs/server-roles.md`.
 #[derive(Role, Clone)]
 #[role(name = "shop-certificate")]
 #[resource(private_key("/etc/shop.key"))]

@@ -18,8 +18,8 @@ pub(super) fn assert_rejected(resource: impl Declare + Clone + Send + Sync + 'st
     error
 }
 
-/// Asserts that no resource of the recipe fails on a fake host, and that a plan in a sandbox reports every resource as
-/// unknown.
+/// Asserts that no resource of the recipe fails on a fake host. Also asserts that in a sandbox, the plan of every
+/// resource is unknown.
 #[track_caller]
 pub(super) fn assert_simulated(recipe: fn(&mut Cx<'_>)) {
     let host = compile(recipe).hosts.remove(0);

@@ -1,4 +1,4 @@
-//! Tests without hosts: edits of files that the definition does not manage as a whole.
+//! Tests without hosts: edits that manage only a part of a file.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::converge::{ConvergeOptions, Event, UndoOptions, converge, undo};
@@ -21,7 +21,7 @@ macro_rules! catalog {
     };
 }
 
-/// Asserts that `check` rejects these declarations with an error that contains the text.
+/// Asserts that `check` rejects these declarations with an error that contains the expected text.
 macro_rules! assert_rejected {
     ($expected:literal: $($declaration:expr),+) => {
         assert_contains(&compile_errors(|cx| { $(cx.add($declaration);)+ }), $expected)
@@ -65,9 +65,9 @@ impl Machine {
         plan(catalog, &PlanningSystem(&self.system), self.store.ledger())
     }
 
-    /// Plans a catalog. Returns the diff lines of each change, and a description of each failed, skipped or unknown
-    /// result.
-    fn planned(&self, catalog: &Catalog) -> Vec<String> {
+    /// Plans a catalog. Returns the diff lines of each change, and one description for each resource that failed, was
+    /// skipped or has an unknown result.
+    fn plan_as_lines(&self, catalog: &Catalog) -> Vec<String> {
         let lines = |planned: Planned| match planned {
             Planned::NoChange => Vec::new(),
             Planned::WouldChange(diff) => change_text(&diff).lines,
@@ -94,7 +94,7 @@ impl Machine {
     #[track_caller]
     fn apply(&mut self, catalog: &Catalog) -> String {
         let events = self.run(catalog);
-        assert_eq!(self.planned(catalog), [""; 0], "{events}");
+        assert_eq!(self.plan_as_lines(catalog), [""; 0], "{events}");
         let content = self.system.read(&path(PATH)).unwrap().unwrap();
         content.iter().copied().map(char::from).collect()
     }
@@ -167,7 +167,10 @@ fn back_references_keep_parts_of_the_match() {
             .content(r"\1-Xmx2g\2 $HOME")
             .backrefs()
     ];
-    assert_contains(&Machine::new("-Xmx1g\n").planned(heap)[0], "every run would change");
+    assert_contains(
+        &Machine::new("-Xmx1g\n").plan_as_lines(heap)[0],
+        "every run would change",
+    );
     let heap = catalog![
         line(PATH)
             .matching(r"^(.*)-Xmx\w+(.*)")
@@ -256,7 +259,7 @@ fn non_idempotent_replacement_is_rejected() {
     assert_rejected!("every run would change": replacement(PATH, "quiet").with("quiet splash"));
     let endless = catalog![replacement(PATH, "^(a.*)$").with(r"\1b")];
     let mut machine = Machine::new("a\n");
-    assert_contains(&machine.planned(endless)[0], "every run would change");
+    assert_contains(&machine.plan_as_lines(endless)[0], "every run would change");
     assert_contains(&machine.run(endless), "every run would change");
     assert_eq!(machine.system.text(PATH).unwrap(), "a\n");
 }
@@ -299,7 +302,7 @@ fn edits_and_pruning_keep_all_other_bytes() {
     assert_eq!(machine.apply(edits), expected);
     assert!(!format!("{:?}", machine.plan(catalog![])).contains("hunter"));
     assert_eq!(machine.apply(catalog![]), before);
-    assert_contains(&Machine::new(b"\xff\xfea\0").planned(edits)[0], "UTF-16");
+    assert_contains(&Machine::new(b"\xff\xfea\0").plan_as_lines(edits)[0], "UTF-16");
 }
 
 #[test]
@@ -330,7 +333,7 @@ fn secrets_are_literal_and_hidden() {
     });
     let mut machine = Machine::new("a=former\nb=foreign\n");
     assert_eq!(
-        machine.planned(&compiled.hosts[0].catalog),
+        machine.plan_as_lines(&compiled.hosts[0].catalog),
         ["line 1: (secret, changed)"]
     );
     assert_eq!(
@@ -338,7 +341,10 @@ fn secrets_are_literal_and_hidden() {
         format!("a={PASSWORD}\nb=foreign\n")
     );
     let lost = catalog![line(PATH).matching("^c").content(secret())];
-    assert_contains(&machine.planned(lost)[0], "the pattern does not match the new line");
+    assert_contains(
+        &machine.plan_as_lines(lost)[0],
+        "the pattern does not match the new line",
+    );
 }
 
 #[test]
@@ -367,7 +373,7 @@ fn plan_shows_each_edit_after_earlier_ones() {
     ];
     let mut machine = Machine::new("a\n");
     assert_eq!(
-        machine.planned(edits),
+        machine.plan_as_lines(edits),
         ["line 2: absent → b", "line 2: absent → c", "line 1: a → z"]
     );
     assert_eq!(machine.apply(edits), "z\nc\nb\n");
@@ -378,7 +384,7 @@ fn plan_shows_each_edit_after_earlier_ones() {
     ];
     assert!(
         machine
-            .planned(created)
+            .plan_as_lines(created)
             .ends_with(&["line 1: absent → a".into(), "line 2: absent → b".into()])
     );
 }
@@ -525,7 +531,7 @@ fn check_rejects_invalid_edits() {
 
 #[test]
 fn plan_hides_content_of_removed_lines() {
-    let planned = Machine::new("password=former\n").planned(catalog![line(PATH).matching("^password").absent()]);
+    let planned = Machine::new("password=former\n").plan_as_lines(catalog![line(PATH).matching("^password").absent()]);
     assert_eq!(planned.len(), 1);
     assert!(!planned[0].contains("former"), "{planned:?}");
 }
@@ -587,13 +593,13 @@ fn file_with_cr_line_endings_is_rejected() {
 
 #[test]
 fn multiline_diff_reports_no_missing_newline() {
-    let planned = Machine::new("<a\nold\n>a\n").planned(catalog![named_block("a", "x\ny")]);
+    let planned = Machine::new("<a\nold\n>a\n").plan_as_lines(catalog![named_block("a", "x\ny")]);
     assert_eq!(planned, ["line 2:", "  @@ -1 +1,2 @@", "  -old", "  +x", "  +y"]);
 }
 
 #[test]
 fn broken_markers_are_reported_by_line() {
-    let planned = Machine::new("<a\nz\n<a\n").planned(catalog![named_block("a", "x")]);
+    let planned = Machine::new("<a\nz\n<a\n").plan_as_lines(catalog![named_block("a", "x")]);
     assert_contains(&planned[0], "(found in lines 1, 3)");
     assert_contains(&planned[0], "(not found)");
 }
@@ -604,6 +610,6 @@ fn edit_of_a_dangling_link_names_the_link() {
     // Simulated hosts tolerate missing files. `with_real_http` makes the fake host count as a real one.
     machine.system = machine.system.with_real_http();
     machine.system.write_symlink(&path("/etc/link"), "/etc/gone").unwrap();
-    let planned = machine.planned(catalog![line("/etc/link").content("a")]);
+    let planned = machine.plan_as_lines(catalog![line("/etc/link").content("a")]);
     assert_contains(&planned[0], "dangling symbolic link");
 }

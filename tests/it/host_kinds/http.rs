@@ -235,7 +235,7 @@ fn until_option_repeats_checks_and_guards() {
 }
 
 #[test]
-fn plain_and_other_requests_get_equal_results() {
+fn built_in_client_and_curl_give_equal_results() {
     for (response, result) in [
         ((200, "UP"), "NoChange"),
         ((200, "DOWN"), "got status 200 without the text"),

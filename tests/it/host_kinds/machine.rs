@@ -158,11 +158,11 @@ fn storage_is_ordered_from_disk_to_directory() {
 #[resource(logical_volume("a/b").size("1G"))]
 #[resource(selinux_boolean("a").value(true))]
 #[resource(selinux_context("/srv/a").setype("a_t"))]
-struct Everything;
+struct AllMachineKinds;
 
 #[test]
 fn fake_host_simulates_all_kinds() {
-    let cluster = Cluster::new("x").hosts(host("a").os(Os::rocky("9")).role(Everything));
+    let cluster = Cluster::new("x").hosts(host("a").os(Os::rocky("9")).role(AllMachineKinds));
     let compiled = cluster.build().unwrap().compile().unwrap();
     let mut host = FakeHost::converged(&compiled.hosts[0]);
     assert_eq!(host.changed().len(), 14, "{:#?}", host.events());
@@ -177,9 +177,9 @@ fn fake_host_simulates_all_kinds() {
 
 #[derive(Role, Clone)]
 #[role(name = "machine-authority")]
-struct Authority(String);
+struct CaCertificateRole(String);
 
-impl Declares for Authority {
+impl Declares for CaCertificateRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add(ca_certificate("a").content(self.0.as_str()));
         Ok(())
@@ -196,7 +196,7 @@ fn ca_certificate_rejects_bundles_and_keys() {
         ),
         ("/etc/ssl/a.crt".to_owned(), "expected PEM format"),
     ] {
-        let cluster = Cluster::new("x").hosts(host("a").os(Os::debian("12")).role(Authority(pem)));
+        let cluster = Cluster::new("x").hosts(host("a").os(Os::debian("12")).role(CaCertificateRole(pem)));
         let text = cluster.build().unwrap().compile().unwrap_err().to_string();
         assert!(text.contains(expected) && !text.contains("MII"), "{text}");
     }
@@ -302,7 +302,7 @@ fn fake_kernel_sets_booleans_and_relabels() {
 }
 
 #[test]
-fn mounted_path_keeps_its_entry_after_a_typo() {
+fn invalid_mount_does_not_change_fstab() {
     let fstab = "/dev/a /a ext4 defaults 0 0\n";
     let files = [
         ("/etc/fstab", fstab),

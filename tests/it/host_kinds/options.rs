@@ -83,8 +83,8 @@ fn postgres_password_is_not_an_argument() {
 #[test]
 fn mysql_password_is_not_an_argument() {
     for plugin in ["mysql_native_password", "caching_sha2_password"] {
-        // Change the password of the account that the client logs in with. Any other account would be read again after
-        // the change, and the fake server would still give its old answer.
+        // After a password change, the resource reads the account again, and the fake server would repeat its old
+        // answer. The test therefore uses the client's own login account, which is not read again.
         let rows = format!("login\tshop@localhost\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");
         let system = host_with_secret("hunter2").with_output(MARIADB.split(' '), rows);
         let mut commands = apply(&system, |cx| _ = cx.add(mysql_user("shop").password(&secret())));
@@ -215,7 +215,7 @@ fn auto_alternative_ends_the_manual_selection() {
 }
 
 #[test]
-fn no_rename_diverts_although_both_files_exist() {
+fn no_rename_option_allows_both_files_to_exist() {
     let command = "dpkg-divert --no-rename --local --divert /etc/issue.distrib --add /etc/issue";
     let system = FakeSystem::new()
         .with_file(&path("/etc/issue"), "local")

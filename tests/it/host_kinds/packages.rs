@@ -116,7 +116,7 @@ fn latest_option_upgrades_once_on_a_fake_host() {
 }
 
 #[test]
-fn latest_version_is_unknown_until_list_update() {
+fn latest_version_is_unknown_before_apt_update() {
     let system = FakeSystem::new()
         .with_package("app", "1")
         .with_candidate("app", "1", &[]);

@@ -1,4 +1,4 @@
-//! Tests that checks reuse the cached output of programs, but only until the run changes something or waits.
+//! Tests the cache of program output: checks reuse cached output only until the run makes a change or waits.
 
 use crate::compile::compile;
 use mesos_iac::Ledger;

@@ -56,7 +56,7 @@ fn assert_converges(catalog: &Catalog, system: &dyn System) {
     assert_eq!(apply(catalog, system), [""; 0]);
 }
 
-fn planned(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Planned {
+fn plan_resource(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Planned {
     let mut resources = plan(catalog, system, &Ledger::default()).resources.into_iter();
     resources.find(|found| found.id.to_string() == id).unwrap().planned
 }
@@ -64,7 +64,7 @@ fn planned(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Planned {
 /// Returns the planned changes as `property: from -> to`.
 #[track_caller]
 fn planned_changes(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Vec<String> {
-    match planned(catalog, system, id) {
+    match plan_resource(catalog, system, id) {
         Planned::WouldChange(diff) => {
             let changes = diff.changes.into_iter();
             changes
@@ -212,7 +212,7 @@ fn plan_is_unknown_if_the_source_changes() {
     let catalog = catalog(declare);
     for id in &ids[1..] {
         assert!(
-            matches!(planned(&catalog, &system, id), Planned::Unknown { .. }),
+            matches!(plan_resource(&catalog, &system, id), Planned::Unknown { .. }),
             "{id}"
         );
     }
@@ -351,7 +351,7 @@ fn sandbox_simulates_trees() {
     assert_eq!(fs::read(place.path().join("a/srv/b/x")).unwrap(), b"x");
     for id in ["file-attributes[/srv/b/x]", "copy[/etc/app.conf]"] {
         assert!(
-            matches!(planned(&catalog, &sandbox, id), Planned::Unknown { .. }),
+            matches!(plan_resource(&catalog, &sandbox, id), Planned::Unknown { .. }),
             "{id}"
         );
     }
@@ -405,7 +405,7 @@ pub(crate) fn apply_each_with_prune(catalogs: &[&Catalog], system: &dyn System) 
 }
 
 #[test]
-fn pruning_keeps_files_that_a_tree_shared() {
+fn pruning_keeps_files_moved_to_or_from_a_tree() {
     let source = tempfile::tempdir().unwrap();
     fs::write(source.path().join("x"), "x").unwrap();
     let from = source.path().to_str().unwrap().to_owned();
@@ -428,7 +428,7 @@ fn pruning_keeps_files_that_a_tree_shared() {
 }
 
 #[test]
-fn pruning_keeps_paths_made_only_if_missing() {
+fn pruning_keeps_paths_with_only_if_missing() {
     let system = host_with(&[("/srv/a/x", "x")]);
     let first = catalog(recipe!(copy("/srv/b").from("/srv/a"), file("/srv/c").content("c")));
     let second = catalog(recipe!(

@@ -25,8 +25,8 @@ fn without_source_lines(text: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Calls `read` on each input, and expects every call to fail. Returns the first 80 characters of each input, followed
-/// by its error.
+/// Calls `read` on each input, and expects every call to fail. For each input, the result shows the first 80 characters
+/// and the error.
 fn describe_errors<T: std::fmt::Debug, E: std::fmt::Display>(
     inputs: &[&str],
     read: impl Fn(&str) -> Result<T, E>,

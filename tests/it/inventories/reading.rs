@@ -180,7 +180,7 @@ fn directory_that_contains_itself_is_rejected() {
 
 proptest! {
     #[test]
-    fn damaged_file_parses_or_error_names_the_file(
+    fn errors_for_damaged_input_name_the_file(
         name in prop::sample::select(&SAMPLES[..3]),
         position: prop::sample::Index,
         damage in r#"[\[\]{}:,'"\\#*&!=é0 \n-]{0,4}"#,

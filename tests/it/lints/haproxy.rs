@@ -43,7 +43,7 @@ fn app_with_vhost(id: &str, name: &str) -> App {
 
 /// Returns a cluster with two apps that request the same service port and the same host name. The second app has the
 /// label `HAPROXY_0_ENABLED`.
-fn cluster_with_rivals(haproxy: HaProxy, enabled: &str) -> ClusterBuilder {
+fn cluster_with_conflicting_apps(haproxy: HaProxy, enabled: &str) -> ClusterBuilder {
     let rival = |id| app_on_port(id, 10_000).label("HAPROXY_0_VHOST", "x.org");
     cluster_with_apps(haproxy, [rival("/a"), rival("/b").label("HAPROXY_0_ENABLED", enabled)])
 }
@@ -52,13 +52,13 @@ pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
             lint: &lints::SERVICE_PORT_TWICE,
-            bad: || cluster_with_rivals(HaProxy::new(), "Yes"),
-            good: || cluster_with_rivals(HaProxy::new(), "no"),
+            bad: || cluster_with_conflicting_apps(HaProxy::new(), "Yes"),
+            good: || cluster_with_conflicting_apps(HaProxy::new(), "no"),
         },
         Case {
             lint: &lints::HOST_NAME_TWICE,
-            bad: || cluster_with_rivals(HaProxy::new().by_host_name("example.com"), "1"),
-            good: || cluster_with_rivals(HaProxy::new().by_host_name("example.com"), "0"),
+            bad: || cluster_with_conflicting_apps(HaProxy::new().by_host_name("example.com"), "1"),
+            good: || cluster_with_conflicting_apps(HaProxy::new().by_host_name("example.com"), "0"),
         },
         Case {
             lint: &lints::SERVICE_PORT_TWICE,

@@ -121,8 +121,8 @@ fn different_package_versions_are_reported() {
     );
 }
 
-/// A lint must report `.pinned(…)` if the software is not installed from packages, because the pin then has no effect.
-/// The lint must ignore a pin that a later `.source(…)` call replaces.
+/// Pinning a version with `.pinned(…)` has no effect unless the software is installed from packages, so a lint must
+/// report such a pin. The lint must ignore a pin that is overridden by a later `.source(…)` call.
 #[test]
 fn pins_without_packages_are_reported() {
     let mesos = Mesos::new(

@@ -371,8 +371,8 @@ mod passwords {
         );
     }
 
-    /// If no ZooKeeper address is configured for an old Marathon, its start script passes the address from
-    /// `/etc/mesos/zk` on the command line, including the password.
+    /// If an old Marathon has no ZooKeeper address of its own, its start script reads the address from `/etc/mesos/zk`.
+    /// The script then puts that address, with its password, on the command line.
     #[test]
     fn old_marathon_exposes_zk_password_of_mesos() {
         let of = |version| {

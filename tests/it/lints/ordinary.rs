@@ -69,7 +69,7 @@ fn behind_firewall(firewall: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Cl
     lab([("b", by_hand())]).hosts(host("a").role(role).role(Test { recipe }))
 }
 
-/// Returns a cluster of two hosts. The first host has Marathon, and the file `path` with this content.
+/// Returns a cluster of two hosts. The first host runs Marathon and has a file with this path and content.
 fn with_marathon(path: &'static str, content: &str) -> ClusterBuilder {
     lab([("a", marathon().file(path, content)), ("b", by_hand())])
 }

@@ -117,9 +117,9 @@ pub(super) fn cases() -> Vec<Case> {
 fn declared_repositories_are_checked_like_files() {
     #[derive(Role, Clone)]
     #[role(name = "packages")]
-    struct Packages(&'static str);
+    struct RepositoryRole(&'static str);
 
-    impl Declares for Packages {
+    impl Declares for RepositoryRole {
         fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
             cx.add(
                 apt_repository("java")
@@ -138,7 +138,7 @@ fn declared_repositories_are_checked_like_files() {
     }
 
     let messages = |uri| {
-        let cluster = Cluster::new("lab").hosts(host("a").addr("198.18.0.1").role(Packages(uri)));
+        let cluster = Cluster::new("lab").hosts(host("a").addr("198.18.0.1").role(RepositoryRole(uri)));
         let found = findings(&cluster.build().unwrap()).found;
         let gone = found.iter().filter(|finding| *finding.lint == lints::REPOSITORY_GONE);
         gone.map(|finding| finding.problem.message.clone()).collect::<Vec<_>>()

@@ -8,9 +8,9 @@ use mesos_iac::roles::lints;
 /// Role with a file that contains a secret. The field is the file's mode, or `None` for the default mode.
 #[derive(Role, Clone)]
 #[role(name = "credential")]
-struct Credential(Option<&'static str>);
+struct SecretFileRole(Option<&'static str>);
 
-impl Declares for Credential {
+impl Declares for SecretFileRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let credential = file("/etc/mesos/credential").content(Secret::<String>::from_env("CREDENTIAL"));
         match self.0 {
@@ -22,7 +22,7 @@ impl Declares for Credential {
 }
 
 fn cluster_with_secret_file(mode: Option<&'static str>) -> ClusterBuilder {
-    Cluster::new("lab").hosts(host("a").role(Credential(mode)))
+    Cluster::new("lab").hosts(host("a").role(SecretFileRole(mode)))
 }
 
 pub(super) fn cases() -> Vec<Case> {

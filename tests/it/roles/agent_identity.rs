@@ -128,8 +128,8 @@ fn changed_attribute_is_rejected_in_all_layouts() {
     }
 }
 
-/// The default role and the work directory are both part of the identity: the default role changes the agent's
-/// resources, and the agent loses its ID in a new work directory.
+/// The default role is part of the agent's identity, because it changes the agent's resources. The work directory is
+/// also part of the identity, because the agent loses its ID if that directory changes.
 #[test]
 fn identity_includes_default_role_and_work_dir() {
     let version = Version::new(1, 11, 0);
@@ -160,8 +160,8 @@ fn identity_includes_default_role_and_work_dir() {
     assert_eq!(apply(&system, moved()), [""; 0]);
 }
 
-/// Mesos accepts disk resources with a source only in JSON, so the role writes all resources to one flag file instead
-/// of one file per resource. The identity check must be able to read that file.
+/// The role normally writes one flag file per resource. Mesos accepts a disk with a source only in JSON, so with such a
+/// disk the role writes all resources to a single file. The identity check must be able to read that file.
 #[test]
 fn agent_with_disks_stays_unchanged() {
     let version = Version::new(1, 11, 0);

@@ -1,4 +1,4 @@
-//! Tests that every row of the table in `capabilities.md` either names existing files and tests, or states what is not
+//! Tests the table in `capabilities.md`. Every row must either name existing files and tests, or state what is not
 //! supported.
 
 use crate::support::repository;

@@ -45,8 +45,8 @@ fn files(cluster: &Cluster) -> String {
     output
 }
 
-/// In the snapshot, Chronos itself must get the list of ZooKeeper servers without the password, and the Mesos library
-/// within Chronos must get the complete URL.
+/// In the snapshot, the ZooKeeper address must appear in two forms. Chronos gets the list of servers without the
+/// password. The Mesos library within Chronos gets the complete URL.
 #[test]
 fn chronos_is_configured_in_each_layout() {
     let secret = mesos().digest("mesos", Secret::from_env("ZK_PASSWORD")).tls(tls());

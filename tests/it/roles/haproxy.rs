@@ -9,7 +9,7 @@ use mesos_iac::roles::marathon::{Marathon, MarathonApi, MarathonLayout};
 use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::workloads::marathon::app;
 
-/// Returns a Marathon host with this address, whose API credentials come from the environment variable `secret`.
+/// Returns a Marathon host with this address. The API credentials come from the environment variable named by `secret`.
 fn marathon_host(address: &str, secret: &str) -> Hosts {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere())
         .zookeeper("zk://10.0.0.9:2181/mesos".parse().unwrap());
@@ -151,8 +151,8 @@ fn missing_marathon_address_hides_other_errors() {
         lines.iter().all(|line| line.contains("missing host address")),
         "{errors}"
     );
-    // If no host runs Marathon at all, no other error explains the missing Marathon, so HAProxy and the app must each
-    // report it.
+    // If no host runs Marathon, there is no underlying error to report instead, so HAProxy and the app must each report
+    // that Marathon is missing.
     let errors = super::problems(&proxy().workload(app("/web")));
     assert!(errors.contains("unknown address of Marathon"), "{errors}");
     assert!(errors.contains("no host provides the API of Marathon"), "{errors}");

@@ -291,8 +291,8 @@ fn zookeeper_password_is_only_in_private_files() {
         .clone();
     assert!(zk.content().unwrap().is_secret());
     assert_eq!(zk.attributes().mode, Some(Mode::SECRET));
-    // The variables must point to the file `/etc/mesos/zk` and must not contain the ZooKeeper URL with its password,
-    // because `mesos-init-wrapper` puts their values on the command line.
+    // `mesos-init-wrapper` puts the values of the variables on the command line. The variables must therefore point to
+    // the file `/etc/mesos/zk` instead of containing the ZooKeeper URL with its password.
     let variables = text(&with_digest, "m1", "/etc/default/mesos-master");
     assert!(variables.contains("ZK=file:///etc/mesos/zk\n"), "{variables}");
     let variables = text(&with_digest, "a1", "/etc/default/mesos-slave");
@@ -375,8 +375,8 @@ fn zero_or_conflicting_ports_are_rejected() {
     }
 }
 
-/// The log directory and the installation prefix are written to scripts, systemd units and Upstart jobs without quotes,
-/// so they must not contain characters that a shell interprets.
+/// The roles write the log directory and the installation prefix unquoted into scripts, systemd units and Upstart jobs.
+/// These two paths must therefore not contain characters that a shell interprets.
 #[test]
 fn paths_with_shell_characters_are_rejected() {
     for path in [

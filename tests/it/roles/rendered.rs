@@ -64,7 +64,8 @@ fn managed_files(cluster: &Cluster, below: &[&str]) -> BTreeSet<(String, String)
         .collect()
 }
 
-/// Creates a root directory with these files, systemd's targets, and an empty program for each command in the units.
+/// Creates a root directory that contains these files, systemd's target units, and an empty executable for each command
+/// that the units run.
 fn create_root(files: &BTreeSet<(String, String)>) -> tempfile::TempDir {
     let root = tempfile::tempdir().unwrap();
     let write = |path: &str, text: &str, mode: u32| {

@@ -303,8 +303,8 @@ fn master_outside_the_quorum_fails_health_check() {
     }
 }
 
-/// Applies the first definition to fake hosts, and then the second. Returns the hosts in the order in which the second
-/// run updated them, each as `HOST:BATCH`.
+/// Applies the first definition to fake hosts, and then the second definition. Returns one `HOST:BATCH` entry for each
+/// host that the second run updated, in update order.
 fn batches_of_update(editions: [Hosts; 2]) -> String {
     let [old, new] = editions.map(|hosts| Cluster::new("updates").hosts(hosts).build().unwrap());
     let mut fake = FakeCluster::new(&old).unwrap();
@@ -329,8 +329,8 @@ fn docker_updates_a_tenth_of_its_hosts_at_a_time() {
     assert_eq!(batches_of_update(editions), expected.join(" "));
 }
 
-/// Starts a fake server that answers for both a Mesos agent and its master, and that rejects requests without the
-/// password. Returns its port, and a log of the drain calls and rejected requests.
+/// Starts a fake server that acts as both a Mesos agent and its master. The server rejects requests that lack the
+/// password. Returns the server's port, and a log of the drain calls and rejected requests.
 fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
     let ((listener, port), shared) = (listen(), Arc::<Mutex<Vec<_>>>::default());
     let login = base64::engine::general_purpose::STANDARD.encode(format!("operator:{password}"));

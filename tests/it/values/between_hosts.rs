@@ -12,8 +12,8 @@ struct ExposedValue(Observed);
 
 impl Endpoint for ExposedValue {}
 
-/// Role that exposes the content of `/in` to other hosts. It writes the value of each host in `sources` to
-/// `/from-HOST`.
+/// Role that exposes the content of `/in` to other hosts. For each host in `sources`, the role writes that host's
+/// exposed value to the file `/from-HOST`.
 #[derive(Role, Clone, Default)]
 #[role(name = "value-peer")]
 struct Peer {

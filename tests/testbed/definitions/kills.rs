@@ -11,7 +11,7 @@ struct Kills {
     /// Edition of all files. Odd editions install a package, even ones remove it.
     #[attr(default = 1)]
     edition: u32,
-    /// Adds a command that never exits and starts another process outside of its process group.
+    /// Adds a command that never exits. The command also starts a process outside of its own process group.
     #[attr(default = false)]
     stray: bool,
     /// Adds a command whose `only_if` guard never exits. The guard runs before any change.

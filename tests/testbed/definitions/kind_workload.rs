@@ -26,8 +26,8 @@ macro_rules! series {
     };
 }
 
-/// The groups that make up the workload `mix`. If a group is benchmarked alone, its series are multiplied, except for
-/// those that consist of a single resource.
+/// The groups that make up the workload `mix`. When a group is benchmarked alone, the length of each series is
+/// multiplied by the group's number of copies. A series with a single resource is not multiplied.
 const MIX: &[Group] = &[
     ("edits", 4, EDITS),
     ("accounts", 5, ACCOUNTS),
@@ -50,10 +50,10 @@ const FIREWALLD: Group = (
 );
 
 const EDITS: &[Series] = series! {
-    100: |n| line(edited(n)).matching(&format!(r"^#?\s*line_{n}\s*=")).content(format!("line_{n} = on"));
-    80: |n| ini_setting(edited(n), "main", &format!("key_{n}")).value("on");
-    30: |n| block(edited(n), &format!("block-{n}")).content(format!("first_{n} = 1\nsecond_{n} = 2\n"));
-    10: |n| replacement(edited(n), &format!("^setting_{} = default$", n % 10)).with(format!("setting_{} = on", n % 10));
+    100: |n| line(edited_file_path(n)).matching(&format!(r"^#?\s*line_{n}\s*=")).content(format!("line_{n} = on"));
+    80: |n| ini_setting(edited_file_path(n), "main", &format!("key_{n}")).value("on");
+    30: |n| block(edited_file_path(n), &format!("block-{n}")).content(format!("first_{n} = 1\nsecond_{n} = 2\n"));
+    10: |n| replacement(edited_file_path(n), &format!("^setting_{} = default$", n % 10)).with(format!("setting_{} = on", n % 10));
     30: |n| hosts_entry(format!("node-{n}")).address(format!("10.0.0.{}", n + 1));
 };
 
@@ -128,7 +128,7 @@ const HTTP: &[Series] = series! {
     5: |n| assertion(format!("create the tree {n}")).file(&format!("/srv/bench/tree-{n}"));
 };
 
-fn edited(index: usize) -> String {
+fn edited_file_path(index: usize) -> String {
     format!("/etc/bench/edited-{}", index / 10)
 }
 

@@ -13,10 +13,11 @@ struct Kinds {
     /// Version of the package in this repository.
     #[attr(default = "1.0".to_owned())]
     package_version: String,
-    /// Text that the service of the timer writes.
+    /// Text written by the service that the timer starts.
     #[attr(default = "first".to_owned())]
     edition: String,
-    /// Digest of `/srv/app.tgz`, which the host downloads from itself, or `none` if the file does not exist.
+    /// Digest of the archive `/srv/app.tgz`, or `none` if the archive does not exist. The host downloads the archive
+    /// from its own HTTP server.
     #[attr(default = "none".to_owned())]
     archive: String,
 }

@@ -1,4 +1,4 @@
-//! A cluster with every provider, for the tests of `launch` and `terminate`.
+//! A cluster that supports every provider, for the tests of `launch` and `terminate`.
 //!
 //! The environment variable `HOSTS` sets the host pattern, and `SYSCTL` sets the value of two kernel parameters.
 //! `--set machine.provider=NAME` selects the provider.

@@ -157,7 +157,8 @@ fn declare_random_packages(cx: &mut Cx<'_>, dice: &mut Dice) {
     }
 }
 
-/// Declares random accounts, and returns the user names from which file owners are chosen. One name belongs to no user.
+/// Declares random accounts, and returns the user names from which file owners are chosen. One of the names refers to a
+/// user that does not exist.
 fn declare_random_accounts(cx: &mut Cx<'_>, dice: &mut Dice) -> Vec<&'static str> {
     let mut owners = vec!["root", "daemon", "root", "plan-nobody"];
     for (name, uid) in [("plan-a", 4001), ("plan-b", 4002)] {

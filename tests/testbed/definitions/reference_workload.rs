@@ -27,7 +27,7 @@ struct Workload {
 /// Content of one of the fifty files.
 #[derive(Template)]
 #[template("flag.j2")]
-struct Flag {
+struct FlagFile {
     number: u32,
     cluster_name: String,
     zookeeper_ip: IpAddr,
@@ -57,7 +57,7 @@ impl Declares for Slave {
         }
         let mut flags = Vec::new();
         for number in 0..50 {
-            let content = Flag {
+            let content = FlagFile {
                 number,
                 cluster_name: cx.get(Workload::MESOS_CLUSTER_NAME)?,
                 zookeeper_ip: cx.get(Workload::ZOOKEEPER_IP)?,

@@ -120,7 +120,7 @@ fn rejected_signature_is_explained(host: &Host<'_>) {
     host.sh("rm /etc/apt/sources.list.d/signed.sources");
 }
 
-/// Starts a service that runs a copy of `sleep`, and returns a script that prints its process ID.
+/// Starts a service that runs a copy of `sleep`. Returns a script that prints the process ID of the service.
 fn start_daemon(host: &Host<'_>, name: &str) -> String {
     host.sh(&format!(
         "cp /bin/sleep /usr/sbin/{name}
@@ -160,7 +160,8 @@ fn unattended_upgrade_is_not_disturbed(host: &Host<'_>) {
     wait_for(host, "test -e /run/upgrading");
     host.program("hello").run(&["plan", "--detailed-exitcode"], 2);
     let run = host.program("hello").start(&["apply", "--detailed-exitcode"]);
-    // Wait until the agent is blocked on dpkg's lock, or has wrongly started its package transaction.
+    // Wait until the agent is blocked on dpkg's lock. Also stop waiting if the agent wrongly starts its package
+    // transaction.
     wait_for(
         host,
         "ls -l /proc/$(pgrep -nf '^/var/lib/mesos-iac/agents/')/fd | grep lock-frontend || test -e /usr/sbin/policy-rc.d",

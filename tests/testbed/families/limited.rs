@@ -1,5 +1,5 @@
-//! Tests on hosts that lack newer system calls and command-line options, as CentOS 7 does, or that refuse to start the
-//! agent.
+//! Tests on two kinds of limited hosts: hosts that lack newer system calls and command-line options, as CentOS 7 does,
+//! and hosts that refuse to start the agent.
 
 use crate::Test;
 use crate::host::Host;

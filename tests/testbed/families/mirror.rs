@@ -126,13 +126,13 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     }
     server.sh(&format!("rm {POOL}/own/file && rmdir {POOL}/own"));
 
-    // Publish the new version on the mirror, where the test corrupts it below. dnf must then fail instead of using the
-    // intact copy in another repository.
+    // Publish the new version on the mirror. The test corrupts that version below, and dnf must then fail instead of
+    // using the intact copy from another repository.
     let program = Packages::create_with_lock_file(first, "served", NEW).program("other-port");
     program.clone().limit(&[server.name]).run(&["apply"], 0);
     assert!(!inodes().contains(OLD));
-    // Overwrite one byte of each package, so that its digest changes but it stays installable. Byte 24 is part of a
-    // timestamp in a `.deb` file, and is unused in an `.rpm` file.
+    // Overwrite one byte of each package, so that the digest changes but the package stays installable. Byte 24 is part
+    // of a timestamp in a `.deb` file, and is unused in an `.rpm` file.
     server.sh(&format!(
         "for f in {POOL}/httpd-like_*; do printf 0 | dd of=$f bs=1 seek=24 conv=notrunc; done"
     ));

@@ -8,8 +8,7 @@ pub(crate) const TESTS: &[Test] = &[(
     upgrade_keeps_edits_and_restarts_once,
 )];
 
-/// Script that creates an apt repository with two versions of a Debian package that corresponds to the rpm package
-/// `httpd-like`.
+/// Script that creates an apt repository with two versions of the Debian counterpart of the rpm package `httpd-like`.
 const DEBIAN_PACKAGES: &str = r#"set -e
 command -v dpkg-deb || exit 0
 mkdir -p /srv/own /tmp/tree/DEBIAN /tmp/tree/etc/apache2-like /tmp/tree/usr/lib/systemd/system

@@ -106,8 +106,8 @@ fn record_tool_calls(host: &Host<'_>, action: impl FnOnce()) -> String {
     host.sh("cd /usr/local/bin; rm rpm dnf dnf5 zypper; cat /run/calls")
 }
 
-/// Applies a definition that pins every installed package, so nothing changes. Returns one line for each call of rpm,
-/// dnf or zypper during that run.
+/// Applies a definition that pins every package to its installed version, so that the run changes nothing. Returns one
+/// line for each call of rpm, dnf or zypper during that run.
 fn calls_of_unchanged_run(host: &Host<'_>) -> String {
     host.reset_packages_to("");
     let all = host.sh("rpm -qa --qf '%{NAME}=%{EVR}\\n' | grep -v gpg-pubkey");

@@ -17,7 +17,7 @@ pub(crate) const TESTS: &[Test] = &[
     ),
 ];
 
-/// Number of random catalogs, and number of killed runs, for each package manager.
+/// Number of random catalogs to apply with each package manager. `KILLS` is the number of runs to kill.
 const CATALOGS: u32 = 10;
 const KILLS: usize = 25;
 
@@ -85,13 +85,12 @@ fn plan_matches_apply(host: &Host<'_>) {
 /// Resources of three consecutive runs, which install, upgrade and remove the package `victim`.
 const STEPS: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data=absent"];
 
-/// Script that prints everything that installing, upgrading or removing the package `victim` may change or leave
-/// behind.
+/// Script that prints all state that the package `victim` can affect when it is installed, upgraded or removed.
 const PRINT_STATE: &str = "rpm -qa 'victim*' | sort; rpm -V --nomtime victim victim-data; grep -r '' /var/lib/victim /etc/victim.conf | sort
     find /usr/share/victim* /etc/victim* /var/tmp/rpm-tmp* /var/lib/mesos-iac/rpm* | sort | sed 's/0-..$/0/' | uniq -c; pgrep -l 'dnf|zypper|rpm'; true";
 
-/// Commands that kill the whole run, only the package tools, or only the agent. The commands assume that `processes`
-/// lists the agent first, because the agent is the oldest process of the run.
+/// Commands that kill the whole run, only the package tools, or only the agent. They rely on `processes` listing the
+/// agent first, as the oldest process of the run.
 const KILL_ALL: &str = "kill -9 $(processes)";
 const KILL_TOOL: &str = "kill -9 $(processes | sed 1d)";
 const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";

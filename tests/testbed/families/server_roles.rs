@@ -16,7 +16,7 @@ const PASSWORD: &str = r#"it's a "$ecret"#;
 const DAEMON_JSON: &str = r#"{"log-driver": "local", "storage-driver": "vfs", "ip-forward": false, "iptables": false}"#;
 
 /// Settings for the second run. They change the options that the example leaves at their defaults.
-const CHANGES: [&str; 9] = [
+const CHANGED_SETTINGS: [&str; 9] = [
     "postgresql.port=5433",
     r#"nginx.sites=[{"names": ["shop.example"], "listen": ["443 ssl"],
         "certificate": "/srv/tls.crt", "certificate_key": "/srv/tls.key",
@@ -53,7 +53,7 @@ fn five_services_work(debian: &Host<'_>) {
 
     let key = include_str!("../../../examples/templates/anna.pub");
     let keys = ["revoked_keys", "trusted_user_ca_keys"].map(|name| format!("ssh.{name}=[{key:?}]"));
-    let changes = CHANGES.into_iter().chain(keys.iter().map(String::as_str));
+    let changes = CHANGED_SETTINGS.into_iter().chain(keys.iter().map(String::as_str));
     let changed = program
         .with(changes.flat_map(|setting| ["--set", setting]))
         .variable("WEB_CONFIG", "http_server_config: {headers: {X-Frame-Options: deny}}");
@@ -65,8 +65,8 @@ fn five_services_work(debian: &Host<'_>) {
     hosts.iter().for_each(check_changes);
 }
 
-/// Prepares both hosts. Returns the example program, configured with the addresses of the hosts and of the mirror that
-/// the Rocky host serves.
+/// Prepares both hosts, and returns the example program. The program is configured with the host addresses and with the
+/// address of the mirror on the Rocky host.
 fn prepare<'b>(debian: &Host<'b>, rocky: &Host<'b>) -> Program<'b> {
     let bed = debian.bed;
     let mut inputs = Vec::new();

@@ -9,11 +9,16 @@ pub(crate) const AREAS: &[Area] = &[
     Area::new(
         "access-rpm",
         &["access-2:rocky9"],
-        &[("lookups_match_the_tools", lookups)],
+        &[("lookups_match_the_tools", lookups_match_the_tools)],
     )
     .on_request(),
     // This area runs only on request, because installing both database servers takes too long for CI.
-    Area::new("access-sql", &["access-3"], &[("schemas_and_variables", sql)]).on_request(),
+    Area::new(
+        "access-sql",
+        &["access-3"],
+        &[("schemas_and_variables", schemas_and_variables)],
+    )
+    .on_request(),
 ];
 
 const TESTS: &[Test] = &[
@@ -71,11 +76,11 @@ const TESTS: &[Test] = &[
         }
         .verify(host);
     }),
-    ("lookups_match_the_tools", lookups),
+    ("lookups_match_the_tools", lookups_match_the_tools),
     ("certificates_follow_keys_names_and_time", tls),
 ];
 
-fn lookups(host: &Host<'_>) {
+fn lookups_match_the_tools(host: &Host<'_>) {
     host.apply("lookups");
     let expected = host.sh(
         r"echo $(id -u deploy) $(id -g deploy) ~deploy $(getent group observed | cut -d : -f 3) \
@@ -135,7 +140,7 @@ fn tls(host: &Host<'_>) {
     assert_eq!(host.sh(stored), "/srv/tls/ca.key\n");
 }
 
-fn sql(host: &Host<'_>) {
+fn schemas_and_variables(host: &Host<'_>) {
     host.apply("servers");
     let forget = "forget package[postgresql] package[mariadb-server] service[postgresql] service[mariadb]";
     host.program("empty").run(&forget.split(' ').collect::<Vec<_>>(), 0);

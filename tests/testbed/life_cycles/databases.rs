@@ -30,7 +30,7 @@ fn script(body: &str) -> String {
 
 /// Installs both database servers and an initial database in one run, unless an earlier test has done so. The servers
 /// log all statements.
-fn with_servers<'b>(host: &Host<'b>) -> Host<'b> {
+fn ensure_servers_are_installed<'b>(host: &Host<'b>) -> Host<'b> {
     if !host.succeeds("command -v psql") {
         let planned = host.program("servers").report(&["plan"], 0).planned_resources();
         assert_eq!(planned.len(), 6, "{planned:?}");
@@ -56,7 +56,7 @@ fn assert_password_is_not_stored(host: &Host<'_>, log: &str, statement: &str) {
 }
 
 fn postgres_life_cycle(host: &Host<'_>) {
-    let host = with_servers(host);
+    let host = ensure_servers_are_installed(host);
     LifeCycle {
         case: "postgres",
         is_applied: &script(
@@ -89,7 +89,7 @@ fn postgres_life_cycle(host: &Host<'_>) {
 }
 
 fn postgres_keeps_data_and_md5(host: &Host<'_>) {
-    let host = with_servers(host);
+    let host = ensure_servers_are_installed(host);
     host.apply("postgres-data");
     host.sh(&script(
         r#"pg "CREATE TABLE orders (); CREATE USER old; ALTER DATABASE data OWNER TO old" data
@@ -99,8 +99,8 @@ fn postgres_keeps_data_and_md5(host: &Host<'_>) {
     pruned.assert_output_contains("cannot prune the database `data`: it is not empty");
     host.sh(&script("pg 'TABLE orders' data"));
 
-    // Create a user whose name contains a line break and tabs. The resource checks read a listing of all users, and
-    // must not mistake a part of this name for another row.
+    // Create a user whose name contains a line break and tabs. Resources read a listing of all users, and must not
+    // parse the rest of this name as a separate row.
     host.sh(&script(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.assert_converged("postgres-password");
     host.sh(&script(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
@@ -113,7 +113,7 @@ fn postgres_keeps_data_and_md5(host: &Host<'_>) {
 }
 
 fn mariadb_life_cycle(host: &Host<'_>) {
-    let host = with_servers(host);
+    let host = ensure_servers_are_installed(host);
     LifeCycle {
         case: "mysql",
         is_applied: &script(
@@ -141,7 +141,7 @@ fn mariadb_life_cycle(host: &Host<'_>) {
 }
 
 fn mariadb_keeps_data_and_logins(host: &Host<'_>) {
-    let host = with_servers(host);
+    let host = ensure_servers_are_installed(host);
     host.apply("mysql-data");
     host.sh(&script(
         r#"my "CREATE TABLE data.orders (a int); CREATE USER ''@localhost, old@localhost;
@@ -169,7 +169,7 @@ fn mariadb_keeps_data_and_logins(host: &Host<'_>) {
 }
 
 fn port_and_option_file_select_login(host: &Host<'_>) {
-    let host = with_servers(host);
+    let host = ensure_servers_are_installed(host);
     host.sh(&script(
         r#"pg_createcluster --start --port 5433 "$(ls /etc/postgresql)" second
         my "CREATE USER admin@localhost IDENTIFIED BY 'admin'; GRANT ALL ON second.* TO admin@localhost"

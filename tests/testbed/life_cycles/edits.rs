@@ -1,4 +1,4 @@
-//! Life cycles: edits of files that the definition does not manage as a whole.
+//! Life cycles: edits that manage only a part of a file.
 
 use crate::areas::{Area, Test};
 use crate::life_cycle::{LifeCycle, Pruning};

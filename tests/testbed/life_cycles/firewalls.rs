@@ -7,12 +7,12 @@ use crate::life_cycle::{LifeCycle, Pruning, assert_drift_is_repaired};
 use std::time::Duration;
 
 pub(crate) const AREAS: &[Area] = &[
-    Area::new("firewalls-nftables", &["firewalls-1"], NFTABLES),
+    Area::new("firewalls-nftables", &["firewalls-1"], NFTABLES_TESTS),
     Area::new("firewalls-ufw", &["firewalls-2"], UFW).on_request(),
-    Area::new("firewalls-firewalld", &["firewalls-3"], FIREWALLD).on_request(),
+    Area::new("firewalls-firewalld", &["firewalls-3"], FIREWALLD_TESTS).on_request(),
 ];
 
-const NFTABLES: &[Test] = &[
+const NFTABLES_TESTS: &[Test] = &[
     ("life_cycle", nftables_life_cycle),
     ("table_survives_mistakes_and_boot", table_survives_mistakes_and_boot),
 ];
@@ -22,7 +22,7 @@ const UFW: &[Test] = &[
     ("lockouts_are_reverted", ufw_lockouts_are_reverted),
 ];
 
-const FIREWALLD: &[Test] = &[
+const FIREWALLD_TESTS: &[Test] = &[
     ("life_cycle_while_stopped", firewalld_life_cycle_while_stopped),
     ("life_cycle_while_running", firewalld_life_cycle_while_running),
     ("default_zone_life_cycle", default_zone_life_cycle),
@@ -30,8 +30,8 @@ const FIREWALLD: &[Test] = &[
     ("default_zone_follows_its_rules", default_zone_follows_its_rules),
 ];
 
-/// Packages to install for firewalld. `netbase` is listed because firewalld needs its file `/etc/protocols`, but does
-/// not depend on that package.
+/// Packages to install for firewalld. firewalld needs the file `/etc/protocols` from `netbase`, but declares no
+/// dependency on `netbase`.
 const FIREWALLD_PACKAGES: &str = "firewalld netbase";
 
 fn install(host: &Host<'_>, package: &str) {
@@ -160,7 +160,8 @@ fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
 fn firewalld_life_cycle_while_running(host: &Host<'_>) {
     install(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld && firewall-cmd --add-service dhcpv6-client");
-    // The zone does not drift here, because its repair reloads firewalld, which would also restore the service.
+    // Repairing a zone reloads firewalld, and the reload would also restore the removed `https` service. The drift
+    // script therefore leaves the zone resource unchanged.
     let both = |script: fn(&str) -> String| script("firewall-cmd") + " && " + &script("firewall-cmd --permanent");
     LifeCycle {
         case: "firewalld",

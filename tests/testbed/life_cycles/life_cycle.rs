@@ -18,7 +18,8 @@ pub(crate) struct LifeCycle<'a> {
 pub(crate) enum Pruning<'a> {
     /// Pruning undoes the changes of the resources. The field is a script that verifies the result.
     Undoes(&'a str),
-    /// Pruning leaves the host unchanged. The field is a part of the reason that the output must give for each kind.
+    /// Pruning leaves the host unchanged. The output must give a reason for each resource kind, and each reason must
+    /// contain the text in this field.
     Keeps(&'a str),
 }
 
@@ -30,7 +31,8 @@ impl LifeCycle<'_> {
         self.verify_except(host, &[]);
     }
 
-    /// Works like [`Self::verify`], but requires no drift of these kinds, which have their own life cycle tests.
+    /// Like [`Self::verify`], but the drift does not have to affect `other_kinds`. Those kinds have their own life
+    /// cycle tests.
     #[track_caller]
     pub(crate) fn verify_except(&self, host: &Host<'_>, other_kinds: &[&str]) {
         let case = self.case;
@@ -86,7 +88,7 @@ pub(crate) fn assert_drift_is_repaired(host: &Host<'_>, case: &str, kind: &str, 
     assert!(repaired.contains(kind), "{case}: the run repairs no drift of {kind}");
 }
 
-/// Returns the kinds of resources that a report lists as `kind[key] properties` or as `host: kind[key]`.
+/// Returns the kinds of the resources in a report. Each entry has the form `kind[key] properties` or `host: kind[key]`.
 fn kinds_of(resources: &[String]) -> BTreeSet<String> {
     resources
         .iter()

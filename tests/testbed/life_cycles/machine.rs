@@ -42,8 +42,8 @@ const TESTS: &[Test] = &[
     ("settings_survive_a_reboot", settings_survive_a_reboot),
 ];
 
-const EXISTED: &str = "it existed before";
-const HOLDS_DATA: &str = "it may hold data";
+const REASON_EXISTED_BEFORE: &str = "it existed before";
+const REASON_MAY_HOLD_DATA: &str = "it may hold data";
 
 fn mount_life_cycle(host: &Host<'_>) {
     host.sh(r"printf '# caf\351\n/dev/a\t/srv/other  ext4 noauto\n' >/etc/fstab && cp /etc/fstab /tmp/fstab");
@@ -79,7 +79,7 @@ fn hostname_and_timezone_life_cycles(host: &Host<'_>) {
         is_applied: "test $(uname -n) = db-1.example.org && grep -x db-1.example.org /etc/hostname &&
             test $(date -d @0 +%Z) = CET && grep -x Europe/Berlin /etc/timezone",
         drift: "hostname other && rm /etc/localtime && cp /usr/share/zoneinfo/UTC /etc/localtime",
-        pruning: Pruning::Keeps(EXISTED),
+        pruning: Pruning::Keeps(REASON_EXISTED_BEFORE),
     }
     .verify(host);
     host.assert_plan_fails("unknown-zone", "unknown time zone `Europe/Atlantis`");
@@ -103,7 +103,7 @@ fn filesystem_life_cycle(host: &Host<'_>) {
         case: "filesystem",
         is_applied,
         drift: "e2label /srv/disk.img other",
-        pruning: Pruning::Keeps(HOLDS_DATA),
+        pruning: Pruning::Keeps(REASON_MAY_HOLD_DATA),
     }
     .verify(host);
     host.assert_apply_fails("other-filesystem", "it contains ext4");
@@ -244,14 +244,14 @@ fn lvm_life_cycle(host: &Host<'_>) {
         case: "xfs",
         is_applied: "blkid -p /srv/xfs.img | grep 'LABEL=\"logs\".*TYPE=\"xfs\"'",
         drift: "xfs_admin -L other /srv/xfs.img",
-        pruning: Pruning::Keeps(HOLDS_DATA),
+        pruning: Pruning::Keeps(REASON_MAY_HOLD_DATA),
     }
     .verify(host);
     LifeCycle {
         case: "lvm",
         is_applied: "lvs -o lv_size machine/logs | grep 12.00m",
         drift: "lvremove --yes machine/logs && vgremove machine",
-        pruning: Pruning::Keeps(HOLDS_DATA),
+        pruning: Pruning::Keeps(REASON_MAY_HOLD_DATA),
     }
     .verify(host);
     host.assert_plan_fails("lvm-full", "the group has only 20M free");
@@ -282,7 +282,7 @@ fn selinux_life_cycle(host: &Host<'_>) {
         case: "boolean",
         is_applied: "semanage boolean --extract | grep -e '-1 global_ssp'",
         drift: "semanage boolean --noreload --modify --off global_ssp",
-        pruning: Pruning::Keeps(EXISTED),
+        pruning: Pruning::Keeps(REASON_EXISTED_BEFORE),
     }
     .verify(host);
     LifeCycle {

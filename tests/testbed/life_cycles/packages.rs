@@ -134,7 +134,7 @@ fn package_file_life_cycle(host: &Host<'_>) {
     let drift = "dpkg -i /srv/own/library_1.deb && apt-mark auto library";
     assert_drift_is_repaired(host, "autoremove", "package-autoremove", drift);
     host.sh(&is_applied);
-    // The removal is a step that leaves nothing to manage, so pruning does not undo it.
+    // The removal is a one-time step and not a managed state, so pruning does not undo it.
     host.program("empty").run(&["apply", "--prune"], 0);
     host.sh(&is_applied);
 }
@@ -146,7 +146,7 @@ fn upgrade_life_cycle(host: &Host<'_>) {
     );
     host.apply("lists");
     host.sh(&has_packages_script("ii app 3,ii extra 1,ii web 1"));
-    // Make the lists outdated: the repository gets a new package, and the last download is dated back to 1970.
+    // Make the package lists outdated: add a package to the repository, and set the time of the last download to 1970.
     let drift = format!("{TOOLS} deb rival 1 ''; publish; echo 0 >/var/cache/mesos-iac-package-lists");
     assert_drift_is_repaired(host, "lists", "package-lists", &drift);
     host.sh("apt-cache show rival | grep -x 'Version: 1'");
@@ -171,7 +171,7 @@ fn upgrade_life_cycle(host: &Host<'_>) {
     host.apply("full-upgrade");
     let is_upgraded = has_packages_script("ii app 5,rc extra 1,ii library 1,hi web 1");
     host.sh(&is_upgraded);
-    // The upgrade is a step that leaves nothing to manage, so pruning does not undo it.
+    // The upgrade is a one-time step and not a managed state, so pruning does not undo it.
     host.program("empty")
         .run(&["apply", "--prune"], 0)
         .assert_output_contains("package-lists[all]  no longer managed: it existed before");

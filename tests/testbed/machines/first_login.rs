@@ -6,8 +6,8 @@ use crate::project::{Project, tool};
 use crate::support::{repository, write_program};
 use std::sync::{Mutex, PoisonError};
 
-/// Wrapper for `ssh` that kills the cluster program when connection number `$KILL_AFTER` ends, before the program sees
-/// the exit status of that connection.
+/// Wrapper for `ssh` that kills the cluster program at the end of connection number `$KILL_AFTER`. The program never
+/// sees the exit status of that connection.
 const KILLING_SSH: &str = r#"#!/bin/sh
 /usr/bin/ssh "$@"; status=$?
 echo >>connections

@@ -68,8 +68,8 @@ fn own_unit_file_replaces_packaged_one(host: &Host<'_>) {
 fn timer_starts_changed_job(host: &Host<'_>) {
     host.apply("job-1");
     host.apply("job-2");
-    // Start the job by hand instead of waiting for the timer. Starting a job does not reload unit files, so the new job
-    // runs only if `apply` has reloaded systemd.
+    // Start the job by hand instead of waiting for the timer. Starting a job does not reload unit files, so the new
+    // version of the job runs only if `apply` has reloaded systemd.
     host.sh("systemctl start job && test -e /run/job-2 && test ! -e /run/job-1");
 }
 

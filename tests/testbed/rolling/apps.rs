@@ -240,10 +240,10 @@ fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
             locked_runs: 0,
         };
         site.run_under_load(limit, || {
-            // Time a complete update, and derive the longest delay before a kill from that time. The kills then spread
-            // over the update of one host even on a slow machine.
+            // Measure how long a complete update takes, and derive the maximum delay before a kill from that duration.
+            // Even on a slow machine, the kills are then spread over the time needed to update one host.
             let started = Instant::now();
-            update.complete();
+            update.finish_current_release();
             let longest = (started.elapsed() / 4).min(Duration::from_secs(2));
             let (mut kills, mut in_turn) = (0, 0);
             for random in delays.by_ref().take(200) {
@@ -258,7 +258,7 @@ fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
                     break;
                 }
             }
-            update.complete();
+            update.finish_current_release();
             println!(
                 "apps: seed {seed}: {kills} kills, {in_turn} with an app out of service, {} releases, {} locked runs",
                 update.release % 1000 - 1,
@@ -286,8 +286,8 @@ impl ReleaseSeries<'_> {
             .with(["--set", self.setting])
     }
 
-    /// Starts `apply`, and sends SIGKILL after `delay`. The delay begins immediately if `is_early` is set, and
-    /// otherwise when an app becomes unavailable or available. Returns whether the signal ended the run.
+    /// Starts `apply`, and sends SIGKILL after `delay`. If `is_early` is set, the delay begins immediately. Otherwise
+    /// it begins when the availability of an app changes. Returns whether the signal ended the run.
     fn apply_and_kill_after(&mut self, delay: Duration, is_early: bool) -> bool {
         let before = self.site.unavailable_apps();
         let mut running = self.program().start(&["apply", "--format", "json"]);
@@ -314,7 +314,7 @@ impl ReleaseSeries<'_> {
         false
     }
 
-    fn complete(&mut self) {
+    fn finish_current_release(&mut self) {
         let release = self.release;
         eventually("a run without locked hosts", TIME_LIMIT, || {
             assert!(!self.apply_and_kill_after(TIME_LIMIT, true), "the run hangs");

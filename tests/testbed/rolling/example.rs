@@ -12,8 +12,8 @@ use std::time::Duration;
 /// Time limit for every wait in these tests. It is so long that only a failing test reaches it.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(120);
 
-/// Builds an example and returns its program. `names` lists the example's hosts: the first gets the address of the
-/// first test host, and so on.
+/// Builds an example and returns its program. `names` lists the example's hosts, which are mapped to the test hosts in
+/// order.
 pub(crate) fn example<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Program<'b> {
     let table = |(name, host): (_, Host<'_>)| format!("[host.{name}]\naddress = \"{}\"\n", host.bed.address(host.name));
     let inputs: String = names.iter().zip(host.all()).map(table).collect();
@@ -21,8 +21,8 @@ pub(crate) fn example<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Pro
     Program::new(host.bed, &crate::areas::program(example).unwrap()).with(["--inputs", &inputs])
 }
 
-/// Installs a dummy package that claims to provide the packages in `provided`. apt then skips these dependencies, which
-/// are slow to install and not needed by the tests.
+/// Installs a dummy package that claims to provide the packages in `provided`, so that apt does not install them as
+/// dependencies. They are slow to install, and the tests do not need them.
 pub(crate) fn fake_dependencies(host: &Host<'_>, provided: &str) {
     let directory = host.bed.path(host.name);
     crate::deb::build(

@@ -1,5 +1,5 @@
 //! Defines a package mirror for the directory in `TESTBED_PACKAGES`. If the name of the test case is a URL, hosts
-//! download from that URL. Otherwise the host whose name ends in `depot` serves the mirror.
+//! download from that URL. Otherwise the mirror is served by the host whose name ends in `depot`.
 
 use crate::Selection;
 use mesos_iac::mirror::{Mirror, MirrorServer};

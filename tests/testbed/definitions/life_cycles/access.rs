@@ -40,7 +40,7 @@ pub(super) const CASES: &[Case] = &[
         cx.add(file("/srv/rules.d/30-old").absent());
         Ok(())
     }),
-    ("lookups", lookups),
+    ("lookups", declare_lookups),
     ("tls", tls),
     ("key-as-file", |cx| {
         cx.add(file("/srv/tls/spare.key"));
@@ -93,7 +93,7 @@ pub(super) const CASES: &[Case] = &[
     }),
 ];
 
-fn lookups(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_lookups(cx: &mut Cx<'_>) -> Result<()> {
     macro_rules! write_values {
         ($($name:literal: $observation:expr,)*) => {$(
             let value = cx.observe($observation)?;

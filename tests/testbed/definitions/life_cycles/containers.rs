@@ -5,14 +5,16 @@ use mesos_iac::ContainerBuilder;
 use mesos_iac::prelude::*;
 
 pub(super) const CASES: &[Case] = &[
-    ("docker", |cx| docker(cx, "one", web())),
-    ("docker-config", |cx| docker(cx, "two", web())),
+    ("docker", |cx| declare_docker(cx, "one", web())),
+    ("docker-config", |cx| declare_docker(cx, "two", web())),
     ("docker-secret", |cx| {
-        docker(cx, "two", web().variable("TOKEN", Secret::from_env("TOKEN")))
+        declare_docker(cx, "two", web().variable("TOKEN", Secret::from_env("TOKEN")))
     }),
-    ("docker-broken", |cx| docker(cx, "two", web().command(["-c", "exit 3"]))),
-    ("docker-stopped", |cx| docker(cx, "two", web().stopped())),
-    ("docker-memory", |cx| docker(cx, "one", web().memory(64 << 20))),
+    ("docker-broken", |cx| {
+        declare_docker(cx, "two", web().command(["-c", "exit 3"]))
+    }),
+    ("docker-stopped", |cx| declare_docker(cx, "two", web().stopped())),
+    ("docker-memory", |cx| declare_docker(cx, "one", web().memory(64 << 20))),
     ("docker-subnet", |cx| {
         cx.add(container_network("back").subnet("172.31.0.0/24"));
         Ok(())
@@ -34,28 +36,30 @@ pub(super) const CASES: &[Case] = &[
         cx.add(image.login("robot", Secret::from_env("TOKEN")));
         Ok(())
     }),
-    ("podman", |cx| podman(cx, "one", web())),
-    ("podman-config", |cx| podman(cx, "two", web())),
+    ("podman", |cx| declare_podman(cx, "one", web())),
+    ("podman-config", |cx| declare_podman(cx, "two", web())),
     ("podman-secret", |cx| {
-        podman(cx, "two", web().variable("TOKEN", Secret::from_env("TOKEN")))
+        declare_podman(cx, "two", web().variable("TOKEN", Secret::from_env("TOKEN")))
     }),
-    ("podman-broken", |cx| podman(cx, "two", web().command(["-c", "exit 3"]))),
-    ("podman-stopped", |cx| podman(cx, "two", web().stopped())),
-    ("compose", |cx| compose(cx, "one")),
-    ("compose-variable", |cx| compose(cx, "two")),
+    ("podman-broken", |cx| {
+        declare_podman(cx, "two", web().command(["-c", "exit 3"]))
+    }),
+    ("podman-stopped", |cx| declare_podman(cx, "two", web().stopped())),
+    ("compose", |cx| declare_compose(cx, "one")),
+    ("compose-variable", |cx| declare_compose(cx, "two")),
 ];
 
 const IMAGE: &str = "localhost/web:1";
 
 /// Script of the test container. It logs its starts and stops in the volume, and serves the volume over HTTP.
-const SERVER: &str = "trap 'echo stop >>/data/log; exit' TERM; echo start $(cat /config) $TOKEN >>/data/log; \
+const SERVER_SCRIPT: &str = "trap 'echo stop >>/data/log; exit' TERM; echo start $(cat /config) $TOKEN >>/data/log; \
                       httpd -f -p 8000 -h /data & wait";
 
 fn web() -> ContainerBuilder {
     container("web")
         .image(IMAGE)
         .entrypoint(["sh"])
-        .command(["-c", SERVER])
+        .command(["-c", SERVER_SCRIPT])
         .cap_drop("ALL")
         .cap_add("NET_ADMIN")
         .variable("MODE", "a b=c")
@@ -66,7 +70,7 @@ fn web() -> ContainerBuilder {
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
-fn docker(cx: &mut Cx<'_>, config: &str, web: ContainerBuilder) -> Result<()> {
+fn declare_docker(cx: &mut Cx<'_>, config: &str, web: ContainerBuilder) -> Result<()> {
     let config = cx.add(file("/srv/config").content(config));
     cx.add(
         web.network("back")
@@ -82,7 +86,7 @@ fn docker(cx: &mut Cx<'_>, config: &str, web: ContainerBuilder) -> Result<()> {
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
-fn podman(cx: &mut Cx<'_>, config: &str, web: ContainerBuilder) -> Result<()> {
+fn declare_podman(cx: &mut Cx<'_>, config: &str, web: ContainerBuilder) -> Result<()> {
     let config = cx.add(file("/srv/config").content(config));
     cx.add(web.podman().network("host").restart_on(config));
     cx.add(container_image(IMAGE).podman().archive("/srv/web.tar"));
@@ -106,7 +110,7 @@ volumes:
 "#;
 
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
-fn compose(cx: &mut Cx<'_>, word: &str) -> Result<()> {
+fn declare_compose(cx: &mut Cx<'_>, word: &str) -> Result<()> {
     cx.add(
         compose_project("shop")
             .file("/srv/shop.yml")

@@ -6,7 +6,7 @@ use super::Case;
 use mesos_iac::prelude::*;
 
 pub(super) const CASES: &[Case] = &[
-    ("servers", servers),
+    ("servers", declare_servers),
     ("postgres", postgres),
     ("postgres-data", |cx| {
         cx.add(postgres_database("data").encoding("latin1").locale("C"));
@@ -52,13 +52,13 @@ pub(super) const CASES: &[Case] = &[
 ];
 
 /// A name that contains characters with a special meaning in SQL and in the database clients.
-const ODD: &str = "O'd\"d `a=b`; :é";
+const SPECIAL_NAME: &str = "O'd\"d `a=b`; :é";
 
 fn password() -> Secret {
     Secret::from_env("DATABASE_PASSWORD")
 }
 
-fn servers(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_servers(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(postgres_database("first"));
     cx.add(mysql_database("first"));
     cx.add(service("postgresql").running());
@@ -87,12 +87,16 @@ fn postgres(cx: &mut Cx<'_>) -> Result<()> {
             .grant(["SELECT"]),
     );
     cx.add(postgres_privileges("PUBLIC", "shop").revoke(["ALL"]));
-    cx.add(postgres_privileges("readers", ODD).grant(["CREATE"]));
+    cx.add(postgres_privileges("readers", SPECIAL_NAME).grant(["CREATE"]));
     cx.add(postgres_extension("pg_buffercache", "shop"));
     cx.add(postgres_extension("fuzzystrmatch", "shop"));
-    cx.add(postgres_extension("uuid-ossp", ODD).schema("public").version("1.1"));
+    cx.add(
+        postgres_extension("uuid-ossp", SPECIAL_NAME)
+            .schema("public")
+            .version("1.1"),
+    );
     cx.add(postgres_database("shop").owner("shop").connection_limit(20));
-    cx.add(postgres_database(ODD).owner(ODD));
+    cx.add(postgres_database(SPECIAL_NAME).owner(SPECIAL_NAME));
     cx.add(
         postgres_user("shop")
             .password(&password())
@@ -101,7 +105,7 @@ fn postgres(cx: &mut Cx<'_>) -> Result<()> {
             .member_of(["readers"])
             .not_member_of(["pg_monitor"]),
     );
-    cx.add(postgres_user(ODD).connection_limit(3));
+    cx.add(postgres_user(SPECIAL_NAME).connection_limit(3));
     cx.add(postgres_user("readers").login(false));
     Ok(())
 }
@@ -115,16 +119,16 @@ fn mysql(cx: &mut Cx<'_>) -> Result<()> {
     );
     cx.add(mysql_privileges("shop", "mysql").on_table("db").grant(["SELECT"]));
     cx.add(
-        mysql_privileges(ODD, ODD)
+        mysql_privileges(SPECIAL_NAME, SPECIAL_NAME)
             .host("10.%")
             .grant(["SELECT"])
             .with_grant_option(),
     );
     cx.add(mysql_privileges("deploy", "*").grant(["ALL"]).with_grant_option());
     cx.add(mysql_database("shop_db").encoding("utf8mb4").collation("utf8mb4_bin"));
-    cx.add(mysql_database(ODD));
+    cx.add(mysql_database(SPECIAL_NAME));
     cx.add(mysql_user("shop").password(&password()).connection_limit(5));
-    cx.add(mysql_user(ODD).host("10.%").password(&password()));
+    cx.add(mysql_user(SPECIAL_NAME).host("10.%").password(&password()));
     cx.add(mysql_user("deploy").unix_socket());
     Ok(())
 }

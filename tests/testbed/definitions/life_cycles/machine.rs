@@ -12,7 +12,7 @@ macro_rules! cases {
     };
 }
 
-fn scratch() -> mesos_iac::MountBuilder {
+fn scratch_mount() -> mesos_iac::MountBuilder {
     mount("/srv/my scratch").source("tmpfs").fstype("tmpfs")
 }
 
@@ -21,9 +21,9 @@ pub(super) const CASES: &[Case] = cases! {
     "mount":
         directory("/srv/my scratch/www"),
         mount("/srv/view").source("/srv/my scratch/www").options("bind,ro"),
-        scratch().options("size=8m,noexec");
-    "mount-before": scratch().options("size=8m,noexec");
-    "mount-after": scratch().options("size=16m,nosuid");
+        scratch_mount().options("size=8m,noexec");
+    "mount-before": scratch_mount().options("size=8m,noexec");
+    "mount-after": scratch_mount().options("size=16m,nosuid");
     "mount-other": mount("/srv/my scratch").source("/usr/share").options("bind");
     "mount-broken": mount("/srv/my scratch").source("/dev/missing").fstype("ext4").options("nofail");
     "mount-unlisted": mount("/srv/my scratch").absent().fstab_only();
@@ -34,7 +34,7 @@ pub(super) const CASES: &[Case] = cases! {
     "boot":
         hostname("db-2.example.org"),
         tmpfiles("queue").entry("d /run/queue 0750 deploy deploy"),
-        scratch().options("size=8m,noexec"),
+        scratch_mount().options("size=8m,noexec"),
         mount("/srv/view").source("/usr/share").options("bind,ro"),
         mount("/srv/spare").source("tmpfs").fstype("tmpfs").options("noauto").unmounted();
     "filesystem": filesystem("/srv/disk.img").fstype("ext4").label("data").mkfs_options(["-m", "0"]);

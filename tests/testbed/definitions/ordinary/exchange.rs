@@ -4,7 +4,7 @@
 use super::Selection;
 use mesos_iac::prelude::*;
 
-/// Records the process ID of the agent, and prints the token once `/run/gate` is gone.
+/// Script that records the process ID of the agent, waits until the file `/run/gate` is removed, and prints the token.
 const PRINT_TOKEN_AFTER_GATE: &str =
     "echo $PPID >/run/agent; while [ -e /run/gate ]; do sleep 0.05; done; cat /etc/own-token";
 

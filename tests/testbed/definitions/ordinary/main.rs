@@ -46,8 +46,8 @@ impl Declares for Ordinary {
             .flat_map(|(_, cases)| *cases);
         match cases.into_iter().find(|(name, _)| *name == selected) {
             Some((_, declare)) => declare(cx),
-            // Declare nothing if the selected case belongs to another host. This is not an error, because all hosts are
-            // compiled, even those that `--limit` excludes.
+            // All hosts are compiled, even those that `--limit` excludes. The selected case may therefore belong to
+            // another host. If so, declare nothing instead of failing.
             None => Ok(()),
         }
     }

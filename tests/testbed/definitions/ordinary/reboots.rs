@@ -12,12 +12,12 @@ struct InitialBootId(Observed);
 
 impl Endpoint for InitialBootId {}
 
-/// Role that defines the rolling update. The reboot is declared by another role, [`Kernel`].
+/// Role that defines the rolling update. The reboot is declared by another role, [`Rebooter`].
 #[derive(Role, Clone)]
 #[role(name = "member")]
-struct Member;
+struct RollingMember;
 
-impl Declares for Member {
+impl Declares for RollingMember {
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
         let update = RollingUpdate::one_at_a_time().health_check(HostCheck::unit("cron"));
         Ok((cx.get(Selection::CASE)? == "reboot-rolling").then_some(update))
@@ -31,9 +31,9 @@ impl Declares for Member {
 
 #[derive(Role, Clone)]
 #[role(name = "kernel")]
-struct Kernel;
+struct Rebooter;
 
-impl Declares for Kernel {
+impl Declares for Rebooter {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         if cx.get(Selection::CASE)? == "reboot-rolling" {
             let boot = cx.observe(content_of(BOOT_ID).secret().early())?;
@@ -46,8 +46,8 @@ impl Declares for Kernel {
         if cx.get(Selection::CASE)? == "reboot-rolling" && cx.name().as_str() == "node-2" {
             let state = |text| file("/etc/state-of-node-1").content(text);
             cx.add(state("ready"));
-            let first = cx.hosts_with::<Member>().remove(0);
-            cx.during_update_of::<Member>(&first, state("drained"))?;
+            let first = cx.hosts_with::<RollingMember>().remove(0);
+            cx.during_update_of::<RollingMember>(&first, state("drained"))?;
         }
         let step = reboot()
             .if_exists("/run/testbed-reboot")
@@ -72,5 +72,8 @@ impl Declares for Kernel {
 }
 
 pub(super) fn nodes() -> Hosts {
-    hosts("node-[1-2]").os(Os::debian("12")).role(Member).role(Kernel)
+    hosts("node-[1-2]")
+        .os(Os::debian("12"))
+        .role(RollingMember)
+        .role(Rebooter)
 }

@@ -20,7 +20,7 @@ pub(super) const CASES: &[Case] = &[
     ("runtime", |cx| declare_service(cx, service("runtime").enabled())),
     ("crash", |cx| declare_crashing_service(cx, "no")),
     ("crash-loop", |cx| declare_crashing_service(cx, "always")),
-    ("late-crash", late_crash),
+    ("late-crash", declare_service_that_crashes_late),
     ("silent-crash", |cx| declare_service_without_enabling(cx, "/bin/false")),
     ("not-enabled-ends", |cx| {
         declare_service_without_enabling(cx, "/bin/true")
@@ -82,7 +82,7 @@ fn declare_service_without_enabling(cx: &mut Cx<'_>, command: &str) -> Result<()
     Ok(())
 }
 
-fn late_crash(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_service_that_crashes_late(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(unit_file("late").exec_start(["/bin/sh", "-c", "sleep 2; echo no license; exit 1"]));
     cx.add(service("late").running().watch_for(std::time::Duration::from_secs(60)));
     Ok(())
