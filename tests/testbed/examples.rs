@@ -5,7 +5,7 @@ use crate::bed::{Bed, eventually};
 use crate::fake_marathon::FakeMarathon;
 use crate::mesos_updates::{assert_cluster_rolls, assert_failures_stop_updates, assert_turns, elect_first};
 use crate::packages::PackageRepository;
-use crate::stage::{ELECTION, Stage};
+use crate::stage::{ELECTION_TIMEOUT, Stage};
 use crate::suite::Suite;
 use std::net::SocketAddr;
 use std::process::{Child, Command, ExitCode, Stdio};
@@ -350,7 +350,7 @@ pub(crate) fn stacki_appliances_converge(suite: &Suite) -> String {
     let stage = Stage::new(suite, "stacki_appliances", &APPLIANCE_HOSTS);
     let (_, changed) = stage.converge();
     let master = [APPLIANCE_HOSTS[0]];
-    eventually("ZooKeeper answers", ELECTION, || {
+    eventually("ZooKeeper answers", ELECTION_TIMEOUT, || {
         stage
             .query_zookeeper(APPLIANCE_HOSTS[0], "srvr")
             .contains("Mode: standalone")
@@ -461,7 +461,7 @@ pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
     let (_, changed) = stage.converge();
     let voters = [ENSEMBLE_HOSTS[0], ENSEMBLE_HOSTS[1], ENSEMBLE_HOSTS[2]];
     stage.wait_for_leader(&voters);
-    eventually("the observer follows", ELECTION, || {
+    eventually("the observer follows", ELECTION_TIMEOUT, || {
         stage.query_zookeeper("observer", "srvr").contains("Mode: observer")
     });
     for (host, id) in ENSEMBLE_HOSTS.into_iter().zip(11..) {

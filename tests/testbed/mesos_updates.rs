@@ -3,7 +3,7 @@
 
 use crate::bed::eventually;
 use crate::program::Report;
-use crate::stage::{ELECTION, Stage};
+use crate::stage::{ELECTION_TIMEOUT, Stage};
 
 const AGENT_EVENTS: &str = "/run/mesos-fixture/state/mesos-slave.events";
 const SCHEDULE: &str = "/run/mesos-fixture/state/mesos-master.schedule";
@@ -26,7 +26,7 @@ pub(crate) fn elect_first(stage: &Stage<'_>, hosts: &[&str], unit: &str, port: u
         if *host != hosts[0] {
             stage.run_on(host, &format!("systemctl restart {unit}"));
         }
-        eventually(unit, ELECTION, || {
+        eventually(unit, ELECTION_TIMEOUT, || {
             !http_get(stage, host, port, "/fixture/started").is_empty()
         });
     }
@@ -59,7 +59,7 @@ fn take_agent_events(stage: &Stage<'_>, host: &str) -> String {
 /// second agent from Mesos 1.8.
 pub(crate) fn assert_cluster_rolls(stage: &Stage<'_>, masters: [&'static str; 3], agents: [&str; 2]) {
     stage.run_on(agents[1], "dpkg -i /srv/apt/mesos_1.8.1-1_*.deb");
-    eventually("the start of the old agent", ELECTION, || {
+    eventually("the start of the old agent", ELECTION_TIMEOUT, || {
         stage
             .run_on(agents[1], &format!("cat {AGENT_EVENTS}"))
             .contains("1.8.1")

@@ -6,7 +6,7 @@ use crate::suite::{STAGE, Suite};
 use std::time::Duration;
 
 /// Time limit for the election of a ZooKeeper leader, including the start of Java.
-pub(crate) const ELECTION: Duration = Duration::from_secs(60);
+pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The hosts of an example, mapped to the [`STAGE`] test hosts. The test hosts are reset on drop.
 pub(crate) struct Stage<'s> {
@@ -117,7 +117,7 @@ impl<'s> Stage<'s> {
     /// Waits until one of these ZooKeeper servers is the leader and all others follow, and returns the leader.
     pub(crate) fn wait_for_leader(&self, servers: &[&'static str]) -> &'static str {
         let mut modes = Vec::new();
-        eventually("one leader and followers", ELECTION, || {
+        eventually("one leader and followers", ELECTION_TIMEOUT, || {
             let mode = |server: &&'static str| {
                 let answer = self.query_zookeeper(server, "srvr");
                 answer

@@ -68,12 +68,12 @@ impl Environment {
     }
 
     /// Returns the style for standard output: coloured on a terminal, and plain otherwise.
-    pub(super) fn paint_output(&self) -> Paint {
+    pub(super) fn stdout_style(&self) -> Paint {
         Paint::new(!self.no_color && std::io::stdout().is_terminal())
     }
 
     /// Returns the style for standard error: coloured on a terminal, and plain otherwise.
-    pub(super) fn paint_errors(&self) -> Paint {
+    pub(super) fn stderr_style(&self) -> Paint {
         Paint::new(!self.no_color && std::io::stderr().is_terminal())
     }
 

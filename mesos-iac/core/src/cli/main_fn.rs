@@ -136,7 +136,7 @@ fn exit(result: std::result::Result<ExitCode, CliError>, environment: &Environme
     });
     flushed.unwrap_or_else(|error| {
         if !error.is_broken_pipe() {
-            Environment::print_error(&error.render(environment.paint_errors()));
+            Environment::print_error(&error.render(environment.stderr_style()));
         }
         error.exit_code()
     })

@@ -370,7 +370,7 @@ impl HostRun<'_> {
             }
         };
         let error = CliError::from(error).with_hint(hint);
-        Environment::print_error(&error.render(self.session.terminal.environment.paint_errors()));
+        Environment::print_error(&error.render(self.session.terminal.environment.stderr_style()));
     }
 }
 

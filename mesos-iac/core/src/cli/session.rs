@@ -18,7 +18,7 @@ pub(super) struct Terminal<'e> {
 impl Terminal<'_> {
     /// Returns the style for standard output: coloured on a terminal, and plain otherwise.
     pub(super) fn paint(&self) -> Paint {
-        self.environment.paint_output()
+        self.environment.stdout_style()
     }
 }
 

@@ -102,7 +102,7 @@ impl<'c> Roster<'c> {
     /// Creates a roster with one host per catalog. The hosts exchange values with each other, but the roster has no
     /// supporting hosts and no rolling updates.
     #[cfg(feature = "controller")]
-    pub(crate) fn of_catalogs(catalogs: &'c [Catalog], mode: Mode, settings: &RunSettings) -> Self {
+    pub(crate) fn from_catalogs(catalogs: &'c [Catalog], mode: Mode, settings: &RunSettings) -> Self {
         let mut roster = Self::without_exports(catalogs.iter(), mode, settings);
         roster.derive_exports();
         roster

@@ -36,7 +36,7 @@ pub fn run_sandboxes(
         secrets,
         stop,
     };
-    run.execute(&Roster::of_catalogs(catalogs, mode, &settings), emit);
+    run.execute(&Roster::from_catalogs(catalogs, mode, &settings), emit);
 }
 
 /// A run in the sandboxes below a directory.

@@ -81,7 +81,7 @@ impl ContainerImageBuilder {
         self
     }
 
-    /// Logs in to the registry for this image. No file stores the password.
+    /// Logs in to the registry for this image. The password is never written to a file.
     pub fn login(mut self, user: impl Into<String>, password: Secret) -> Self {
         self.login = Some((user.into(), Content::secret(password.source().clone())));
         self

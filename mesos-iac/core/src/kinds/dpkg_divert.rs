@@ -68,7 +68,7 @@ impl DpkgDivertBuilder {
         self
     }
 
-    /// Sets the package whose own file is not diverted. By default, the diversion is local and applies to all packages.
+    /// Exempts one package from the diversion. By default, the diversion is local and applies to all packages.
     pub fn package(mut self, name: impl Into<String>) -> Self {
         self.package = Some(name.into());
         self

@@ -1,4 +1,4 @@
-use super::sql::{EXISTS, Mysql, existence, holds_data, impl_declare, invalid, option_file_method};
+use super::sql::{EXISTS, Mysql, existence, not_empty_error, impl_declare, invalid, option_file_method};
 use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -109,7 +109,7 @@ impl Converge for MysqlDatabase {
         };
         let database = rows.first(&["database", &name]);
         if self.keeps_data && database.is_some() && !self.is_empty(system)? {
-            return Err(holds_data("database", &self.name));
+            return Err(not_empty_error("database", &self.name));
         }
         let mut diff = existence(database.is_some(), self.present);
         if let Some([encoding, collation]) = database.filter(|_| self.present) {

@@ -1,5 +1,5 @@
 use super::package::is_same_package;
-use super::package_upgrade::diff_of;
+use super::package_upgrade::diff_from_package_changes;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, OwnedPaths, PackageMaintenance,
     ReadSystem, Resource, Result, System,
@@ -82,7 +82,7 @@ impl PackageAutoremove {
 
 impl Converge for PackageAutoremove {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        Ok(diff_of(system.foresee_package_maintenance(self.maintenance())?).into())
+        Ok(diff_from_package_changes(system.foresee_package_maintenance(self.maintenance())?).into())
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {

@@ -101,7 +101,7 @@ impl PackageUpgrade {
 }
 
 /// Returns a diff with one property for each package.
-pub(super) fn diff_of(mut changes: Vec<PackageChange>) -> Diff {
+pub(super) fn diff_from_package_changes(mut changes: Vec<PackageChange>) -> Diff {
     changes.sort();
     changes.dedup();
     let mut diff = Diff::new();
@@ -118,7 +118,7 @@ impl Converge for PackageUpgrade {
             Some(objection) => Err(Error::message(format!(
                 "cannot upgrade the packages: that would {objection}"
             ))),
-            None => Ok(diff_of(changes).into()),
+            None => Ok(diff_from_package_changes(changes).into()),
         }
     }
 

@@ -1,4 +1,4 @@
-use super::sql::{EXISTS, Postgres, existence, holds_data, impl_declare, invalid, port_method, unknown};
+use super::sql::{EXISTS, Postgres, existence, not_empty_error, impl_declare, invalid, port_method, unknown};
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -203,7 +203,7 @@ impl Converge for PostgresDatabase {
         let mut diff = existence(database.is_some(), self.present);
         if !self.present {
             if self.keeps_data && diff.has(EXISTS) && !self.is_empty(system)? {
-                return Err(holds_data("database", &self.name));
+                return Err(not_empty_error("database", &self.name));
             }
             return Ok(diff.into());
         }

@@ -352,7 +352,7 @@ pub(super) fn unknown(noun: &str, name: &str) -> Error {
 }
 
 /// Returns the error for an object that pruning must not drop.
-pub(super) fn holds_data(noun: &str, name: &str) -> Error {
+pub(super) fn not_empty_error(noun: &str, name: &str) -> Error {
     Error::message(format!(
         "cannot prune the {noun} `{name}`: it is not empty; declare it with `.absent()` to drop it with its data, or run \
          `forget` to keep it"

@@ -38,7 +38,7 @@ impl SharedAnswers {
     }
 
     /// Discards all answers if a check has run a guard that is not marked as read-only.
-    pub(crate) fn clear_if_doubtful(&mut self) {
+    pub(crate) fn clear_if_stale(&mut self) {
         if *self.may_be_stale.get_mut() {
             self.clear();
         }

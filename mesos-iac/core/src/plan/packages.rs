@@ -14,7 +14,7 @@ pub(super) enum Foreseen<'c> {
     At(String),
     /// An earlier transaction installs the package as a dependency. Holds the ID of a declared package from the
     /// preceding transaction.
-    ComesAlong(&'c ResourceId),
+    InstalledAsDependency(&'c ResourceId),
     /// The package cannot be installed or removed.
     Refused(SystemError),
     /// The host has no package lists yet.
@@ -59,7 +59,7 @@ impl<'c> Forecast<'c> {
                     for (id, request) in &members.install {
                         let came_along = known.iter().any(|change| change.name == request.name);
                         let foreseen = match (prediction.refused.get(&request.name), before) {
-                            (_, Some(before)) if came_along => Foreseen::ComesAlong(before),
+                            (_, Some(before)) if came_along => Foreseen::InstalledAsDependency(before),
                             (Some(_), _) if !prediction.has_lists => Foreseen::NoLists,
                             (Some(error), _) => Foreseen::Refused(error.clone()),
                             (None, _) => match prediction.version(&request.name) {
@@ -97,7 +97,7 @@ impl<'c> Forecast<'c> {
     }
 
     /// Returns the name of a package, and the names of the undeclared packages that change in the same transaction.
-    pub(super) fn names_beside(&self, id: &ResourceId) -> Vec<&str> {
+    pub(super) fn names_in_same_transaction(&self, id: &ResourceId) -> Vec<&str> {
         let transaction = self.transactions.iter().find(|transaction| transaction.of.contains(id));
         let along = transaction.into_iter().flat_map(|transaction| &transaction.along);
         let mut names: Vec<&str> = along.map(|change| change.name.as_str()).collect();

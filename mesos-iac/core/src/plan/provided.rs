@@ -41,7 +41,7 @@ pub(super) fn defines(effect: &Effect, name: &str) -> bool {
 
 /// Returns whether a change edits the `[Install]` section of the unit that `then` manages. `first` describes the
 /// changed resource, and `diff` is its change. Such an edit affects how the unit is enabled.
-pub(super) fn changes_install(first: &Effects, diff: &Diff, then: &Effects) -> bool {
+pub(super) fn changes_install_section(first: &Effects, diff: &Diff, then: &Effects) -> bool {
     let section = |shown: &Shown| match shown {
         Shown::Text(text) => UnitText::parse(text).into_section("Install"),
         _ => Vec::new(),
@@ -176,9 +176,9 @@ mod tests {
         };
         let mut diff = Diff::new();
         diff.push("content", text("/bin/a", "a.target"), text("/bin/b", "a.target"));
-        assert!(!changes_install(&unit, &diff, &service));
+        assert!(!changes_install_section(&unit, &diff, &service));
         let mut diff = Diff::new();
         diff.push("content", text("/bin/a", "a.target"), text("/bin/a", "b.target"));
-        assert!(changes_install(&unit, &diff, &service));
+        assert!(changes_install_section(&unit, &diff, &service));
     }
 }

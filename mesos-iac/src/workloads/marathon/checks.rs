@@ -330,7 +330,7 @@ impl Checker<'_> {
 
     fn check_mapping(&mut self, mapping: &PortMapping, network: &Network) {
         self.require_feature(
-            Feature::MAPPING_NAMES,
+            Feature::PORT_MAPPING_NAMES,
             mapping.name.is_some() || !mapping.labels.is_empty() || mapping.protocol == Protocol::UdpAndTcp,
             "names, labels and combined protocols of port mappings",
         );
@@ -431,7 +431,7 @@ impl Checker<'_> {
             let protocol = check.protocol.as_str();
             self.require_feature(
                 Feature::MESOS_HEALTH,
-                check.protocol.requires_1_4(),
+                check.protocol.requires_marathon_1_4(),
                 "network health checks by Mesos",
             );
             self.require_feature(

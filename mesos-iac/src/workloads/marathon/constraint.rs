@@ -271,7 +271,7 @@ impl Constraint {
         let operator = self.operator.required_feature();
         let operator = operator.map(|feature| (format!("the operator {}", self.operator), feature));
         let has_at_field = self.field.starts_with('@');
-        let field = has_at_field.then(|| (format!("the field `{}`", self.field), Feature::AT_FIELDS));
+        let field = has_at_field.then(|| (format!("the field `{}`", self.field), Feature::AT_PREFIXED_FIELDS));
         operator
             .into_iter()
             .chain(field)

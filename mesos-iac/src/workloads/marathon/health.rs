@@ -57,7 +57,7 @@ impl HealthProtocol {
         !matches!(self, Self::Http | Self::Https | Self::Tcp)
     }
 
-    pub(super) const fn requires_1_4(self) -> bool {
+    pub(super) const fn requires_marathon_1_4(self) -> bool {
         matches!(self, Self::MesosHttp | Self::MesosHttps | Self::MesosTcp)
     }
 }

@@ -17,7 +17,7 @@ pub(super) struct Feature {
 /// it. The bounds are based on Marathon's JSON schemas and release history.
 impl Feature {
     pub(super) const ACCEPTED_ROLES: Self = Self::new((0, 8), (0, 11));
-    pub(super) const AT_FIELDS: Self = Self::new((1, 5), (1, 6));
+    pub(super) const AT_PREFIXED_FIELDS: Self = Self::new((1, 5), (1, 6));
     pub(super) const DOCKER_OPTIONS: Self = Self::new((0, 8), (0, 11));
     pub(super) const FETCH: Self = Self::new((0, 11), (0, 15));
     pub(super) const GPUS: Self = Self::new((1, 1), (1, 3));
@@ -27,7 +27,7 @@ impl Feature {
     pub(super) const KILL_GRACE: Self = Self::new((1, 1), (1, 3));
     pub(super) const KILL_SELECTION: Self = Self::new((1, 3), (1, 4));
     pub(super) const LAUNCH_DELAY: Self = Self::new((0, 8), (0, 11));
-    pub(super) const MAPPING_NAMES: Self = Self::new((0, 15), (1, 1));
+    pub(super) const PORT_MAPPING_NAMES: Self = Self::new((0, 15), (1, 1));
     pub(super) const MAX_PER: Self = Self::new((1, 1), (1, 2));
     pub(super) const MESOS_CONTAINERS: Self = Self::new((0, 15), (1, 1));
     pub(super) const MESOS_HEALTH: Self = Self::new((1, 3), (1, 4));

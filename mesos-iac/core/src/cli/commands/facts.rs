@@ -66,7 +66,7 @@ pub(in super::super) fn facts(
     table::write(&session.terminal, &rows)?;
     let mut verdict = Verdict::new();
     for (host, error) in &failed {
-        let paint = session.terminal.environment.paint_errors();
+        let paint = session.terminal.environment.stderr_style();
         let hint = error
             .hint()
             .map(|hint| format!("\n  {} {}", paint.cyan("hint:"), visible(&hint)));
