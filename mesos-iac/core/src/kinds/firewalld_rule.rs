@@ -249,17 +249,39 @@ impl Item {
             Self::RichRule(rule) => &["queryRichRule", "ss", zone, rule],
             Self::Masquerade => &["queryMasquerade", "s", zone],
         };
-        let busctl = [
-            "busctl",
-            "call",
-            "org.fedoraproject.FirewallD1",
-            "/org/fedoraproject/FirewallD1",
-            "org.fedoraproject.FirewallD1.zone",
-        ];
-        let is_not_loaded = |_, error: &str| error.contains("INVALID_ZONE") || error.contains("INVALID_SERVICE");
-        let reply = query(system, &[&busctl, call].concat(), is_not_loaded)?;
-        Ok(reply.is_some_and(|reply| reply.trim() == "b true"))
+        if self.is_listed(system, zone)? {
+            return Ok(true);
+        }
+        Ok(call_daemon(system, call)?.trim() == "b true")
     }
+
+    /// Returns whether the daemon lists exactly this port, service or source. All checks of a zone share each list. An
+    /// entry can be active without being listed, for example as a part of a port range.
+    fn is_listed(&self, system: &dyn ReadSystem, zone: &str) -> Result<bool> {
+        let (method, entry) = match self {
+            Self::Port(range, protocol) => ("getPorts", format!(r#""{}" "{protocol}""#, format_range(*range, '-'))),
+            Self::Service(name) => ("getServices", format!(r#""{name}""#)),
+            Self::Source(source) => ("getSources", format!(r#""{source}""#)),
+            Self::RichRule(_) | Self::Masquerade => return Ok(false),
+        };
+        let list = || call_daemon(system, &[method, "s", zone]);
+        Ok(system
+            .ask_once(&format!("firewalld {method} {zone}"), list)?
+            .contains(&entry))
+    }
+}
+
+/// Calls a method of the daemon's interface for zones. Returns `""` if the daemon has not loaded the zone or service.
+fn call_daemon(system: &dyn ReadSystem, call: &[&str]) -> Result<String> {
+    let busctl = [
+        "busctl",
+        "call",
+        "org.fedoraproject.FirewallD1",
+        "/org/fedoraproject/FirewallD1",
+        "org.fedoraproject.FirewallD1.zone",
+    ];
+    let is_not_loaded = |_, error: &str| error.contains("INVALID_ZONE") || error.contains("INVALID_SERVICE");
+    Ok(query(system, &[&busctl, call].concat(), is_not_loaded)?.unwrap_or_default())
 }
 
 impl FirewalldRule {
