@@ -28,7 +28,7 @@ impl Shares {
     /// Returns the next index for a worker. A worker without items takes the second half of the largest share.
     fn next(&mut self, worker: usize) -> Option<usize> {
         if self.0[worker].is_empty() {
-            let largest = self.0.iter_mut().max_by_key(|share| share.len())?;
+            let largest = self.0.iter_mut().max_by_key(ExactSizeIterator::len)?;
             let half = largest.start + largest.len() / 2..largest.end;
             largest.end = half.start;
             self.0[worker] = half;

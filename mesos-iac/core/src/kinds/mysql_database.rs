@@ -1,4 +1,4 @@
-use super::sql::{EXISTS, Mysql, existence, not_empty_error, impl_declare, invalid, option_file_method};
+use super::sql::{EXISTS, Mysql, existence, impl_declare, invalid, not_empty_error, option_file_method};
 use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-use super::sql::{EXISTS, Postgres, existence, not_empty_error, impl_declare, invalid, port_method, unknown};
+use super::sql::{EXISTS, Postgres, existence, impl_declare, invalid, not_empty_error, port_method, unknown};
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-use super::sql::{EXISTS, Postgres, existence, not_empty_error, impl_declare, port_method, unknown};
+use super::sql::{EXISTS, Postgres, existence, impl_declare, not_empty_error, port_method, unknown};
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -124,7 +124,9 @@ impl Converge for PostgresExtension {
                 diff.compare("version", Some(version), self.version.as_deref());
                 diff.compare("schema", Some(schema), self.schema.as_deref());
             }
-            Some(_) if self.keeps_data && self.has_tables(system)? => return Err(not_empty_error("extension", &self.name)),
+            Some(_) if self.keeps_data && self.has_tables(system)? => {
+                return Err(not_empty_error("extension", &self.name));
+            }
             None if self.present && !self.is_available(system)? => {
                 return Err(Error::message(format!(
                     "unknown extension `{}`: the server does not have its files; declare the extension `.after(…)` the \
