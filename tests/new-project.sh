@@ -59,7 +59,8 @@ block 'use mesos_iac::prelude::*;' custom-kinds | sed 's/^struct/pub struct/' >s
 mkdir src/bin
 block 'use third_party_exporters' custom-kinds | sed s/third_party_exporters/lab/ >src/bin/lab-agent.rs
 sed -i '/^\[package\]/a default-run = "lab"' Cargo.toml
-cargo add --quiet serde --features derive
+# Without `@1`, Cargo would select the newest release and rebuild everything.
+cargo add --quiet serde@1 --features derive
 without_warnings run_block 'cargo install' custom-kinds
 grep -q '"site.hosts-entry":1' "$place/output"
 without_warnings target/installed/bin/lab check

@@ -8,6 +8,14 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
+/// Returns the number of rounds of a random test: `full`, or a fifth of it if `MESOS_IAC_TESTBED_SHORT` is set.
+pub(crate) fn rounds(full: usize) -> usize {
+    match std::env::var_os("MESOS_IAC_TESTBED_SHORT") {
+        Some(_) => full.div_ceil(5),
+        None => full,
+    }
+}
+
 /// Returns the root directory of the repository.
 pub(crate) fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

@@ -1,7 +1,7 @@
 //! Tests that kill the agent or disconnect the network at random moments of a run. Repeating the run must complete the
 //! changes, and leave no temporary files or processes.
 
-use crate::bed::{Bed, eventually};
+use crate::bed::{Bed, eventually, rounds};
 use crate::program::Program;
 use crate::suite::{LAB, Suite};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -110,7 +110,7 @@ pub(crate) fn apply_recovers_from_killed_agent(suite: &Suite) -> String {
     let began = Instant::now();
     on_each_host(suite, &LAB[5..9], |victim| {
         let duration = victim.measure_run();
-        while killed.load(Ordering::Relaxed) < KILLS {
+        while killed.load(Ordering::Relaxed) < rounds(KILLS) {
             let program = victim.program_for_next_edition();
             let delay = victim.random_delay(duration);
             let run = program.start(&["apply"]);
@@ -189,7 +189,7 @@ pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
     let began = Instant::now();
     on_each_host(suite, &LAB[5..10], |victim| {
         let duration = victim.measure_run();
-        while cuts.load(Ordering::Relaxed) < CUTS {
+        while cuts.load(Ordering::Relaxed) < rounds(CUTS) {
             assert!(
                 tried.fetch_add(1, Ordering::Relaxed) < 5 * CUTS,
                 "most runs end before they are disconnected"

@@ -1,6 +1,6 @@
 //! Tests that compare plans with the changes of `apply`.
 
-use crate::bed::Bed;
+use crate::bed::{Bed, rounds};
 use crate::comparison::{Comparison, Totals};
 use crate::program::Program;
 use crate::suite::{LAB, Suite};
@@ -51,7 +51,7 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
                 let (totals, bed, plans) = (&totals, &suite.bed, plans_program(suite).limit(&[host]));
                 scope.spawn(move || {
                     remove_state(bed, host);
-                    for seed in 1 + number * CATALOGS..=(number + 1) * CATALOGS {
+                    for seed in (1 + number * CATALOGS..).take(rounds(CATALOGS as usize)) {
                         for drift in select_drifts(seed) {
                             bed.run_on(host, &format!("{{ {drift}; }} >/dev/null 2>&1 </dev/null; true"));
                         }

@@ -1,6 +1,7 @@
 //! Tests on rpm hosts that apply random sets of resources (catalogs), or kill runs at random moments.
 
 use crate::Test;
+use crate::bed::rounds;
 use crate::comparison::Totals;
 use crate::host::Host;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
@@ -18,7 +19,7 @@ pub(crate) const TESTS: &[Test] = &[
 ];
 
 /// Number of random catalogs to apply with each package manager. `KILLS` is the number of runs to kill.
-const CATALOGS: u32 = 10;
+const CATALOGS: usize = 10;
 const KILLS: usize = 25;
 
 /// Resources to choose from. A random catalog contains one entry from each row.
@@ -71,7 +72,7 @@ fn random(seed: impl Hash, limit: usize) -> usize {
 
 fn plan_matches_apply(host: &Host<'_>) {
     let mut totals = Totals::default();
-    for seed in 1..=CATALOGS {
+    for seed in (1..).take(rounds(CATALOGS)) {
         host.sh(&format!(
             "{}; systemctl reset-failed",
             DRIFTS[random((host.name, seed), DRIFTS.len())]
@@ -156,7 +157,7 @@ fn next_run_recovers_from_random_kills(host: &Host<'_>) {
             "{}: `{kill}` after {delay} ms",
             STEPS[step]
         );
-        if hits == KILLS {
+        if hits == rounds(KILLS) {
             println!(
                 "{}: {hits} kills during transactions in {} runs; all recovered",
                 host.name,
