@@ -14,7 +14,7 @@ const MAXIMA: &[(&str, usize)] = &[
     ("docs", 11),
     ("mesos-iac-macros/docs", 1),
     ("mesos-iac-macros/src", 1),
-    ("mesos-iac/core/src", 18),
+    ("mesos-iac/core/src", 16),
     ("mesos-iac/src/bridge", 2),
     ("mesos-iac/src/roles", 6),
     ("tests/it", 2),

@@ -945,7 +945,7 @@ pub trait System: ReadSystem {
         Ok(Vec::new())
     }
 
-    /// Returns the notes that were recorded since the last call. For example, a note may say that a file could not be
+    /// Returns the notes that were recorded since the last call. For example, a note may report that a file could not be
     /// replaced atomically.
     fn notes(&self) -> Vec<String> {
         Vec::new()

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn only_changes_of_the_install_section_affect_enabling() {
+    fn only_install_section_affects_enabling() {
         let file = AbsPath::new("/etc/systemd/system/a.service").unwrap();
         let unit = Effects::none().write(Effect::Path(file.clone()));
         let service = Effects::none()

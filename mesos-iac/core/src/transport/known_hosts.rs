@@ -581,7 +581,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_file_is_empty_but_unreadable_one_fails() {
+    fn file_may_be_missing_but_not_unreadable() {
         let missing = PathBuf::from("/nonexistent/known_hosts");
         let records = KnownHosts::read(std::slice::from_ref(&missing))
             .unwrap()
