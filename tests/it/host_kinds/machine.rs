@@ -364,7 +364,9 @@ fn failed_resize_turns_swap_on_again() {
         .with_output(["stat", "--format=%s", "/srv/a"], "1048576\n")
         .with_command(write.split(' '), 1);
     let (_, commands) = apply(system, recipe!(swap("/srv/a").size("2M")));
-    assert_eq!(commands.last().unwrap(), "swapon --priority 3 /srv/a");
+    let is_change = |command: &&String| command.starts_with("swap") || command.starts_with("dd ");
+    let changes: Vec<&String> = commands.iter().filter(is_change).collect();
+    assert_eq!(changes, ["swapoff /srv/a", write, "swapon --priority 3 /srv/a"]);
 }
 
 #[test]
