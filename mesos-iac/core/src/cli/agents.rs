@@ -56,8 +56,8 @@ pub(super) fn agents(
 }
 
 /// Returns whether an automatically found agent was built from the same sources as this program. Warns only about an
-/// outdated agent that is in this program's directory. There is no warning for the agent that `cargo agent` builds,
-/// because that agent becomes outdated with every edit of the library.
+/// outdated agent in this program's directory. The agent that `cargo agent` builds causes no warning, because that
+/// agent becomes outdated with every edit of the library.
 fn is_up_to_date(agent: &Agent, own: &Path) -> bool {
     if agent.has_same_sources {
         return true;

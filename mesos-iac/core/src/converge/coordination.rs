@@ -92,7 +92,7 @@ impl Turn {
     }
 }
 
-/// The result of one host's turn in a rolling update.
+/// The result of a rolling update on a host that needed a turn, even if that turn never started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TurnResult {

@@ -107,8 +107,8 @@ pub enum Event {
 }
 
 impl Event {
-    /// Returns whether the event must be stored for a later run if it cannot be delivered now. Progress events and events
-    /// about unchanged resources may be lost.
+    /// Returns whether the event must be stored for a later run if it cannot be delivered now. Progress events and
+    /// events about unchanged resources may be lost.
     #[must_use]
     pub const fn is_worth_keeping(&self) -> bool {
         !matches!(

@@ -25,7 +25,7 @@ pub(super) struct RunLocations<'c> {
     processed: Vec<&'c Entry>,
     /// Paths of the processed resources.
     current: Locations<'c>,
-    /// True if the paths in `current` may be outdated, because a package may have turned directories into symbolic links.
+    /// True if the paths in `current` may be outdated, because a package may have turned directories into links.
     is_stale: bool,
 }
 

@@ -62,7 +62,7 @@ pub struct CertificateBuilder {
 /// The certificate is renewed if its key, subject or names differ, if the issuer's key or subject has changed, or if it
 /// expires soon. Renewal happens only during a run, so the time between two runs must be shorter than the renewal
 /// period. The new certificate is verified before it replaces the old one. An existing file is never replaced if it
-/// contains a private key, or if it contains data that is not a PEM certificate.
+/// contains a private key, or if it contains other data instead of a PEM certificate.
 ///
 /// By default, a certificate is valid for 365 days, and is renewed in its last 30 days.
 ///

@@ -255,8 +255,7 @@ fn invalid_pattern(text: &str, reason: &dyn std::fmt::Display) -> Error {
 }
 
 /// Returns the longest literal that occurs in every match of the pattern. Literals are split at line breaks, so the
-/// result never spans two lines.
-/// The literal may be empty.
+/// result never spans two lines. The result may be empty.
 fn required_bytes(syntax: &Hir) -> &[u8] {
     let longest = match syntax.kind() {
         HirKind::Literal(literal) => literal.0.split(is_line_break).max_by_key(|bytes| bytes.len()),

@@ -240,7 +240,7 @@ fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     Ok(())
 }
 
-/// Fails if the setting before `index` ends with a backslash. A line inserted at `index` would become part of that
+/// Fails if the setting before `index` ends with a backslash. A new or existing line at `index` would continue that
 /// setting.
 fn reject_backslash_before(lines: &Lines<'_>, index: usize) -> Result<()> {
     let previous = (0..index).rfind(|previous| !is_comment(lines.get(*previous)));

@@ -131,7 +131,7 @@ impl Postgres {
         Self::psql("psql", self.port.map(|port| format!("--port={port}")), database)
     }
 
-    /// Returns a client that reuses the connection settings that [`Self::PRINT_CONNECTION`] printed into `rows`.
+    /// Returns a client for the server that [`Self::PRINT_CONNECTION`] described in `rows`.
     ///
     /// On Debian, `psql` is a slow Perl script that selects the program and the server. This client skips the script.
     pub(super) fn direct_client(self, system: &dyn ReadSystem, rows: &Rows, database: &str) -> Result<Client> {

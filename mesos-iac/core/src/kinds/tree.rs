@@ -58,7 +58,7 @@ pub(super) struct TreeOptions {
     pub(super) excluding: Vec<String>,
     /// Relative paths that other resources manage. These paths are known only after the catalog is compiled.
     pub(super) declared: BTreeSet<String>,
-    /// Relative paths that other resources need. These paths and everything below them are never removed.
+    /// Relative paths that other resources need. An exclusive tree keeps these paths and everything below them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) kept: BTreeSet<String>,
     /// Relative paths of the files that other resources edit.

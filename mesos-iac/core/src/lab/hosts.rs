@@ -1,7 +1,7 @@
 //! Operations on the hosts of a lab.
 //!
 //! Locks are always taken in this order: the lab, then one host, then the state that all hosts share. Removing the lab
-//! takes the lab's lock in exclusive mode. All other operations take that lock in shared mode.
+//! takes the lab's lock in exclusive mode. Other operations that need this lock take it in shared mode.
 
 use super::cgroup::Cgroup;
 use super::container::{Container, LockedHost, enter};

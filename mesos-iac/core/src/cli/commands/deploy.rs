@@ -171,7 +171,8 @@ impl DeployRun<'_> {
         }
         if !prune && !removed.is_empty() {
             self.print_removed(&candidate.catalog.host, &removed)?;
-            // If a workload was removed from the definition but still runs, report a difference, even without `--prune`.
+            // If a workload was removed from the definition but still runs, report a difference, even without
+            // `--prune`.
             verdict.add(Grade::Changed);
         }
         Ok(())
