@@ -180,8 +180,8 @@ pub(crate) fn on_ssh_thread<T: Send>(test: impl AsyncFnOnce() -> T + Send) -> T 
     run_on_ssh_thread(limited).unwrap().expect("the test finishes in time")
 }
 
-/// Connects and runs `true`. Running a command is necessary, because the `ssh` program reports connection errors only
-/// then.
+/// Connects and runs `true`. The command is necessary, because the `ssh` program reports connection errors only when it
+/// runs a command.
 pub(crate) async fn try_connect(method: Method, target: &Target, options: &SshOptions) -> Result<(), TransportError> {
     let session = Session::connect(method, target, options).await?;
     let status = session.exec("true").await?.wait().await?;

@@ -141,8 +141,8 @@ impl Writer<'_> {
             "\nfrontend http-in\n    bind {bind}\n    option forwardfor"
         ));
         self.rendered.ports.insert(port);
-        // A service port without a `HAPROXY_<n>_VHOST` label keeps its default host name. Reserve these names, so that
-        // another app cannot claim them in its own label.
+        // A service port without a `HAPROXY_<n>_VHOST` label keeps its default host name, if it has one. Reserve these
+        // names, so that another app cannot claim them in its own label.
         let owners: BTreeMap<String, &ServicePort> = tasks
             .services
             .iter()

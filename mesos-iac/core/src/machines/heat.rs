@@ -232,7 +232,7 @@ impl Heat {
         format!("mesos-iac-{}-{}", request.cluster, self.name)
     }
 
-    /// Returns the Heat stack if it exists. Fails if the stack was launched with a different state directory
+    /// Returns the Heat stack if it exists. Fails if the stack was launched with a different machine directory
     /// (`--machines`), because updating that stack would destroy its servers.
     fn find_stack(&self, request: &Request) -> Result<Option<Stack>> {
         let name = self.stack_name(request);

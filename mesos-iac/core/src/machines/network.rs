@@ -49,8 +49,8 @@ impl Network {
         self
     }
 
-    /// Validates the network and the addresses of the machines. Machines may not use the last address of the range, nor
-    /// its first addresses. `reserved` is the number of these first addresses.
+    /// Validates the network and the addresses of the machines. Machines may use neither the first `reserved` addresses
+    /// of the range nor its last address.
     pub(super) fn check(&self, request: &Request, reserved: u32) -> Result<Subnet> {
         let (base, prefix) = parse_range(&self.range)?;
         if !(1..=29).contains(&prefix) {

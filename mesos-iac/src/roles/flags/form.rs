@@ -286,7 +286,7 @@ fn check_choice(facts: &Facts, version: Version, text: &str) -> Result<(), FormE
     }
 }
 
-/// Creates the error for a word that is not in `known`. Lists the known words only if there is no suggestion.
+/// Creates the error for a word that is not in `known`. Lists the known words only if `suggestion` is `None`.
 fn unknown_word_error(item: &str, known: &[&str], suggestion: Option<String>) -> FormError {
     match suggestion {
         Some(suggestion) => FormError::new(format!("unknown value {item:?}")).suggest(suggestion),

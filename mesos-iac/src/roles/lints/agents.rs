@@ -125,7 +125,7 @@ fn check_control_groups(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>)
     let (Some(release), Some(os)) = (agent.release, host.view().os()) else {
         return;
     };
-    // Find the release in which this operating system dropped cgroup v1.
+    // Find the first release of this operating system that boots without cgroup v1 by default.
     let first = match os.id.as_str() {
         "debian" => (11, 0),
         "ubuntu" => (21, 10),

@@ -136,9 +136,9 @@ impl Mesos {
     /// of these programs get the same TLS environment variables, and restart when the variables change.
     ///
     /// The certificates and the key must exist on the hosts. Declare them as files
-    /// (`file(…).content(Secret::from_file(…))`) or include them in the image. Also declare their parent directories;
-    /// the lint `missing-directory` reports any that no resource creates. The users that run the daemons must be able
-    /// to read the files. The daemons run as root, except that Marathon's packages since 1.5 use the user `marathon`.
+    /// (`file(…).content(Secret::from_file(…))`) or include them in the image. The lint `missing-directory` reports a
+    /// declared file if no resource creates its parent directory. The users that run the daemons must be able to read
+    /// the files. The daemons run as root, except that Marathon's packages since 1.5 use the user `marathon`.
     ///
     /// Rolling updates call the daemons' APIs over plain HTTP, which requires [`Tls::support_downgrade`]. Without that
     /// setting, an update only waits until each daemon's port is open, and cannot find the leader or drain agents. The

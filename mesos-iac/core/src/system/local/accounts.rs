@@ -17,7 +17,7 @@ const GETENT_TIME_OUT: Duration = Duration::from_secs(30);
 
 /// The users and groups of a file system.
 ///
-/// If the host is running and `/etc/nsswitch.conf` lists other sources than files (such as SSSD or LDAP), a name that
+/// If the host is running and `/etc/nsswitch.conf` lists sources other than files (such as SSSD or LDAP), a name that
 /// is not in the local files is looked up once with `getent`.
 #[derive(Debug)]
 pub(super) struct Accounts {

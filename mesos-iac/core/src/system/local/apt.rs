@@ -381,8 +381,8 @@ pub(super) fn is_offered(name: &str) -> bool {
     candidates.any(|candidate| candidate != "(none)")
 }
 
-/// Checks that the configured sources do not conflict with each other. Updating a single repository cannot detect such
-/// a conflict, because apt then reads only that repository's source file.
+/// Checks that apt accepts all configured sources together. Updating a single repository cannot detect a conflict
+/// between sources, because apt then reads only that repository's source file.
 fn check_sources(source: &PackageSource) -> Result<()> {
     let command = command(["apt-get", "indextargets", "--format", "$(SITE)"])?;
     let output = Call::new(&command, QUERY_TIME_OUT).run()?;

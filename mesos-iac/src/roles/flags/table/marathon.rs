@@ -30,7 +30,7 @@ flags! {
     CHECKPOINT: bool = "checkpoint" in "0.8.2..", off("disable_checkpoint", "0.15.3"), default("true");
     /// Time before Mesos offers declined resources again.
     DECLINE_OFFER_DURATION: Milliseconds = "decline_offer_duration" in "0.15.3..", default("120000");
-    /// Mesos roles to use for apps that do not set `acceptedResourceRoles`.
+    /// Mesos roles whose resources an app may use if it does not set `acceptedResourceRoles`.
     DEFAULT_ACCEPTED_RESOURCE_ROLES: List = "default_accepted_resource_roles" in "0.15.3..", deprecated("1.10.26");
     /// Default container network for apps that do not specify a network.
     DEFAULT_NETWORK_NAME: String = "default_network_name" in "1.4.13..";
