@@ -23,7 +23,7 @@ HELP = re.compile(r"^ *///? (.+(?:\n *///? .+)*)", re.M)
 DOC_COMMENT = re.compile(r"^ *//[/!] .+(?:\n *//[/!].*)*", re.M)
 COMMENT = re.compile(r"^ *// .+(?:\n *// .+)*", re.M)
 # Public names are excluded, because they cannot change.
-PRIVATE = re.compile(r"^ *(?:pub\((?:crate|super)\) )?(?:const |async )*(?:fn|struct|enum|const|static|trait|type|mod) (\w{4,})[^\n]*", re.M)
+PRIVATE = re.compile(r"^ *(?:pub\((?:crate|super)\) )?(?:const |async )*(?:fn|struct|enum|const|static|trait|type|mod) (\w{4,}) *[(<:;={][^\n]*", re.M)
 
 
 def messages():

@@ -45,7 +45,7 @@
 //   cart.xml:32: fi # left-branch
 //   cart.xml:33: echo <hidden> | chpasswd
 //
-// LEFT OVER: cannot translate the condition: every function call fails in Stacki
+// LEFT OVER: cannot translate the condition: it calls a function, which Stacki does not allow
 //   cart.xml:36: <stack:script stack:cond="int(cart.shelf) > 1"><stack:file stack:name="/etc/left-call"/></stack:script>
 //
 // LEFT OVER: <native> has no counterpart

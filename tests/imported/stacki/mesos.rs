@@ -2,10 +2,10 @@
 // TODO: all hosts get all roles: if a node file is for one appliance, move its role there
 // TODO: review the operating system in `.os(…)`
 //
-// LEFT OVER: shell commands must be rewritten as resources (if is_mesos_slave)
+// LEFT OVER: shell commands must be rewritten as resources (Stacki condition: is_mesos_slave)
 //   extend-base.xml:17: mv /etc/init/mesos-master.conf /etc/init/mesos-master.off
 //
-// LEFT OVER: shell commands must be rewritten as resources (if is_mesos_master)
+// LEFT OVER: shell commands must be rewritten as resources (Stacki condition: is_mesos_master)
 //   extend-base.xml:23: mv /etc/init/mesos-slave.conf /etc/init/mesos-slave.off
 //   extend-base.xml:25: service zookeeper-server init
 //   extend-base.xml:26: echo 1 &gt;/var/lib/zookeeper/myid

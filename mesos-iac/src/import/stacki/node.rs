@@ -357,9 +357,9 @@ impl<'a> NodeFile<'a> {
 }
 
 fn append_conditions(reason: &str, conds: &[Cond]) -> String {
-    conds
-        .iter()
-        .fold(reason.to_owned(), |text, cond| format!("{text} (if {})", cond.text))
+    conds.iter().fold(reason.to_owned(), |text, cond| {
+        format!("{text} (Stacki condition: {})", cond.text)
+    })
 }
 
 /// Combines the element's XML attributes `arch`, `os`, `release` and `cond` into one condition with `and`. Like Stacki,
@@ -388,7 +388,7 @@ fn parse_condition(element: &Element, release: Release) -> Result<Option<Cond>, 
         .find(|name| is_secret_name(name) || !is_available(name));
     match (&cond.parsed, unusable) {
         (None, _) => Err("invalid syntax, which Stacki 5 treats as false".into()),
-        (Some(parsed), _) if parsed.has_call => Err("every function call fails in Stacki".into()),
+        (Some(parsed), _) if parsed.has_call => Err("it calls a function, which Stacki does not allow".into()),
         (_, Some(name)) => Err(format!("the attribute `{name}` is a secret or has a reserved name")),
         _ if entities(&text) != entities(&decoded) => Err("escaped text looks like an entity".into()),
         _ => Ok(Some(cond)),

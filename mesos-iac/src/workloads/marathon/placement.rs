@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn accepts_agents_that_cannot_be_checked() {
+    fn unsupported_pattern_leaves_agents_unchecked() {
         let result = placement(&[Constraint::like("rack", "(?=r1)..")], &sample_agents());
         assert_eq!(
             (result.fits.len(), result.not_checked.len(), result.nearest),
