@@ -26,8 +26,8 @@ macro_rules! series {
     };
 }
 
-/// The groups that make up the workload `mix`. When a group is benchmarked alone, the length of each series is
-/// multiplied by the group's number of copies. A series with a single resource is not multiplied.
+/// The groups that make up the workload `mix`. The number in each row applies only if the group is benchmarked alone.
+/// It then multiplies the resource count of each series, unless that count is 1.
 const MIX: &[Group] = &[
     ("edits", 4, EDITS),
     ("accounts", 5, ACCOUNTS),

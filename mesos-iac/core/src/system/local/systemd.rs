@@ -197,8 +197,8 @@ impl Systemd {
         };
         let limit = time.unwrap_or(default);
         let started = Instant::now();
-        // Stop early for an idle service only if the default watch time applies. Always wait for the full time if the
-        // caller requested a watch time, or if the service had failed before.
+        // With the default watch time, stop watching as soon as the service's processes show no activity. Watch for the
+        // full time if the caller requested a watch time, or if the service had failed before.
         let cgroup = match cgroup {
             Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
             _ => None,

@@ -30,7 +30,7 @@ pub(crate) struct Mesos<'c> {
 /// A flag or variable with its value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Setting<'c> {
-    /// Name of the flag in lower case, or name of the variable. The name of a renamed flag is kept as the user wrote it.
+    /// Name of the flag in lower case, or name of the variable. A flag's old name is not replaced with its new name.
     pub(crate) name: String,
     pub(crate) value: String,
     /// Place that sets the value, as shown in lint messages, such as `/etc/mesos-master/quorum` or

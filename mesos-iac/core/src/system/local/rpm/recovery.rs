@@ -44,7 +44,7 @@ impl Rpm {
             return Ok(());
         };
         if !Journal::has_succeeded(&self.files) {
-            let names = journal.names().join(", ");
+            let names = journal.package_names().join(", ");
             self.check_recovery()?;
             self.replay_transaction(&journal, lock)
                 .map_err(|error| recovery_error(&journal, &error))?;
@@ -160,7 +160,11 @@ impl Rpm {
     /// Removes the temporary files that a killed rpm process left behind: unpacked files named `PATH;TRANSACTION`, and
     /// copies of scripts.
     fn remove_temporary_files(&self, journal: &Journal) -> Result<()> {
-        let files: BTreeSet<String> = self.database.files("--list", &journal.names())?.into_iter().collect();
+        let files: BTreeSet<String> = self
+            .database
+            .files("--list", &journal.package_names())?
+            .into_iter()
+            .collect();
         let is_temporary = |file: &str| match file.rsplit_once(';') {
             Some((owned, suffix)) => {
                 files.contains(owned) && suffix.len() == 8 && u32::from_str_radix(suffix, 16).is_ok()
@@ -186,7 +190,7 @@ impl Rpm {
 fn recovery_error(journal: &Journal, cause: &SystemError) -> SystemError {
     SystemError::Other(format!(
         "cannot finish the interrupted transaction of {}: {cause}; to repair these packages by hand instead, delete {}",
-        journal.names().join(", "),
+        journal.package_names().join(", "),
         journal::FILE
     ))
 }

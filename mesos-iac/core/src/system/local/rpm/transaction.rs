@@ -121,7 +121,7 @@ impl Rpm {
         }
         // Restore the configuration files that already existed when a package first claimed their paths. rpm renames
         // such a file to `.rpmorig`, not to `.rpmsave`.
-        for file in self.database.files("--configfiles", &journal.names())? {
+        for file in self.database.files("--configfiles", &journal.package_names())? {
             if !journal.configuration.contains_key(&file) && Journal::is_older_than(&format!("{file}.rpmorig")) {
                 self.restore(&file, "rpmorig")?;
             }
