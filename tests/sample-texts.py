@@ -25,6 +25,9 @@ COMMENT = re.compile(r"^ *// .+(?:\n *// .+)*", re.M)
 # Public names are excluded, because they cannot change.
 PRIVATE = re.compile(r"^ *(?:pub\((?:crate|super)\) )?(?:const |async )*(?:fn|struct|enum|const|static|trait|type|mod) (\w{4,}) *[(<:;={][^\n]*", re.M)
 
+# Methods of public traits are public names without `pub`. Those of private traits are drawn from their declarations.
+TRAIT_METHODS = re.compile(r"^( *)(?:pub trait |impl\b[^{;]* for )[^{;]*\{\n.*?^\1\}", re.M | re.S)
+
 
 def messages():
     for source in SOURCES:
@@ -55,6 +58,8 @@ def code(pattern):
         if "released/programs" in str(path):
             continue
         text = path.read_text()
+        if pattern is PRIVATE:
+            text = TRAIT_METHODS.sub(lambda block: "\n" * block.group(0).count("\n"), text)
         for match in pattern.finditer(text):
             line = text.count("\n", 0, match.start()) + 1
             yield f"{path.relative_to(ROOT)}:{line}", re.sub(r"\s*\n *//[/!]? ?", " ", match.group(0).strip())

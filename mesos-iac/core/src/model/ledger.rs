@@ -266,7 +266,7 @@ pub enum LedgerRecord {
         /// resource.
         inverse: Option<Inverse>,
     },
-    /// A refresh becomes pending. This record is written to disk before the change that causes the refresh is made.
+    /// A refresh becomes pending. The run saves this record before it makes the change that triggers the refresh.
     Owed {
         /// The resource to refresh.
         target: ResourceId,

@@ -48,8 +48,8 @@ const LOCK: &str = "/run/mesos-iac.no-services";
 /// Time limit for running the host's own `policy-rc.d`, and for `unshare`.
 const SCRIPT_TIME_OUT: Duration = Duration::from_secs(30);
 
-/// Time limit for waiting for the transaction of an interrupted run. apt-get has the same time limit when it waits for
-/// other programs.
+/// How long to wait for an interrupted run's package transaction to finish. apt-get waits just as long for other
+/// programs.
 const TRANSACTION_TIME_OUT: Duration = Duration::from_secs(600);
 
 /// The actions on services that maintainer scripts may not perform.
