@@ -162,7 +162,7 @@ impl Converge for RecursivePermissions {
 
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let mut completed = self.clone();
-        completed.options.declared = paths.declared_below(&self.path);
+        completed.options.declared = paths.fully_managed_below(&self.path);
         completed.options.kept = paths.recursive_permission_paths_below(&self.path);
         Some(Box::new(completed))
     }

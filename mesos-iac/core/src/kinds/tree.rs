@@ -69,7 +69,7 @@ pub(super) struct TreeOptions {
 impl TreeOptions {
     /// Records the paths below `top` that other resources use.
     pub(super) fn complete(&mut self, top: &AbsPath, existing: Existing, paths: &OwnedPaths) {
-        self.declared = paths.declared_below(top);
+        self.declared = paths.fully_managed_below(top);
         self.edited = paths.edited_below(top);
         if existing == Existing::Remove {
             self.kept = &paths.all_below(top) - &self.declared;

@@ -43,7 +43,7 @@ impl OwnedPaths {
 
     /// Returns the paths below `directory` that resources manage completely, relative to `directory`. Omits paths that
     /// are provided but not owned, such as the directories of a package. Also omits partly edited files.
-    pub(crate) fn declared_below(&self, directory: &AbsPath) -> BTreeSet<String> {
+    pub(crate) fn fully_managed_below(&self, directory: &AbsPath) -> BTreeSet<String> {
         relative_paths_below(&self.written, directory)
     }
 

@@ -203,12 +203,11 @@ async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, TransportError> {
     Ok(addresses)
 }
 
-/// Connects and verifies the host key.
+/// Connects to the server and verifies its host key.
 ///
 /// A server with several host keys presents the one whose type the client prefers, so this function first requests the
-/// types that the known-hosts files list. A pinned fingerprint does not reveal the type of its key. If the target has
-/// pins and the presented key matches none of them, the function therefore tries each remaining key type over a new
-/// connection.
+/// types that the known-hosts files list. That is impossible for a pinned fingerprint, which does not reveal the key
+/// type. So if the presented key matches no pin, the function reconnects with each remaining key type.
 async fn connect_verified(
     target: &Target,
     records: &HostRecords,
