@@ -434,6 +434,25 @@ fn prune_keeps_a_file_with_managed_ssh_keys() {
 }
 
 #[test]
+fn key_survives_a_move_to_another_kind() {
+    const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
+    const KEYS: &str = "/srv/anna/.ssh/authorized_keys";
+    let as_key: fn(&mut Cx<'_>) = |cx| _ = cx.add(authorized_key("anna", KEY));
+    let as_line: fn(&mut Cx<'_>) = |cx| _ = cx.add(line(KEYS).content(KEY));
+    let as_file: fn(&mut Cx<'_>) = |cx| _ = cx.add(file(KEYS).content(format!("{KEY}\n")));
+    for (before, after) in [(as_line, as_key), (as_key, as_line), (as_key, as_file)] {
+        let system = FakeSystem::new().with_file(&path(KEYS), "");
+        let account = catalog_of(|cx| _ = cx.add(user("anna").home("/srv/anna")));
+        run(&account, &system, &mut Store::in_memory(), false);
+        let mut store = Store::in_memory();
+        assert_eq!(run(&catalog_of(before), &system, &mut store, false).1.changed, 1);
+        let (orphans, _) = run(&catalog_of(after), &system, &mut store, true);
+        assert_eq!(orphans.len(), 1);
+        assert_eq!(system.text(KEYS), Some(format!("{KEY}\n")), "{orphans:?}");
+    }
+}
+
+#[test]
 fn prune_keeps_what_is_managed_through_a_link() {
     let linked = || {
         let system = FakeSystem::new().with_file(&path("/srv/real/old"), "");
@@ -457,4 +476,9 @@ fn prune_keeps_what_is_managed_through_a_link() {
         |cx| _ = cx.add(line("/srv/real/old").content("a")),
         |cx| _ = cx.add(line("/srv/to-old").content("a")),
     );
+    let with_source = || linked().with_file(&path("/srv/source/new"), "a\n");
+    let as_file: fn(&mut Cx<'_>) = |cx| _ = cx.add(file("/srv/alias/app/new").content("a\n"));
+    let as_tree: fn(&mut Cx<'_>) = |cx| _ = cx.add(copy("/srv/real/app").from("/srv/source"));
+    assert_taken_over(&with_source(), as_tree, as_file);
+    assert_taken_over(&with_source().with_file(&path("/srv/real/app/old"), ""), as_file, as_tree);
 }

@@ -6,7 +6,7 @@ use crate::kinds::Edit;
 use crate::model::{
     Catalog, Check, Effect, Entry, Error, LedgerRecord, Orphan, Ownership, Result, System, SystemError,
 };
-use crate::plan::{Bounds, call_kind};
+use crate::plan::{Bounds, call_kind, share_key_file};
 use crate::state::Store;
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -143,19 +143,22 @@ fn owned_effects(orphan: &Orphan) -> Vec<Effect> {
 }
 
 impl Run<'_, '_> {
-    /// Prunes an orphan, then reapplies any resource of the same kind that the removal has changed. This is needed
-    /// because different IDs can name the same object, such as a firewall rule with and without the default zone.
+    /// Prunes an orphan, then reapplies the resources that shared an object with it. Different IDs can name the same
+    /// object, such as a firewall rule with and without the default zone, or an SSH key and a line of the key file.
     fn prune_and_restore(&mut self, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
         let system = self.system;
         let owns_object = owned_effects(orphan)
             .iter()
             .any(|effect| matches!(effect, Effect::Object(..)));
-        if !owns_object || !may_be_removed {
+        let inverse = orphan.inverse.as_ref().and_then(|inverse| inverse.resource().ok());
+        let Some(inverse) = inverse.filter(|_| may_be_removed) else {
             return prune(system, catalog, orphan, may_be_removed);
-        }
+        };
         let intact: Vec<&Entry> = catalog
             .resources()
-            .filter(|entry| entry.id.kind == orphan.id.kind)
+            .filter(|entry| {
+                owns_object && entry.id.kind == orphan.id.kind || share_key_file(&*inverse, &*entry.resource, system)
+            })
             .filter_map(|entry| match entry.depends_on_values() {
                 true => self.values.resolved.get(&entry.id).copied(),
                 false => Some(entry),

@@ -2,7 +2,7 @@
 //! the definition).
 
 use crate::kinds::{AuthorizedKeys, CopiedPath, Edit, SynchronizedDirectory};
-use crate::model::{Catalog, Effect, Entry, Orphan, ReadSystem};
+use crate::model::{Catalog, Effect, Entry, Orphan, ReadSystem, Resource};
 use crate::words::{AbsPath, ResourceId};
 use std::any::Any;
 
@@ -26,7 +26,7 @@ pub(crate) fn find_successor<'c>(
             Effect::Object(..) => entry.resource.behavior().effects().provides.contains(effect),
             Effect::Path(path) => {
                 takes_over(entry, path, system)
-                    || is_tree && writes_within(entry, path)
+                    || is_tree && writes_within(entry, path, system)
                     || tree_contains(entry, path, system)
             }
             Effect::FilePart(path, _) => manages_content(entry, path, system),
@@ -46,8 +46,27 @@ fn takes_over(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -> boo
         _ => false,
     };
     // The effects of SSH keys do not name the key file, because its path depends on the user's home directory.
-    let has_keys_there = |keys: &AuthorizedKeys| matches!(keys.unresolved_path(system), Ok(Some(path)) if leads_to(&path, orphaned, system));
-    !effects.removes && (effects.writes.iter().any(is_same) || entry.as_kind().is_some_and(has_keys_there))
+    let has_keys_there = key_file(&*entry.resource, system).is_some_and(|file| leads_to(&file, orphaned, system));
+    !effects.removes && (has_keys_there || effects.writes.iter().any(is_same))
+}
+
+/// Returns the file in which a resource manages SSH keys, or `None` for a resource of another kind.
+fn key_file(resource: &dyn Resource, system: &dyn ReadSystem) -> Option<AbsPath> {
+    let any: &dyn Any = resource;
+    any.downcast_ref::<AuthorizedKeys>()?.unresolved_path(system).ok()?
+}
+
+/// Returns whether one of the two resources manages SSH keys, and the other writes the key file or a directory above it.
+pub(crate) fn share_key_file(one: &dyn Resource, other: &dyn Resource, system: &dyn ReadSystem) -> bool {
+    [(one, other), (other, one)].into_iter().any(|(keys, writer)| {
+        key_file(keys, system).is_some_and(|file| {
+            let contains_file = |effect: &Effect| match effect {
+                Effect::Path(path) | Effect::FilePart(path, _) => is_within(&file, path, system),
+                _ => false,
+            };
+            writer.behavior().effects().writes.iter().any(contains_file)
+        })
+    })
 }
 
 /// Returns whether a resource sets the whole content of a file, or removes the file.
@@ -72,18 +91,41 @@ fn leads_to(path: &AbsPath, target: &AbsPath, system: &dyn ReadSystem) -> bool {
             .is_ok_and(|real| is_same_entry(&real, target, system))
 }
 
-fn writes_within(entry: &Entry, top: &AbsPath) -> bool {
+/// Returns whether `path` is `top` or lies below it, either as written or after resolving links.
+fn is_within(path: &AbsPath, top: &AbsPath, system: &dyn ReadSystem) -> bool {
+    path.is_within(top)
+        || matches!((system.resolve(path), system.resolve(top)), (Ok(path), Ok(top)) if path.is_within(&top))
+}
+
+fn writes_within(entry: &Entry, top: &AbsPath, system: &dyn ReadSystem) -> bool {
     let effects = entry.resource.behavior().effects();
-    let is_within =
-        |effect: &Effect| matches!(effect, Effect::Path(path) | Effect::FilePart(path, _) if path.is_within(top));
-    !effects.removes && effects.writes.iter().any(is_within)
+    let is_in_tree = |effect: &Effect| match effect {
+        Effect::Path(path) | Effect::FilePart(path, _) => is_within(path, top, system),
+        _ => false,
+    };
+    !effects.removes && effects.writes.iter().any(is_in_tree)
 }
 
 fn tree_contains(entry: &Entry, path: &AbsPath, system: &dyn ReadSystem) -> bool {
-    entry
-        .as_kind::<CopiedPath>()
-        .is_some_and(|copy| copy.contains(path, system))
-        || entry
-            .as_kind::<SynchronizedDirectory>()
-            .is_some_and(|directory| directory.contains(path))
+    let (copy, directory) = (entry.as_kind::<CopiedPath>(), entry.as_kind::<SynchronizedDirectory>());
+    if copy.is_none() && directory.is_none() {
+        return false;
+    }
+    let contains = |path: &AbsPath| {
+        copy.is_some_and(|copy| copy.contains(path, system)) || directory.is_some_and(|tree| tree.contains(path))
+    };
+    let contains_through_link = |effect: &Effect| match effect {
+        Effect::Path(top) => path_through(top, path, system).is_some_and(|path| contains(&path)),
+        _ => false,
+    };
+    let writes = entry.resource.behavior().effects().writes;
+    contains(path) || writes.iter().any(contains_through_link)
+}
+
+/// Returns another path of the same entry that starts with `top`, or `None` if the entry is not below `top`.
+fn path_through(top: &AbsPath, path: &AbsPath, system: &dyn ReadSystem) -> Option<AbsPath> {
+    let real_top = system.resolve(top).ok()?;
+    let real_path = system.resolve(&path.parent()?).ok()?.join(path.file_name()).ok()?;
+    let name = real_path.as_path().strip_prefix(real_top.as_path()).ok()?;
+    top.join(name.to_str()?).ok()
 }
