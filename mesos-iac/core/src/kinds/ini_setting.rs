@@ -212,6 +212,11 @@ fn is_comment(line: &[u8]) -> bool {
     matches!(line.trim_ascii_start(), [b'#' | b';', ..])
 }
 
+fn has_empty_value(line: &[u8]) -> bool {
+    let mut parts = line.splitn(2, |byte| *byte == b'=');
+    parts.nth(1).is_some_and(|value| value.trim_ascii().is_empty())
+}
+
 fn ends_with_backslash(line: &[u8]) -> bool {
     line.trim_ascii_end().ends_with(b"\\")
 }
@@ -223,14 +228,20 @@ fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     for &index in indices {
         reject_backslash_before(lines, index)?;
         let line = lines.get(index);
+        let is_outer = |previous: &usize| {
+            let previous = lines.get(*previous);
+            !is_comment(previous) && (previous.trim_ascii().is_empty() || indentation(previous) < indentation(line))
+        };
+        let list_start = (0..index).rfind(is_outer).filter(|outer| has_empty_value(lines.get(*outer)));
+        if let Some(start) = list_start {
+            return Err(continuation_error(start));
+        }
         // If the next line is indented and contains `=`, it is usually another setting. But if this setting's value is
         // empty, that line is a list item and continues this setting.
-        let mut parts = line.splitn(2, |byte| *byte == b'=');
-        let has_empty_value = parts.nth(1).is_some_and(|value| value.trim_ascii().is_empty());
         let next = lines.iter().skip(index + 1).find(|next| !is_comment(next));
         let is_next_line_continuation = next.is_some_and(|next| {
             indentation(next) > indentation(line)
-                && (has_empty_value || !next.contains(&b'='))
+                && (has_empty_value(line) || !next.contains(&b'='))
                 && !matches!(next.trim_ascii_start(), [] | [b'[', ..])
         });
         if ends_with_backslash(line) || is_next_line_continuation {
