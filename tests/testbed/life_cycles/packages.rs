@@ -197,7 +197,7 @@ fn debconf_life_cycle(host: &Host<'_>) {
         case: "answers",
         is_applied: "test \"$(printf 'get later/%s\\n' on some password | debconf-communicate | paste -sd/)\" = '0 true/0 a, b/0 hunter2 #x'",
         drift: "echo later later/password password other | debconf-set-selections",
-        pruning: Pruning::Keeps("cannot be removed"),
+        pruning: Pruning::Keeps("the earlier answers are not known"),
     }
     .verify(host);
     host.apply("debconf");

@@ -89,7 +89,7 @@ const TESTS: &[Test] = &[
         }
         program("empty")
             .run(&["apply", "--prune"], 0)
-            .assert_output_contains("cannot be removed");
+            .assert_output_contains("share their directory");
         host.sh(is_applied);
     }),
     ("attributes_are_set_and_cleared", |host| {

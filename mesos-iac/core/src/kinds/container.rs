@@ -452,7 +452,7 @@ impl Container {
         let target = format!("/containers/create?name={}", self.name);
         self.engine
             .post(system, &target, Some(&self.build_creation_request(system)?))?;
-        self.require_memory_limit(system)?;
+        self.remove_if_limit_is_lost(system)?;
         // Connect the remaining networks separately, because Docker before version 25 creates a container with only one
         // network.
         for network in self.option_values("networks").iter().skip(1) {
@@ -465,7 +465,7 @@ impl Container {
 
     /// Checks that the engine has applied the memory limit of the new container. If not, removes the container and
     /// fails. Without this check, every run would see the missing limit and recreate the container.
-    fn require_memory_limit(&self, system: &dyn System) -> Result<()> {
+    fn remove_if_limit_is_lost(&self, system: &dyn System) -> Result<()> {
         if self.option_value("memory").is_none_or(|limit| limit == "0") {
             return Ok(());
         }
