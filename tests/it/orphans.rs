@@ -480,5 +480,9 @@ fn prune_keeps_what_is_managed_through_a_link() {
     let as_file: fn(&mut Cx<'_>) = |cx| _ = cx.add(file("/srv/alias/app/new").content("a\n"));
     let as_tree: fn(&mut Cx<'_>) = |cx| _ = cx.add(copy("/srv/real/app").from("/srv/source"));
     assert_taken_over(&with_source(), as_tree, as_file);
-    assert_taken_over(&with_source().with_file(&path("/srv/real/app/old"), ""), as_file, as_tree);
+    assert_taken_over(
+        &with_source().with_file(&path("/srv/real/app/old"), ""),
+        as_file,
+        as_tree,
+    );
 }

@@ -564,7 +564,12 @@ fn multiline_ini_setting_is_not_changed() {
 #[test]
 fn ini_setting_never_splits_a_multiline_value() {
     let setting = || ini_setting(PATH, "", "a");
-    for text in ["run=x \\\r\n  a=1\r\nb=2", "a =\n  x>=1\n", "a=1\n# note\n  more\n", "deps =\n  x\n  a=1\n"] {
+    for text in [
+        "run=x \\\r\n  a=1\r\nb=2",
+        "a =\n  x>=1\n",
+        "a=1\n# note\n  more\n",
+        "deps =\n  x\n  a=1\n",
+    ] {
         for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
             let mut machine = Machine::new(text);
             assert_contains(&machine.run(edit), "line 1 continues");

@@ -232,7 +232,9 @@ fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
             let previous = lines.get(*previous);
             !is_comment(previous) && (previous.trim_ascii().is_empty() || indentation(previous) < indentation(line))
         };
-        let list_start = (0..index).rfind(is_outer).filter(|outer| has_empty_value(lines.get(*outer)));
+        let list_start = (0..index)
+            .rfind(is_outer)
+            .filter(|outer| has_empty_value(lines.get(*outer)));
         if let Some(start) = list_start {
             return Err(continuation_error(start));
         }
