@@ -16,7 +16,7 @@ const MAXIMA: &[(&str, usize)] = &[
     ("mesos-iac-macros/src", 1),
     ("mesos-iac/core/src", 16),
     ("mesos-iac/src/bridge", 2),
-    ("mesos-iac/src/roles", 6),
+    ("mesos-iac/src/roles", 5),
     ("tests/it", 2),
     ("tests/it/inventories", 1),
     ("tests/released", 2),

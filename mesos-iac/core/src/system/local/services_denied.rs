@@ -48,7 +48,7 @@ const LOCK: &str = "/run/mesos-iac.no-services";
 /// Time limit for running the host's own `policy-rc.d`, and for `unshare`.
 const SCRIPT_TIME_OUT: Duration = Duration::from_secs(30);
 
-/// How long to wait for an interrupted run's package transaction to finish. apt-get waits just as long for other
+/// Maximum time to wait until the package transaction of an interrupted run ends. apt-get waits just as long for other
 /// programs.
 const TRANSACTION_TIME_OUT: Duration = Duration::from_secs(600);
 
