@@ -6,6 +6,7 @@ use mesos_iac::converge::{ConvergeOptions, Event, OrphanOutcome, Summary, conver
 use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
 use mesos_iac::system::FakeSystem;
+use mesos_iac::system::local::LocalSystem;
 use mesos_iac::{Ledger, UnitState, plan};
 
 /// Inputs that move the Mesos master role from `backend-0-0` to the former Mesos slave `backend-0-1`.
@@ -122,7 +123,7 @@ fn catalog(is_removed: bool) -> Catalog {
 
 fn run(
     catalog: &Catalog,
-    system: &FakeSystem,
+    system: &dyn System,
     store: &mut Store,
     prune: bool,
 ) -> (Vec<(String, OrphanOutcome)>, Summary) {
@@ -410,7 +411,7 @@ fn partly_applied_service_is_still_pruned() {
 /// Applies `before`, and then applies `after` with `--prune`. Asserts that there is exactly one orphan, and that
 /// another resource has taken over its management.
 #[track_caller]
-fn assert_taken_over(system: &FakeSystem, before: fn(&mut Cx<'_>), after: fn(&mut Cx<'_>)) {
+fn assert_taken_over(system: &dyn System, before: fn(&mut Cx<'_>), after: fn(&mut Cx<'_>)) {
     let mut store = Store::in_memory();
     assert_eq!(run(&catalog_of(before), system, &mut store, false).1.changed, 1);
     let (orphans, _) = run(&catalog_of(after), system, &mut store, true);
@@ -476,13 +477,21 @@ fn prune_keeps_what_is_managed_through_a_link() {
         |cx| _ = cx.add(line("/srv/real/old").content("a")),
         |cx| _ = cx.add(line("/srv/to-old").content("a")),
     );
-    let with_source = || linked().with_file(&path("/srv/source/new"), "a\n");
-    let as_file: fn(&mut Cx<'_>) = |cx| _ = cx.add(file("/srv/alias/app/new").content("a\n"));
-    let as_tree: fn(&mut Cx<'_>) = |cx| _ = cx.add(copy("/srv/real/app").from("/srv/source"));
-    assert_taken_over(&with_source(), as_tree, as_file);
-    assert_taken_over(
-        &with_source().with_file(&path("/srv/real/app/old"), ""),
-        as_file,
-        as_tree,
-    );
+}
+
+#[test]
+fn prune_keeps_trees_managed_through_a_link() {
+    let as_file: fn(&mut Cx<'_>) = |cx| _ = cx.add(file("/alias/app/new").content("a\n"));
+    let as_tree: fn(&mut Cx<'_>) = |cx| _ = cx.add(copy("/real/app").from("/source"));
+    for (before, after, directory) in [(as_tree, as_file, "real"), (as_file, as_tree, "real/app")] {
+        // Use real files, because a fake host does not follow links in the middle of a path.
+        let root = tempfile::tempdir().unwrap();
+        let place = |name: &str| root.path().join(name);
+        std::fs::create_dir_all(place(directory)).unwrap();
+        std::fs::create_dir(place("source")).unwrap();
+        std::fs::write(place("source/new"), "a\n").unwrap();
+        std::os::unix::fs::symlink("real", place("alias")).unwrap();
+        assert_taken_over(&LocalSystem::with_root(root.path()).unwrap(), before, after);
+        assert_eq!(std::fs::read_to_string(place("real/app/new")).unwrap(), "a\n");
+    }
 }
