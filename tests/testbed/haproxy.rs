@@ -247,7 +247,6 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     ] {
         assert!(journal.contains(message), "{message}:\n{journal}");
     }
-    bed.run_on(BY_PORT, "systemctl stop other");
 
     // If a manual edit makes the configuration invalid, HAProxy keeps running with the previous configuration, and the
     // next `apply` reverts the edit.
@@ -257,6 +256,8 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         exit_status_of_bridge(bed, BY_PORT) == "4"
     });
     assert_eq!(configuration(BY_PORT), now);
+    // Free the port only now. While the app `listener` had tasks, the bridge would have started to serve it.
+    bed.run_on(BY_PORT, "systemctl stop other");
     assert!(serves(BY_PORT, 80, "x", &["task 31001"]));
     program.run(&["apply"], 0);
     eventually("serving tasks after the edit was reverted", UPDATE_TIMEOUT * 2, || {
