@@ -103,8 +103,8 @@ pub(super) async fn tunnel(jump: &Libssh2Session, target: &Target) -> Result<Tcp
 }
 
 /// Creates a pair of connected Unix sockets, because libssh2 needs a file descriptor for the tunnel. A local TCP port
-/// is not used, because other users could connect to it. One end is wrapped as a `TcpStream`, like a direct connection.
-/// That works because sessions only make calls that any stream socket supports.
+/// is not used, because other users could connect to it. One end is wrapped as a `TcpStream`, like a direct connection;
+/// an SSH session uses no calls that are specific to TCP.
 fn socket_pair() -> io::Result<(TcpStream, UnixStream)> {
     let (inside, outside) = UnixStream::pair()?;
     Ok((TcpStream::from_std(OwnedFd::from(inside.into_std()?).into())?, outside))
