@@ -6,6 +6,7 @@ use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
 use mesos_iac::system::FakeSystem;
+use std::time::Duration;
 
 #[test]
 fn invalid_containers_are_rejected() {
@@ -20,6 +21,45 @@ fn invalid_containers_are_rejected() {
     assert_rejected(web().restart_policy("sometimes"), "`unless-stopped`");
     assert_rejected(web().variable("A=B", "c"), "a name without `=`");
     assert_rejected(web().host_config("Dns", "[1"), "a JSON value");
+    assert_rejected(web().tmpfs("tmp"), "invalid tmpfs");
+    assert_rejected(web().volumes_from("db:readonly"), "invalid source of volumes");
+    assert_rejected(web().pid_mode("private"), "`host` or `container:NAME`");
+    assert_rejected(web().ipc_mode("container:"), "invalid IPC mode");
+    assert_rejected(web().cgroupns_mode("none"), "`host` or `private`");
+    assert_rejected(web().security_opt(""), "invalid security option");
+    assert_rejected(web().sysctl("a b", "1"), "invalid sysctl");
+    assert_rejected(web().ulimit("nofile", 2, 1), "at most the hard value");
+    for count in [0.0, -1.0, f64::NAN, f64::INFINITY] {
+        assert_rejected(web().cpus(count), "invalid number of CPUs");
+    }
+}
+
+#[test]
+fn invalid_waits_are_rejected() {
+    let web = || container("web").image("nginx");
+    assert_rejected(web().health_check([""; 0]), "a program and its arguments");
+    assert_rejected(web().health_interval(Duration::ZERO), "invalid health interval");
+    assert_rejected(web().health_retries(0), "at least 1");
+    assert_rejected(web().timeout(Duration::from_secs(1)), "together with `.timeout(…)`");
+    assert_rejected(web().one_shot().restart_policy("always"), "no restart policy");
+    assert_rejected(web().one_shot().wait_until_healthy(), "no `.wait_until_healthy()`");
+}
+
+#[test]
+fn container_follows_containers_that_it_joins() {
+    let compiled = compile(|cx| {
+        let tool = container("tool").image("busybox").volumes_from("data:ro");
+        cx.add(tool.pid_mode("container:app").ipc_mode("container:db"));
+        for name in ["app", "data", "db", "unrelated"] {
+            cx.add(container(name).image("busybox"));
+        }
+    });
+    let mut first: Vec<String> = edges(&compiled, "container[tool]")
+        .into_iter()
+        .map(|edge| edge.0)
+        .collect();
+    first.sort();
+    assert_eq!(first, ["container[app]", "container[data]", "container[db]"]);
 }
 
 #[test]

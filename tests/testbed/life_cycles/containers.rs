@@ -19,6 +19,9 @@ pub(crate) const AREAS: &[Area] = &[
             ("ends_interrupted_replacements", ends_interrupted_replacements),
             ("follows_only_links_of_root", follows_only_links_of_root),
             ("pulls_with_login", pulls_with_login),
+            ("options_reach_the_container", options_reach_the_container),
+            ("waits_until_healthy", waits_until_healthy),
+            ("one_shot_runs_until_it_succeeds", one_shot_runs_until_it_succeeds),
         ],
     ),
     Area::new(
@@ -60,7 +63,7 @@ fn install_docker(host: &Host<'_>, more: &str) {
 fn build_image(host: &Host<'_>, engine: &str) {
     host.sh(&format!(
         "set -e; mkdir -p /tmp/image/bin; cd /tmp/image; date +%N >stamp; cp /bin/busybox bin
-         for name in sh cat httpd sleep; do ln -sf busybox bin/$name; done
+         for name in sh cat httpd rm sleep; do ln -sf busybox bin/$name; done
          old=$({engine} images -q localhost/web:1); tar -cf ../layer.tar .; rm -f /srv/web.tar
          {engine} import -c 'ENV PATH=/bin' ../layer.tar localhost/web:1; {engine} save -o /srv/web.tar localhost/web:1
          {engine} rmi localhost/web:1; [ -z \"$old\" ] || {engine} tag $old localhost/web:1"
@@ -175,6 +178,78 @@ fn ends_interrupted_replacements(host: &Host<'_>) {
     host.sh("docker create --name web-mesos-iac-old localhost/web:1 sh");
     host.apply("docker-config");
     assert_eq!(ids(), old);
+}
+
+/// Loads the test image, and creates the empty directory `/srv/state`, which the containers of the test mount.
+fn prepare_state_directory(host: &Host<'_>) {
+    install_docker(host, "");
+    build_image(host, "docker");
+    host.sh("docker load -i /srv/web.tar && rm -rf /srv/state && mkdir /srv/state");
+}
+
+fn options_reach_the_container(host: &Host<'_>) {
+    prepare_state_directory(host);
+    host.apply("docker-options");
+    let script = "ulimit -Sn; ulimit -Hn; cat /proc/1/comm /proc/self/status /proc/mounts";
+    let inside = host.sh(&format!("docker exec tool sh -c '{script}'"));
+    assert!(inside.starts_with("100\n200\nsystemd\n"), "{inside}");
+    for (name, value) in [
+        ("NoNewPrivs:", "1"),
+        (" /scratch tmpfs ", "size=1024k"),
+        (" /dev/shm ", "size=1024k"),
+        (" /shared ", " ro,"),
+    ] {
+        let is_set = |line: &str| line.contains(name) && line.contains(value);
+        assert!(inside.lines().any(is_set), "{name}:\n{inside}");
+    }
+    let inspect = |name, fields| {
+        host.sh(&format!(
+            "docker inspect -f '{{{{with .HostConfig}}}}{fields}{{{{end}}}}' {name}"
+        ))
+    };
+    assert_eq!(
+        inspect("tool", "{{.IpcMode}} {{.CgroupnsMode}} {{.Init}}"),
+        "shareable host true\n"
+    );
+    assert_eq!(
+        inspect("limited", "{{.NanoCpus}} {{.Sysctls}}"),
+        "500000000 map[net.core.somaxconn:99]\n"
+    );
+}
+
+fn waits_until_healthy(host: &Host<'_>) {
+    prepare_state_directory(host);
+    let has_health = |status| format!("docker inspect -f '{{{{.State.Health.Status}}}}' probe | grep -x {status}");
+    host.apply("docker-healthy");
+    host.sh(&has_health("healthy"));
+    let id = host.sh("docker ps -qf name=probe");
+    host.assert_apply_fails("docker-unhealthy", "ended with status 7 and printed \"no database\"")
+        .assert_output_contains("the old container is restored");
+    assert_eq!(host.sh("docker ps -qf name=probe"), id);
+    // The restored container may still be starting, so wait for it before making it unhealthy.
+    host.program("docker-healthy").run(&["apply"], 0);
+    let wait = format!(
+        "for _ in $(seq 300); do {} && exit; sleep 0.2; done; exit 1",
+        has_health("unhealthy")
+    );
+    host.sh(&format!("rm /srv/state/ready; {wait}"));
+    host.apply("docker-healthy");
+    host.sh(&has_health("healthy"));
+    assert_eq!(host.sh("docker ps -qf name=probe"), id);
+    host.sh("docker rm -f probe");
+}
+
+fn one_shot_runs_until_it_succeeds(host: &Host<'_>) {
+    prepare_state_directory(host);
+    host.sh("echo 3 >/srv/state/status");
+    host.assert_apply_fails("docker-one-shot", "exited with status 3: expected status 0");
+    host.sh("echo 0 >/srv/state/status");
+    host.apply("docker-one-shot");
+    assert_eq!(host.sh("cat /srv/state/runs"), "one\none\n");
+    host.apply("docker-one-shot-config");
+    assert_eq!(host.sh("cat /srv/state/runs"), "one\none\ntwo\n");
+    host.program("empty").run(&["apply", "--prune"], 0);
+    host.sh("! docker inspect migrate");
 }
 
 fn follows_only_links_of_root(host: &Host<'_>) {

@@ -1,28 +1,18 @@
 use super::builder::{DeferredError, engine_methods, time_limit};
-use super::container_engine::{Engine, check_image, check_name, id_digits, items, short_id, text, with_tag};
-use super::tool::{VariableSources, is_word, render_variables, require};
+use super::container_engine::{Engine, check_name, id_digits, items, short_id, text, with_tag};
+use super::container_settings::{DECLARATION_LABEL, Settings, is_network_mode};
+use super::container_watch::{Goal, has_finished, health, is_paused, is_running};
+use super::tool::{VariableSources, render_variables, require};
 use crate::model::{
-    Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, ReadSystem, RefreshAction,
-    Refreshed, Resource, Restart, Result, Shown, System,
+    COMMAND_TIME_OUT, Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent,
+    ReadSystem, RefreshAction, Refreshed, Resource, Restart, Result, Shown, System,
 };
-use crate::words::{AbsPath, ResourceId};
+use crate::words::{AbsPath, HumanDuration, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 use std::time::Duration;
-
-/// The container label that records the declared settings. `check` compares the definition with this label. The
-/// settings that the engine reports are unsuitable, because they include defaults that would show up as differences.
-const DECLARATION_LABEL: &str = "mesos-iac.declaration";
-
-/// Time for which a container must keep running before its start counts as successful.
-const WATCH_TIME: Duration = Duration::from_millis(500);
-
-/// A map from option names to their declared values. The names appear in diffs. They must not change, because existing
-/// containers store them in a label.
-type Settings = BTreeMap<String, Vec<String>>;
 
 /// A container of Docker or Podman; see [`container()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -35,6 +25,10 @@ pub struct Container {
     state: State,
     settings: Settings,
     variables: BTreeMap<String, Content>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    waits_until_healthy: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    timeout: Option<HumanDuration>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
@@ -54,6 +48,8 @@ pub struct ContainerBuilder {
     state: State,
     settings: Settings,
     variables: VariableSources,
+    waits_until_healthy: bool,
+    timeout: Option<HumanDuration>,
     deferred_error: DeferredError,
 }
 
@@ -84,8 +80,10 @@ pub fn container(name: impl Into<String>) -> ContainerBuilder {
         name: name.into(),
         engine: Engine::default(),
         state: State::Running,
-        settings: Settings::new(),
+        settings: Settings::default(),
         variables: VariableSources::new(),
+        waits_until_healthy: false,
+        timeout: None,
         deferred_error: DeferredError::default(),
     }
 }
@@ -126,6 +124,16 @@ impl ContainerBuilder {
         self.push("volumes", volume)
     }
 
+    /// Mounts all volumes of another container, as `NAME[:ro]`.
+    pub fn volumes_from(self, container: impl Into<String>) -> Self {
+        self.push("volumes from", container)
+    }
+
+    /// Mounts a file system in memory, as `PATH[:OPTIONS]`, such as `/tmp:size=64m`.
+    pub fn tmpfs(self, mount: impl Into<String>) -> Self {
+        self.push("tmpfs", mount)
+    }
+
     /// Connects the container to a network instead of the default one. `host` and `none` cannot be combined with other
     /// networks.
     pub fn network(self, name: impl Into<String>) -> Self {
@@ -154,7 +162,7 @@ impl ContainerBuilder {
 
     /// Sets a label.
     pub fn label(self, name: &str, value: &str) -> Self {
-        self.push("labels", format!("{name}={value}"))
+        self.set_entry("labels", name, value)
     }
 
     /// Adds a capability, such as `NET_ADMIN`.
@@ -172,6 +180,36 @@ impl ContainerBuilder {
         self.set("privileged", ["yes"])
     }
 
+    /// Adds a security option, such as `no-new-privileges` or `apparmor=unconfined`.
+    pub fn security_opt(self, option: impl Into<String>) -> Self {
+        self.push("security options", option)
+    }
+
+    /// Shares the process IDs of the `host`, or of `container:NAME`.
+    pub fn pid_mode(self, mode: impl Into<String>) -> Self {
+        self.set("PID mode", [mode])
+    }
+
+    /// Selects the namespace for shared memory: `none`, `private`, `shareable`, `host` or `container:NAME`.
+    pub fn ipc_mode(self, mode: impl Into<String>) -> Self {
+        self.set("IPC mode", [mode])
+    }
+
+    /// Selects the cgroup namespace: `host` or `private`.
+    pub fn cgroupns_mode(self, mode: impl Into<String>) -> Self {
+        self.set("cgroup namespace", [mode])
+    }
+
+    /// Runs an init process in the container, which forwards signals and reaps child processes.
+    pub fn init(self) -> Self {
+        self.set("init", ["yes"])
+    }
+
+    /// Sets a kernel parameter in the namespaces of the container.
+    pub fn sysctl(self, name: &str, value: &str) -> Self {
+        self.set_entry("sysctls", name, value)
+    }
+
     /// Makes the root file system of the container read-only.
     pub fn read_only(self) -> Self {
         self.set("read-only", ["yes"])
@@ -182,15 +220,75 @@ impl ContainerBuilder {
         self.set("memory", [bytes.to_string()])
     }
 
+    /// Limits the processor time, as a number of CPUs, such as `1.5`.
+    pub fn cpus(self, count: f64) -> Self {
+        self.set("CPUs", [count.to_string()])
+    }
+
+    /// Sets the size of `/dev/shm`, in bytes.
+    pub fn shm_size(self, bytes: u64) -> Self {
+        self.set("shared memory", [bytes.to_string()])
+    }
+
+    /// Sets a resource limit, such as `nofile`. The value -1 means unlimited.
+    pub fn ulimit(self, name: &str, soft: i64, hard: i64) -> Self {
+        self.set_entry("ulimits", name, &format!("{soft}:{hard}"))
+    }
+
+    /// Replaces the health check of the image with a command that runs in the container. No shell interprets the words.
+    #[doc(alias = "healthcheck")]
+    pub fn health_check<W: Into<String>>(self, words: impl IntoIterator<Item = W>) -> Self {
+        self.set("health check", words)
+    }
+
+    /// Sets the time before the first health check, and between two checks. Defaults to 30 seconds.
+    pub fn health_interval(self, interval: Duration) -> Self {
+        self.set_seconds("health interval", interval)
+    }
+
+    /// Sets the time limit of each health check. Defaults to 30 seconds.
+    pub fn health_timeout(self, timeout: Duration) -> Self {
+        self.set_seconds("health timeout", timeout)
+    }
+
+    /// Sets the time after a start in which failed health checks do not count.
+    pub fn health_start_period(self, period: Duration) -> Self {
+        self.set_seconds("health start period", period)
+    }
+
+    /// Sets how many health checks in a row must fail before the container is unhealthy. Defaults to 3.
+    pub fn health_retries(self, count: u32) -> Self {
+        self.set("health retries", [count.to_string()])
+    }
+
+    /// Ensures that the container is healthy. A run waits after each start, and restarts an unhealthy container.
+    pub const fn wait_until_healthy(mut self) -> Self {
+        self.waits_until_healthy = true;
+        self
+    }
+
+    /// Runs the container until it exits with status 0, as for a database migration. It runs again only if it has failed,
+    /// is recreated or is restarted with `.restart_on(…)`.
+    #[doc(alias = "detach")]
+    pub fn one_shot(self) -> Self {
+        self.set("one-shot", ["yes"])
+    }
+
+    /// Sets the time limit of `.wait_until_healthy()` and `.one_shot()`. Defaults to ten minutes.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = self.deferred_error.catch(time_limit("timeout", timeout));
+        self
+    }
+
     /// Sets the grace period between the request to stop the container and `SIGKILL`. Defaults to ten seconds.
     pub fn stop_timeout(mut self, timeout: Duration) -> Self {
         self.deferred_error.catch(time_limit("stop timeout", timeout));
         self.set("stop timeout", [timeout.as_secs().max(1).to_string()])
     }
 
-    /// Sets another field of `HostConfig` in the Docker API to a JSON value, as in `.host_config("ShmSize", "268435456")`.
+    /// Sets another field of `HostConfig` in the Docker API to a JSON value, as in `.host_config("PidsLimit", "100")`.
     pub fn host_config(self, field: &str, json: &str) -> Self {
-        self.push("host config", format!("{field}={json}"))
+        self.set_entry("host config", field, json)
     }
 
     /// Ensures that the container exists and is stopped.
@@ -206,15 +304,28 @@ impl ContainerBuilder {
     }
 
     fn set<W: Into<String>>(mut self, option: &str, values: impl IntoIterator<Item = W>) -> Self {
-        self.settings
-            .insert(option.to_owned(), values.into_iter().map(Into::into).collect());
+        let values = values.into_iter().map(Into::into).collect();
+        self.settings.0.insert(option.to_owned(), values);
         self
+    }
+
+    fn set_seconds(mut self, option: &str, time: Duration) -> Self {
+        self.deferred_error.catch(time_limit(option, time));
+        self.set(option, [time.as_secs_f64().to_string()])
+    }
+
+    /// Adds `NAME=VALUE` to an option, and drops an earlier value for the same name.
+    fn set_entry(mut self, option: &str, name: &str, value: &str) -> Self {
+        let prefix = format!("{name}=");
+        let entries = self.settings.0.entry(option.to_owned()).or_default();
+        entries.retain(|entry| !entry.starts_with(&prefix));
+        self.push(option, prefix + value)
     }
 
     /// Adds a value to an option that can have several values. The values are sorted, so that reordering the builder
     /// calls does not recreate the container.
     fn push(mut self, option: &str, value: impl Into<String>) -> Self {
-        let values = self.settings.entry(option.to_owned()).or_default();
+        let values = self.settings.0.entry(option.to_owned()).or_default();
         values.push(value.into());
         values.sort();
         values.dedup();
@@ -232,8 +343,8 @@ impl Declare for ContainerBuilder {
     fn build(mut self, host: &HostView<'_>) -> Result<Container> {
         self.deferred_error.check()?;
         if !self.variables.is_empty() {
-            self.settings
-                .insert("variables".to_owned(), self.variables.keys().cloned().collect());
+            let names = self.variables.keys().cloned().collect();
+            self.settings.0.insert("variables".to_owned(), names);
         }
         let container = Container {
             key: self.engine.key(&self.name),
@@ -242,87 +353,35 @@ impl Declare for ContainerBuilder {
             state: self.state,
             settings: self.settings,
             variables: render_variables(self.variables, host)?,
+            waits_until_healthy: self.waits_until_healthy,
+            timeout: self.timeout,
         };
         container.validate()?;
         Ok(container)
     }
 }
 
-/// A published port.
-#[derive(Debug, PartialEq)]
-struct Port<'a> {
-    /// Address on the host, or empty for all addresses.
-    address: &'a str,
-    outer: u16,
-    inner: u16,
-    protocol: &'a str,
-}
-
-fn parse_port(port: &str) -> Option<Port<'_>> {
-    let (port, protocol) = port.split_once('/').unwrap_or((port, "tcp"));
-    let mut parts = port.rsplitn(3, ':');
-    let mut number = || parts.next()?.parse().ok().filter(|port| *port != 0);
-    let (inner, outer) = (number()?, number()?);
-    let address = parts.next().unwrap_or_default().trim_matches(['[', ']']);
-    let is_valid =
-        matches!(protocol, "tcp" | "udp" | "sctp") && (address.is_empty() || address.parse::<IpAddr>().is_ok());
-    is_valid.then_some(Port {
-        address,
-        outer,
-        inner,
-        protocol,
-    })
-}
-
-/// Parses `SOURCE:PATH[:OPTIONS]` and returns the source: the name of a volume, or a path on the host. Returns `None`
-/// if the text is invalid.
-fn parse_source(volume: &str) -> Option<&str> {
-    let parts: Vec<&str> = volume.split(':').collect();
-    let ([source, target] | [source, target, _]) = parts[..] else {
-        return None;
-    };
-    let is_source = AbsPath::new(source).is_ok() || is_word(source, "_.-");
-    (is_source && AbsPath::new(target).is_ok()).then_some(source)
-}
-
-fn parse_host_config_field(setting: &str) -> Option<(&str, Value)> {
-    let (field, json) = setting.split_once('=')?;
-    Some((field, serde_json::from_str(json).ok().filter(|_| is_word(field, ""))?))
-}
-
-fn is_network_mode(network: &str) -> bool {
-    matches!(network, "host" | "none") || network.starts_with("container:")
-}
-
-fn is_running(container: &Value) -> bool {
-    container["State"]["Status"] == "running"
-}
-
-fn is_paused(container: &Value) -> bool {
-    container["State"]["Paused"] == true
-}
-
 impl Restart for Container {}
 
 impl Container {
-    fn option_values(&self, option: &str) -> &[String] {
-        self.settings.get(option).map_or(&[], Vec::as_slice)
+    fn is_one_shot(&self) -> bool {
+        self.settings.one("one-shot").is_some()
     }
 
-    fn option_value(&self, option: &str) -> Option<&str> {
-        self.option_values(option).first().map(String::as_str)
+    fn goal(&self) -> Goal {
+        let limit = self.timeout.unwrap_or(HumanDuration(COMMAND_TIME_OUT));
+        if self.is_one_shot() {
+            Goal::Finish(limit)
+        } else if self.waits_until_healthy {
+            Goal::BecomeHealthy(limit)
+        } else {
+            Goal::KeepRunning
+        }
     }
 
     /// Returns the temporary name that the old container has while it is being replaced.
     fn old_name(&self) -> String {
         format!("{}-mesos-iac-old", self.name)
-    }
-
-    fn inspect(&self, system: &dyn ReadSystem, name: &str) -> Result<Option<Value>> {
-        // Verify that the returned container has the requested name, because the API also treats a name such as `db` as
-        // the prefix of a container ID.
-        let container = self.engine.get(system, &format!("/containers/{name}/json"))?;
-        Ok(container.filter(|container| text(&container["Name"]).trim_start_matches('/') == name))
     }
 
     fn reveal_variable(&self, system: &dyn ReadSystem, name: &str) -> Result<String> {
@@ -344,9 +403,9 @@ impl Container {
             diff.push("created by", "another program", "mesos-iac");
             return Ok(());
         };
-        let options: BTreeSet<&String> = recorded.keys().chain(self.settings.keys()).collect();
+        let options: BTreeSet<&String> = recorded.0.keys().chain(self.settings.0.keys()).collect();
         for option in options {
-            let (old, new) = (recorded.get(option), self.settings.get(option));
+            let (old, new) = (recorded.0.get(option), self.settings.0.get(option));
             if old != new {
                 let show = |values: &Vec<String>| values.join(" ");
                 diff.push(option, old.map(show), new.map(show));
@@ -364,7 +423,7 @@ impl Container {
         }
         let id = self
             .engine
-            .image_id(system, self.option_value("image").unwrap_or_default())?;
+            .image_id(system, self.settings.one("image").unwrap_or_default())?;
         diff.compare(
             "image ID",
             Some(short_id(id_digits(&current["Image"]))),
@@ -384,14 +443,14 @@ impl Container {
         diff.compare(
             "restart policy",
             policy.or(Some("no")),
-            self.option_value("restart policy"),
+            self.settings.one("restart policy"),
         );
         let memory = current["HostConfig"]["Memory"].to_string();
-        diff.compare("memory", Some(memory.as_str()), self.option_value("memory"));
+        diff.compare("memory", Some(memory.as_str()), self.settings.one("memory"));
         let connected = &current["NetworkSettings"]["Networks"];
         // Skip the default network `bridge`, because Podman reports it under another name.
         let is_named = |name: &&String| !is_network_mode(name) && *name != "bridge";
-        for network in self.option_values("networks").iter().filter(is_named) {
+        for network in self.settings.all("networks").iter().filter(is_named) {
             diff.compare(
                 &format!("in network {network}"),
                 Some(!connected[network].is_null()),
@@ -400,62 +459,34 @@ impl Container {
         }
     }
 
-    fn build_creation_request(&self, system: &dyn ReadSystem) -> Result<Value> {
-        let number = |option| self.option_value(option).and_then(|number| number.parse::<u64>().ok());
-        let variable = |name: &String| Ok(format!("{name}={}", self.reveal_variable(system, name)?));
-        let mut body = json!({
-            "Image": self.option_value("image"),
-            "Cmd": self.settings.get("command"),
-            "Entrypoint": self.settings.get("entrypoint"),
-            "Env": self.variables.keys().map(variable).collect::<Result<Vec<_>>>()?,
-            "User": self.option_value("user"),
-            "WorkingDir": self.option_value("directory"),
-            "Hostname": self.option_value("hostname"),
-            "StopTimeout": number("stop timeout"),
-            "HostConfig": {
-                "Binds": self.option_values("volumes"),
-                "NetworkMode": self.option_value("networks").unwrap_or("bridge"),
-                "RestartPolicy": { "Name": self.option_value("restart policy").unwrap_or("no") },
-                "CapAdd": self.option_values("added capabilities"),
-                "CapDrop": self.option_values("dropped capabilities"),
-                "Privileged": self.option_value("privileged").is_some(),
-                "ReadonlyRootfs": self.option_value("read-only").is_some(),
-                "Memory": number("memory"),
-            },
-        });
-        for (name, value) in self
-            .option_values("labels")
-            .iter()
-            .filter_map(|label| label.split_once('='))
-        {
-            body["Labels"][name] = value.into();
+    /// Compares whether the container runs, has finished or is healthy.
+    fn compare_status(&self, current: &Value, diff: &mut Diff) {
+        let must_run = self.state == State::Running;
+        match text(&current["State"]["Status"]) {
+            status @ ("paused" | "restarting") => diff.push(status, true, false),
+            "running" if must_run && self.is_one_shot() => diff.push("finished", false, true),
+            _ if must_run && self.is_one_shot() && has_finished(current) => {}
+            "created" if must_run && self.is_one_shot() => diff.push("exit status", Shown::Absent, "0"),
+            _ if must_run && self.is_one_shot() => {
+                diff.push("exit status", current["State"]["ExitCode"].to_string(), "0")
+            }
+            "running" if must_run && self.waits_until_healthy => {
+                diff.compare("health", health(current), Some("healthy"))
+            }
+            _ => diff.compare("running", Some(is_running(current)), Some(must_run)),
         }
-        body["Labels"][DECLARATION_LABEL] = json!(self.settings).to_string().into();
-        for port in self.option_values("ports").iter().filter_map(|port| parse_port(port)) {
-            let inner = format!("{}/{}", port.inner, port.protocol);
-            body["ExposedPorts"][&inner] = json!({});
-            let bindings = &mut body["HostConfig"]["PortBindings"][&inner];
-            let binding = json!({ "HostIp": port.address, "HostPort": port.outer.to_string() });
-            *bindings = items(bindings).iter().cloned().chain([binding]).collect();
-        }
-        for (field, value) in self
-            .option_values("host config")
-            .iter()
-            .filter_map(|setting| parse_host_config_field(setting))
-        {
-            body["HostConfig"][field] = value;
-        }
-        Ok(body)
     }
 
     fn create(&self, system: &dyn System) -> Result<()> {
+        let variable = |name: &String| Ok(format!("{name}={}", self.reveal_variable(system, name)?));
+        let environment = self.variables.keys().map(variable).collect::<Result<Vec<_>>>()?;
         let target = format!("/containers/create?name={}", self.name);
-        self.engine
-            .post(system, &target, Some(&self.build_creation_request(system)?))?;
+        let body = self.settings.creation_request(&environment);
+        self.engine.post(system, &target, Some(&body))?;
         self.remove_if_limit_is_lost(system)?;
         // Connect the remaining networks separately, because Docker before version 25 creates a container with only one
         // network.
-        for network in self.option_values("networks").iter().skip(1) {
+        for network in self.settings.all("networks").iter().skip(1) {
             let body = json!({ "Container": self.name, "EndpointConfig": {} });
             self.engine
                 .post(system, &format!("/networks/{network}/connect"), Some(&body))?;
@@ -466,10 +497,10 @@ impl Container {
     /// Checks that the engine has applied the memory limit of the new container. If not, removes the container and
     /// fails. Without this check, every run would see the missing limit and recreate the container.
     fn remove_if_limit_is_lost(&self, system: &dyn System) -> Result<()> {
-        if self.option_value("memory").is_none_or(|limit| limit == "0") {
+        if self.settings.one("memory").is_none_or(|limit| limit == "0") {
             return Ok(());
         }
-        if self.inspect(system, &self.name)?.unwrap_or_default()["HostConfig"]["Memory"] != 0 {
+        if self.engine.inspect(system, &self.name)?.unwrap_or_default()["HostConfig"]["Memory"] != 0 {
             return Ok(());
         }
         self.remove(system, &self.name)?;
@@ -480,34 +511,40 @@ impl Container {
         )))
     }
 
-    /// Starts or restarts the container, and fails if it exits immediately.
+    /// Starts or restarts the container, and fails unless it reaches its goal.
     fn start(&self, system: &dyn System, action: &str) -> Result<()> {
         self.engine.act(system, &self.name, action)?;
-        self.watch_for_exit(system)?.map_or(Ok(()), |status| {
-            Err(Error::message(format!(
-                "the container {} exited with status {status} right after its start: expected it to keep running",
-                self.key
-            )))
-        })
+        self.wait(system)
     }
 
-    /// Watches the container for `WATCH_TIME`. Returns its exit status if it has stopped or restarted, and `None`
-    /// otherwise.
-    fn watch_for_exit(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        let inspect = || Ok::<_, Error>(self.inspect(system, &self.name)?.unwrap_or_default());
-        let started = inspect()?;
-        std::thread::sleep(WATCH_TIME);
-        let current = inspect()?;
-        let keeps_running = is_running(&current) && current["State"]["StartedAt"] == started["State"]["StartedAt"];
-        Ok((!keeps_running).then(|| current["State"]["ExitCode"].to_string()))
+    /// Waits until the started container has reached its goal.
+    fn wait(&self, system: &dyn ReadSystem) -> Result<()> {
+        let verdict = self.goal().watch(system, &self.engine, &self.name)?;
+        verdict.map_err(|problem| Error::message(format!("the container {} {problem}", self.key)))
+    }
+
+    /// Makes an existing container with the declared settings reach its goal.
+    fn resume(&self, system: &dyn System, current: &Value) -> Result<()> {
+        if !is_running(current) && !is_paused(current) {
+            // A one-shot container may have finished since the check.
+            let is_done = self.is_one_shot() && has_finished(current);
+            return if is_done { Ok(()) } else { self.start(system, "start") };
+        }
+        match self.goal() {
+            Goal::KeepRunning => Ok(()),
+            Goal::BecomeHealthy(_) if health(current) == Some("unhealthy") => self.start(system, "restart"),
+            _ => self.wait(system),
+        }
     }
 
     /// Cleans up after an interrupted replacement. If the new container works, removes the old one. Otherwise, gives
     /// the old container its name back and returns `true`.
     fn recover(&self, system: &dyn System) -> Result<bool> {
-        let is_replaced = match self.inspect(system, &self.name)? {
+        let is_replaced = match self.engine.inspect(system, &self.name)? {
             _ if self.state == State::Absent => true,
-            Some(new) => is_paused(&new) || is_running(&new) && self.watch_for_exit(system)?.is_none(),
+            Some(new) => {
+                is_paused(&new) || is_running(&new) && self.goal().watch(system, &self.engine, &self.name)?.is_ok()
+            }
             None => false,
         };
         match is_replaced {
@@ -527,10 +564,15 @@ impl Container {
     /// Creates the container, replacing `old` if there is one. The old container keeps running as long as possible. If
     /// the replacement fails, restores the old container, and starts it again if `was_running` is set.
     fn replace(&self, system: &dyn System, old: Option<&Value>, was_running: bool) -> Result<()> {
-        let (image, old_name) = (self.option_value("image").unwrap_or_default(), self.old_name());
+        let (image, old_name) = (self.settings.one("image").unwrap_or_default(), self.old_name());
         if self.engine.image_id(system, image)?.is_none() {
             self.engine.pull(system, image, None)?;
         }
+        // A one-shot container serves nothing, so the old one is not worth restoring.
+        if self.is_one_shot() {
+            self.remove(system, &self.name)?;
+        }
+        let old = old.filter(|_| !self.is_one_shot());
         if old.is_some() {
             self.engine
                 .act(system, &self.name, &format!("rename?name={old_name}"))?;
@@ -564,7 +606,7 @@ impl Container {
     }
 
     fn remove(&self, system: &dyn System, name: &str) -> Result<()> {
-        match self.inspect(system, name)? {
+        match self.engine.inspect(system, name)? {
             Some(_) => self.engine.remove_container(system, name),
             None => Ok(()),
         }
@@ -574,69 +616,42 @@ impl Container {
 impl Converge for Container {
     fn validate(&self) -> Result<()> {
         check_name("container", &self.name)?;
-        let has_image = self.option_value("image").is_some() || self.state == State::Absent;
+        let has_image = self.settings.one("image").is_some() || self.state == State::Absent;
         require(has_image, "container", &self.name, "an `.image(…)`")?;
-        self.option_value("image").map_or(Ok(()), check_image)?;
-        let each = |option, noun, is_valid: &dyn Fn(&str) -> bool, expected| {
-            let mut values = self.option_values(option).iter();
-            values.try_for_each(|value| require(is_valid(value), noun, value, expected))
-        };
-        let expected = "`[ADDRESS:]HOST_PORT:PORT[/udp]`, such as `8080:80`";
-        each("ports", "port", &|port| parse_port(port).is_some(), expected)?;
-        let expected = "`SOURCE:PATH[:OPTIONS]` with a name or an absolute path as the source";
-        each("volumes", "volume", &|volume| parse_source(volume).is_some(), expected)?;
-        let is_network =
-            |name: &str| is_word(name, "_.-:") && (!is_network_mode(name) || self.option_values("networks").len() == 1);
-        each(
-            "networks",
-            "network",
-            &is_network,
-            "names of networks, or only `host` or `none`",
-        )?;
-        let is_policy = |policy: &str| matches!(policy, "no" | "always" | "unless-stopped" | "on-failure");
-        let expected = "`no`, `always`, `unless-stopped` or `on-failure`";
-        each("restart policy", "restart policy", &is_policy, expected)?;
-        each(
-            "directory",
-            "directory",
-            &|path| AbsPath::new(path).is_ok(),
-            "an absolute path",
-        )?;
-        let expected = "the name of a field and a JSON value";
-        each(
-            "host config",
-            "host config",
-            &|setting| parse_host_config_field(setting).is_some(),
+        self.settings.validate()?;
+        let has_wait = self.is_one_shot() || self.waits_until_healthy;
+        let expected = "`.wait_until_healthy()` or `.one_shot()` together with `.timeout(…)`";
+        require(has_wait || self.timeout.is_none(), "container", &self.name, expected)?;
+        let keeps_running =
+            self.waits_until_healthy || self.settings.one("restart policy").is_some_and(|policy| policy != "no");
+        let expected = "no restart policy and no `.wait_until_healthy()` together with `.one_shot()`";
+        require(
+            !(self.is_one_shot() && keeps_running),
+            "container",
+            &self.name,
             expected,
-        )?;
-        let can_publish = !self.option_value("networks").is_some_and(is_network_mode);
-        each(
-            "ports",
-            "port",
-            &|_| can_publish,
-            "no published ports in the networks `host` and `none`",
         )
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let has_leftover = self.inspect(system, &self.old_name())?.is_some();
-        match (self.inspect(system, &self.name)?, self.state) {
+        let has_leftover = self.engine.inspect(system, &self.old_name())?.is_some();
+        match (self.engine.inspect(system, &self.name)?, self.state) {
             (None, State::Absent) => {}
             (Some(_), State::Absent) => diff.push("exists", true, Shown::Absent),
             (None, state) => {
-                diff.push("image", Shown::Absent, self.option_value("image"));
-                diff.push("running", Shown::Absent, state == State::Running);
+                diff.push("image", Shown::Absent, self.settings.one("image"));
+                match state == State::Running && self.is_one_shot() {
+                    true => diff.push("exit status", Shown::Absent, "0"),
+                    false => diff.push("running", Shown::Absent, state == State::Running),
+                }
             }
-            (Some(current), state) => {
+            (Some(current), _) => {
                 self.compare(system, &current, &mut diff)?;
                 if !diff.is_empty() || has_leftover && !is_running(&current) && !is_paused(&current) {
                     diff.push("container", short_id(text(&current["Id"])), "recreated");
                 }
-                match text(&current["State"]["Status"]) {
-                    status @ ("paused" | "restarting") => diff.push(status, true, false),
-                    _ => diff.compare("running", Some(is_running(&current)), Some(state == State::Running)),
-                }
+                self.compare_status(&current, &mut diff);
             }
         }
         if has_leftover {
@@ -647,7 +662,7 @@ impl Converge for Container {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let is_interrupted = diff.has("leftover") && self.recover(system)?;
-        let current = self.inspect(system, &self.name)?;
+        let current = self.engine.inspect(system, &self.name)?;
         if current.as_ref().is_some_and(is_paused) {
             self.engine.act(system, &self.name, "unpause")?;
         }
@@ -660,8 +675,7 @@ impl Converge for Container {
                     current.as_ref().is_some_and(is_running) || is_interrupted && self.state == State::Running;
                 self.replace(system, current.as_ref(), was_running)
             }
-            State::Running if diff.has("running") || diff.has("restarting") => self.start(system, "start"),
-            State::Running => Ok(()),
+            State::Running => self.resume(system, &current.unwrap_or_default()),
             State::Stopped => self.engine.act(system, &self.name, "stop"),
         }
     }
@@ -683,11 +697,13 @@ impl Converge for Container {
     }
 
     fn satisfies(&self, diff: &Diff, _: RefreshAction) -> bool {
-        diff.has("container") || diff.has("running")
+        ["container", "running", "exit status"]
+            .iter()
+            .any(|property| diff.has(property))
     }
 
     fn is_refreshed_by_boot(&self, _: RefreshAction) -> bool {
-        true
+        !self.is_one_shot()
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
@@ -704,18 +720,17 @@ impl Converge for Container {
         let mut effects = engine.effects("container", &self.name, self.state != State::Absent);
         effects
             .reads
-            .extend(self.option_value("image").map(|image| engine.object("image", image)));
-        for network in self.option_values("networks") {
-            effects.reads.push(match network.strip_prefix("container:") {
-                Some(other) => engine.object("container", other),
-                None => engine.object("network", network),
-            });
-        }
-        for source in self
-            .option_values("volumes")
-            .iter()
-            .filter_map(|volume| parse_source(volume))
-        {
+            .extend(self.settings.one("image").map(|image| engine.object("image", image)));
+        let networks = self.settings.all("networks").iter();
+        let networks = networks.filter(|name| !name.starts_with("container:"));
+        effects
+            .reads
+            .extend(networks.map(|name| engine.object("network", name)));
+        let others = self.settings.other_containers();
+        effects
+            .reads
+            .extend(others.map(|name| engine.object("container", name)));
+        for source in self.settings.volume_sources() {
             match AbsPath::new(source) {
                 // Derive no dependencies from a mount of `/`, which monitoring containers use. Otherwise the container
                 // would wait for every file of the host.
@@ -724,8 +739,8 @@ impl Converge for Container {
                 Err(_) => effects.reads.push(engine.object("volume", source)),
             }
         }
-        let ports = self.option_values("ports").iter().filter_map(|port| parse_port(port));
-        for port in ports.filter(|port| port.protocol == "tcp" && self.state == State::Running) {
+        let listens = self.state == State::Running && !self.is_one_shot();
+        for port in self.settings.ports().filter(|port| listens && port.protocol == "tcp") {
             // Claim a port exclusively only if it is published on all addresses. Several containers can publish the
             // same port on different addresses.
             let list = if port.address.is_empty() {
@@ -736,24 +751,5 @@ impl Converge for Container {
             list.push(Effect::Port(port.outer));
         }
         effects
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parses_published_ports() {
-        let expected = Port {
-            address: "::1",
-            outer: 5353,
-            inner: 53,
-            protocol: "udp",
-        };
-        assert_eq!(parse_port("[::1]:5353:53/udp"), Some(expected));
-        for port in ["80", "0:80", "80:65536", "web:80:80", "80:80/icmp", ""] {
-            assert_eq!(parse_port(port), None, "{port}");
-        }
     }
 }

@@ -143,6 +143,14 @@ impl Engine {
         self.send(system, &Request::new(format!("DELETE {target}")))
     }
 
+    /// Returns the details of the container with this name.
+    pub(super) fn inspect(&self, system: &dyn ReadSystem, name: &str) -> Result<Option<Value>> {
+        // Verify that the returned container has the requested name, because the API also treats a name such as `db` as
+        // the prefix of a container ID.
+        let container = self.get(system, &format!("/containers/{name}/json"))?;
+        Ok(container.filter(|container| text(&container["Name"]).trim_start_matches('/') == name))
+    }
+
     /// Returns the ID of a local image.
     pub(super) fn image_id(&self, system: &dyn ReadSystem, image: &str) -> Result<Option<String>> {
         let image = self.get(system, &format!("/images/{image}/json"))?;

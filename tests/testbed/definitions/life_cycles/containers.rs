@@ -3,6 +3,7 @@
 use super::Case;
 use mesos_iac::ContainerBuilder;
 use mesos_iac::prelude::*;
+use std::time::Duration;
 
 pub(super) const CASES: &[Case] = &[
     ("docker", |cx| declare_docker(cx, "one", web())),
@@ -31,6 +32,44 @@ pub(super) const CASES: &[Case] = &[
         cx.add(container_volume("linked").socket("/srv/links/docker.sock"));
         Ok(())
     }),
+    ("docker-options", |cx| {
+        cx.add(
+            container("data")
+                .image(IMAGE)
+                .command(["sh"])
+                .volume("/srv/state:/shared")
+                .stopped(),
+        );
+        let tool = probe("tool", "true")
+            .volumes_from("data:ro")
+            .tmpfs("/scratch:size=1m")
+            .shm_size(1 << 20);
+        let tool = tool.pid_mode("host").ipc_mode("shareable").cgroupns_mode("host").init();
+        cx.add(tool.ulimit("nofile", 100, 200).security_opt("no-new-privileges"));
+        // Test hosts can enforce neither of these options.
+        cx.add(
+            probe("limited", "true")
+                .cpus(0.5)
+                .sysctl("net.core.somaxconn", "99")
+                .stopped(),
+        );
+        Ok(())
+    }),
+    ("docker-healthy", |cx| {
+        cx.add(probe("probe", "sleep 1; : >/state/ready").wait_until_healthy());
+        Ok(())
+    }),
+    ("docker-unhealthy", |cx| {
+        let broken = probe("probe", "rm /state/ready").health_check(["sh", "-c", "echo no database; exit 7"]);
+        cx.add(
+            broken
+                .health_start_period(Duration::from_millis(1))
+                .wait_until_healthy(),
+        );
+        Ok(())
+    }),
+    ("docker-one-shot", |cx| declare_migration(cx, "one")),
+    ("docker-one-shot-config", |cx| declare_migration(cx, "two")),
     ("pull", |cx| {
         let image = container_image("127.0.0.1:5000/web").follow_tag();
         cx.add(image.login("robot", Secret::from_env("TOKEN")));
@@ -67,6 +106,33 @@ fn web() -> ContainerBuilder {
         .volume("data:/data")
         .volume("/srv/config:/config:ro")
         .restart_policy("unless-stopped")
+}
+
+/// Returns a container that runs `script` and then idles. It is healthy while `/srv/state/ready` exists on the host.
+fn probe(name: &str, script: &str) -> ContainerBuilder {
+    container(name)
+        .image(IMAGE)
+        .network("none")
+        .command(["sh", "-c", &format!("trap exit TERM; {script}; sleep 999 & wait")])
+        .volume("/srv/state:/state")
+        .health_check(["cat", "/state/ready"])
+        .health_interval(Duration::from_millis(300))
+        .health_timeout(Duration::from_secs(20))
+        .health_start_period(Duration::from_secs(60))
+        .health_retries(2)
+}
+
+/// Declares a container that logs each of its runs, and exits with the status in `/srv/state/status`.
+#[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
+fn declare_migration(cx: &mut Cx<'_>, version: &str) -> Result<()> {
+    let version = cx.add(file("/srv/state/version").content(format!("{version}\n")));
+    let script = "sleep 1; cat /state/version >>/state/runs; exit $(cat /state/status)";
+    let migration = container("migrate")
+        .image(IMAGE)
+        .network("none")
+        .command(["sh", "-c", script]);
+    cx.add(migration.volume("/srv/state:/state").one_shot().restart_on(version));
+    Ok(())
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]

@@ -1,0 +1,315 @@
+//! The declared options of a container: their validation, and their translation to the Docker API.
+
+use super::container_engine::{check_image, items};
+use super::tool::{is_word, require};
+use crate::model::Result;
+use crate::words::AbsPath;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+/// The container label that records the declared settings. A check compares the definition with this label. The
+/// settings that the engine reports are unsuitable, because they include defaults that would show up as differences.
+pub(super) const DECLARATION_LABEL: &str = "mesos-iac.declaration";
+
+/// The resource limits that Docker and Podman accept.
+const ULIMITS: &str = "core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack";
+
+/// The options that set the timing of a health check, with their fields in the API.
+const HEALTH_TIMES: [(&str, &str); 3] = [
+    ("health interval", "Interval"),
+    ("health timeout", "Timeout"),
+    ("health start period", "StartPeriod"),
+];
+
+/// A map from option names to their declared values. The names appear in diffs. They must not change, because existing
+/// containers store them in a label.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(super) struct Settings(pub(super) BTreeMap<String, Vec<String>>);
+
+impl Settings {
+    pub(super) fn all(&self, option: &str) -> &[String] {
+        self.0.get(option).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn one(&self, option: &str) -> Option<&str> {
+        self.all(option).first().map(String::as_str)
+    }
+
+    fn number(&self, option: &str) -> Option<u64> {
+        self.one(option)?.parse().ok()
+    }
+
+    /// Returns a JSON object with the values of an option, each split into a name and a value at `separator`.
+    fn pairs(&self, option: &str, separator: char) -> Map<String, Value> {
+        let values = self.all(option).iter();
+        let pairs = values.map(|pair| pair.split_once(separator).unwrap_or((pair, "")));
+        pairs.map(|(name, value)| (name.to_owned(), value.into())).collect()
+    }
+
+    pub(super) fn ports(&self) -> impl Iterator<Item = Port<'_>> {
+        self.all("ports").iter().filter_map(|port| parse_port(port))
+    }
+
+    /// Returns the source of each volume: the name of a volume, or a path on the host.
+    pub(super) fn volume_sources(&self) -> impl Iterator<Item = &str> {
+        self.all("volumes").iter().filter_map(|volume| parse_source(volume))
+    }
+
+    /// Returns the containers whose volumes or namespaces this container uses.
+    pub(super) fn other_containers(&self) -> impl Iterator<Item = &str> {
+        let modes = ["networks", "PID mode", "IPC mode"]
+            .into_iter()
+            .flat_map(|option| self.all(option));
+        let with_volumes = self.all("volumes from").iter();
+        modes
+            .filter_map(|mode| mode.strip_prefix("container:"))
+            .chain(with_volumes.filter_map(|source| source.split(':').next()))
+    }
+
+    /// Checks each value of an option.
+    fn require(&self, option: &str, noun: &str, expected: &str, is_valid: impl Fn(&str) -> bool) -> Result<()> {
+        let mut values = self.all(option).iter();
+        values.try_for_each(|value| require(is_valid(value), noun, value, expected))
+    }
+
+    pub(super) fn validate(&self) -> Result<()> {
+        self.one("image").map_or(Ok(()), check_image)?;
+        self.validate_network()?;
+        self.validate_mounts()?;
+        self.validate_process()?;
+        let expected = "`no`, `always`, `unless-stopped` or `on-failure`";
+        self.require("restart policy", "restart policy", expected, |policy| {
+            matches!(policy, "no" | "always" | "unless-stopped" | "on-failure")
+        })?;
+        let has_command = self.0.get("health check").is_none_or(|words| !words.is_empty());
+        require(has_command, "health check", "", "a program and its arguments")?;
+        self.require("health retries", "number of retries", "at least 1", |count| {
+            count != "0"
+        })?;
+        let expected = "the name of a field and a JSON value";
+        self.require("host config", "host config", expected, |field| {
+            parse_field(field).is_some()
+        })
+    }
+
+    fn validate_network(&self) -> Result<()> {
+        let expected = "`[ADDRESS:]HOST_PORT:PORT[/udp]`, such as `8080:80`";
+        self.require("ports", "port", expected, |port| parse_port(port).is_some())?;
+        let expected = "names of networks, or only `host` or `none`";
+        self.require("networks", "network", expected, |name| {
+            is_word(name, "_.-:") && (!is_network_mode(name) || self.all("networks").len() == 1)
+        })?;
+        let expected = "no published ports in the networks `host` and `none`";
+        self.require("ports", "port", expected, |_| {
+            !self.one("networks").is_some_and(is_network_mode)
+        })
+    }
+
+    fn validate_mounts(&self) -> Result<()> {
+        let expected = "`SOURCE:PATH[:OPTIONS]` with a name or an absolute path as the source";
+        self.require("volumes", "volume", expected, |volume| parse_source(volume).is_some())?;
+        self.require("tmpfs", "tmpfs", "`PATH[:OPTIONS]` with an absolute path", |mount| {
+            mount.split(':').next().is_some_and(|path| AbsPath::new(path).is_ok())
+        })?;
+        let expected = "the name of a container, optionally with `:ro` or `:rw`";
+        self.require("volumes from", "source of volumes", expected, |source| {
+            let (name, access) = source.split_once(':').unwrap_or((source, "rw"));
+            is_word(name, "_.-") && matches!(access, "ro" | "rw")
+        })
+    }
+
+    fn validate_process(&self) -> Result<()> {
+        let is_container = |mode: &str| mode.strip_prefix("container:").is_some_and(|name| is_word(name, "_.-"));
+        self.require("directory", "directory", "an absolute path", |path| {
+            AbsPath::new(path).is_ok()
+        })?;
+        self.require("PID mode", "PID mode", "`host` or `container:NAME`", |mode| {
+            mode == "host" || is_container(mode)
+        })?;
+        let expected = "`none`, `private`, `shareable`, `host` or `container:NAME`";
+        self.require("IPC mode", "IPC mode", expected, |mode| {
+            matches!(mode, "none" | "private" | "shareable" | "host") || is_container(mode)
+        })?;
+        self.require("cgroup namespace", "cgroup namespace", "`host` or `private`", |mode| {
+            matches!(mode, "host" | "private")
+        })?;
+        self.require("CPUs", "number of CPUs", "0.01 to 4096", |count| {
+            count.parse().is_ok_and(|count: f64| (0.01..=4096.0).contains(&count))
+        })?;
+        let expected = "the name of a limit, such as `nofile`, and a soft value that is at most the hard value";
+        self.require("ulimits", "ulimit", expected, |limit| parse_ulimit(limit).is_some())?;
+        let expected = "a name such as `net.core.somaxconn`";
+        self.require("sysctls", "sysctl", expected, |setting| {
+            setting.split_once('=').is_some_and(|(name, _)| is_word(name, "_.-/"))
+        })?;
+        let expected = "a text such as `no-new-privileges` or `apparmor=unconfined`";
+        self.require("security options", "security option", expected, |option| {
+            option.starts_with(|c: char| c.is_ascii_lowercase())
+        })
+    }
+
+    /// Returns the body of the request that creates the container. `environment` has entries of the form `NAME=VALUE`.
+    pub(super) fn creation_request(&self, environment: &[String]) -> Value {
+        let mut body = json!({
+            "Image": self.one("image"),
+            "Cmd": self.0.get("command"),
+            "Entrypoint": self.0.get("entrypoint"),
+            "Env": environment,
+            "User": self.one("user"),
+            "WorkingDir": self.one("directory"),
+            "Hostname": self.one("hostname"),
+            "StopTimeout": self.number("stop timeout"),
+            "Labels": self.pairs("labels", '='),
+            "Healthcheck": self.health_check(),
+            "HostConfig": self.host_config(),
+        });
+        body["Labels"][DECLARATION_LABEL] = json!(self).to_string().into();
+        for port in self.ports() {
+            let inner = format!("{}/{}", port.inner, port.protocol);
+            body["ExposedPorts"][&inner] = json!({});
+            let bindings = &mut body["HostConfig"]["PortBindings"][&inner];
+            let binding = json!({ "HostIp": port.address, "HostPort": port.outer.to_string() });
+            *bindings = items(bindings).iter().cloned().chain([binding]).collect();
+        }
+        for (field, value) in self.all("host config").iter().filter_map(|field| parse_field(field)) {
+            body["HostConfig"][field] = value;
+        }
+        body
+    }
+
+    fn host_config(&self) -> Value {
+        let ulimits = self.all("ulimits").iter().filter_map(|limit| parse_ulimit(limit));
+        json!({
+            "Binds": self.all("volumes"),
+            "VolumesFrom": self.all("volumes from"),
+            "Tmpfs": self.pairs("tmpfs", ':'),
+            "NetworkMode": self.one("networks").unwrap_or("bridge"),
+            "PidMode": self.one("PID mode"),
+            "IpcMode": self.one("IPC mode"),
+            "CgroupnsMode": self.one("cgroup namespace"),
+            "RestartPolicy": { "Name": self.one("restart policy").unwrap_or("no") },
+            "CapAdd": self.all("added capabilities"),
+            "CapDrop": self.all("dropped capabilities"),
+            "SecurityOpt": self.all("security options"),
+            "Privileged": self.one("privileged").is_some(),
+            "ReadonlyRootfs": self.one("read-only").is_some(),
+            "Init": self.one("init").map(|_| true),
+            "Memory": self.number("memory"),
+            "NanoCpus": self.one("CPUs").and_then(billionths),
+            "ShmSize": self.number("shared memory"),
+            "Ulimits": ulimits.collect::<Value>(),
+            "Sysctls": self.pairs("sysctls", '='),
+        })
+    }
+
+    /// Returns the declared parts of the health check. The engine takes the other parts from the image.
+    fn health_check(&self) -> Value {
+        let mut check = Value::Null;
+        if let Some(words) = self.0.get("health check") {
+            check["Test"] = std::iter::once("CMD").chain(words.iter().map(String::as_str)).collect();
+        }
+        if let Some(retries) = self.number("health retries") {
+            check["Retries"] = retries.into();
+        }
+        for (option, field) in HEALTH_TIMES {
+            if let Some(seconds) = self.one(option) {
+                check[field] = billionths(seconds).into();
+            }
+        }
+        check
+    }
+}
+
+/// Converts a decimal number to billionths, which is the API's unit for times and CPUs.
+fn billionths(number: &str) -> Option<u64> {
+    let number: f64 = number.parse().ok()?;
+    format!("{:.0}", number * 1e9).parse().ok()
+}
+
+/// A published port.
+#[derive(Debug, PartialEq)]
+pub(super) struct Port<'a> {
+    /// Address on the host, or empty for all addresses.
+    pub(super) address: &'a str,
+    pub(super) outer: u16,
+    inner: u16,
+    pub(super) protocol: &'a str,
+}
+
+fn parse_port(port: &str) -> Option<Port<'_>> {
+    let (port, protocol) = port.split_once('/').unwrap_or((port, "tcp"));
+    let mut parts = port.rsplitn(3, ':');
+    let mut number = || parts.next()?.parse().ok().filter(|port| *port != 0);
+    let (inner, outer) = (number()?, number()?);
+    let address = parts.next().unwrap_or_default().trim_matches(['[', ']']);
+    let is_valid =
+        matches!(protocol, "tcp" | "udp" | "sctp") && (address.is_empty() || address.parse::<IpAddr>().is_ok());
+    is_valid.then_some(Port {
+        address,
+        outer,
+        inner,
+        protocol,
+    })
+}
+
+/// Parses `SOURCE:PATH[:OPTIONS]` and returns the source.
+fn parse_source(volume: &str) -> Option<&str> {
+    let parts: Vec<&str> = volume.split(':').collect();
+    let ([source, target] | [source, target, _]) = parts[..] else {
+        return None;
+    };
+    let is_source = AbsPath::new(source).is_ok() || is_word(source, "_.-");
+    (is_source && AbsPath::new(target).is_ok()).then_some(source)
+}
+
+/// Parses `NAME=SOFT:HARD` into an object of the API. The value -1 means unlimited.
+fn parse_ulimit(limit: &str) -> Option<Value> {
+    let (name, values) = limit.split_once('=')?;
+    let (soft, hard) = values.split_once(':')?;
+    let (soft, hard): (i64, i64) = (soft.parse().ok()?, hard.parse().ok()?);
+    let is_ordered = (hard == -1 && soft >= -1) || (0..=hard).contains(&soft);
+    let is_known = ULIMITS.split(' ').any(|known| known == name);
+    (is_known && is_ordered).then(|| json!({ "Name": name, "Soft": soft, "Hard": hard }))
+}
+
+/// Parses `FIELD=JSON`.
+fn parse_field(setting: &str) -> Option<(&str, Value)> {
+    let (field, json) = setting.split_once('=')?;
+    Some((field, serde_json::from_str(json).ok().filter(|_| is_word(field, ""))?))
+}
+
+pub(super) fn is_network_mode(network: &str) -> bool {
+    matches!(network, "host" | "none") || network.starts_with("container:")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_published_ports() {
+        let expected = Port {
+            address: "::1",
+            outer: 5353,
+            inner: 53,
+            protocol: "udp",
+        };
+        assert_eq!(parse_port("[::1]:5353:53/udp"), Some(expected));
+        for port in ["80", "0:80", "80:65536", "web:80:80", "80:80/icmp", ""] {
+            assert_eq!(parse_port(port), None, "{port}");
+        }
+    }
+
+    #[test]
+    fn soft_limit_cannot_exceed_the_hard_limit() {
+        for limit in ["nofile=1:2", "core=0:0", "memlock=-1:-1", "stack=8:-1"] {
+            assert!(parse_ulimit(limit).is_some(), "{limit}");
+        }
+        for limit in ["nofile=3:2", "nofile=-1:2", "nofile=-2:-1", "files=1:2"] {
+            assert_eq!(parse_ulimit(limit), None, "{limit}");
+        }
+    }
+}

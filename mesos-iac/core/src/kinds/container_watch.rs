@@ -1,0 +1,139 @@
+//! Watches a started container until it is clear whether the container works.
+
+use super::container_engine::{Engine, items, text};
+use crate::model::{Error, ReadSystem, Result};
+use crate::words::HumanDuration;
+use serde_json::Value;
+use std::time::{Duration, Instant};
+
+/// Time for which a container must keep running before its start counts as successful.
+const WATCH_TIME: Duration = Duration::from_millis(500);
+
+/// Time between two questions to the engine.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The state that a started container must reach.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Goal {
+    KeepRunning,
+    /// Pass its health check within the time limit.
+    BecomeHealthy(HumanDuration),
+    /// Exit with status 0 within the time limit.
+    Finish(HumanDuration),
+}
+
+/// The result of a wait. If the container has missed its goal, the error describes the problem.
+pub(super) type Verdict = std::result::Result<(), String>;
+
+pub(super) fn is_running(container: &Value) -> bool {
+    container["State"]["Status"] == "running"
+}
+
+pub(super) fn is_paused(container: &Value) -> bool {
+    container["State"]["Paused"] == true
+}
+
+pub(super) fn has_finished(container: &Value) -> bool {
+    container["State"]["Status"] == "exited" && container["State"]["ExitCode"] == 0
+}
+
+/// Returns `starting`, `healthy` or `unhealthy`, or `None` if the container has no health check.
+pub(super) fn health(container: &Value) -> Option<&str> {
+    Some(text(&container["State"]["Health"]["Status"])).filter(|status| !status.is_empty())
+}
+
+/// Returns the exit status and the last line of output of the most recent health check.
+fn describe_last_check(container: &Value) -> String {
+    let Some(check) = items(&container["State"]["Health"]["Log"]).last() else {
+        return "no health check has finished yet".to_owned();
+    };
+    let status = format!("the last health check ended with status {}", check["ExitCode"]);
+    match text(&check["Output"]).trim_end().lines().last() {
+        Some(line) => format!("{status} and printed {line:?}"),
+        None => status,
+    }
+}
+
+impl Goal {
+    /// Waits for the verdict on a container that has been started.
+    pub(super) fn watch(self, system: &dyn ReadSystem, engine: &Engine, name: &str) -> Result<Verdict> {
+        let inspect = || Ok::<_, Error>(engine.inspect(system, name)?.unwrap_or_default());
+        let (first, started) = (inspect()?, Instant::now());
+        loop {
+            let (elapsed, current) = (started.elapsed(), inspect()?);
+            if let Some(verdict) = self.judge(&first, &current, elapsed) {
+                return Ok(verdict.map_err(|problem| system.redacted(problem)));
+            }
+            std::thread::sleep(match self {
+                Self::KeepRunning => WATCH_TIME,
+                _ => POLL_INTERVAL,
+            });
+        }
+    }
+
+    /// Returns `None` if it is too early for a verdict. `first` is the state of the container when the wait began.
+    fn judge(self, first: &Value, current: &Value, elapsed: Duration) -> Option<Verdict> {
+        let status = &current["State"]["ExitCode"];
+        let keeps_running = is_running(current) && current["State"]["StartedAt"] == first["State"]["StartedAt"];
+        let problem = match self {
+            _ if current.is_null() => "was removed by another program".to_owned(),
+            Self::Finish(_) if has_finished(current) => return Some(Ok(())),
+            Self::Finish(_) if matches!(text(&current["State"]["Status"]), "exited" | "dead") => {
+                format!("exited with status {status}: expected status 0")
+            }
+            Self::Finish(limit) if elapsed < limit.0 => return None,
+            Self::Finish(limit) => format!("still runs after {limit}: expected it to exit; the next run waits again"),
+            _ if !keeps_running => {
+                format!("exited with status {status} right after its start: expected it to keep running")
+            }
+            Self::KeepRunning => return (elapsed >= WATCH_TIME).then_some(Ok(())),
+            Self::BecomeHealthy(limit) => match health(current) {
+                None => "has no health check to wait for: add `.health_check(…)`".to_owned(),
+                Some("healthy") => return Some(Ok(())),
+                Some("unhealthy") => format!("is unhealthy: {}", describe_last_check(current)),
+                Some(_) if elapsed < limit.0 => return None,
+                Some(_) => format!("is not healthy after {limit}: {}", describe_last_check(current)),
+            },
+        };
+        Some(Err(problem))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    const LIMIT: HumanDuration = HumanDuration(Duration::from_secs(5));
+
+    fn judge(goal: Goal, state: Value, seconds: u64) -> Option<Verdict> {
+        let container = json!({ "State": state });
+        goal.judge(&container, &container, Duration::from_secs(seconds))
+    }
+
+    #[test]
+    fn waits_end_at_their_time_limit() {
+        let starting = json!({ "Status": "running", "Health": { "Status": "starting" } });
+        for (goal, problem) in [
+            (Goal::Finish(LIMIT), "still runs after 5s"),
+            (Goal::BecomeHealthy(LIMIT), "not healthy after 5s: no health check has"),
+        ] {
+            assert_eq!(judge(goal, starting.clone(), 4), None);
+            let error = judge(goal, starting.clone(), 5).unwrap().unwrap_err();
+            assert!(error.contains(problem), "{error}");
+        }
+    }
+
+    #[test]
+    fn restarted_container_does_not_count_as_healthy() {
+        let started_at = |time| json!({ "State": { "Status": "running", "StartedAt": time, "ExitCode": 0 } });
+        let verdict = Goal::BecomeHealthy(LIMIT).judge(&started_at("1"), &started_at("2"), Duration::ZERO);
+        assert!(verdict.unwrap().unwrap_err().contains("expected it to keep running"));
+    }
+
+    #[test]
+    fn missing_health_check_is_reported_at_once() {
+        let verdict = judge(Goal::BecomeHealthy(LIMIT), json!({ "Status": "running" }), 0);
+        assert!(verdict.unwrap().unwrap_err().contains("add `.health_check(…)`"));
+    }
+}
