@@ -8,7 +8,8 @@ Needs PyYAML. Downloads the projects from PyPI into target/ansible-coverage, but
 Only tasks that work on a host are counted. This excludes tasks that only control the play or run on the controller. A
 task is covered if a kind does the job of its module. A role is covered if all its counted tasks are covered. Options,
 loops and conditions are not compared, so both shares are upper bounds. Modules that a project ships itself count as not
-covered, unless a kind does their job.
+covered, unless a kind does their job. The wrappers of Docker and Podman in Kolla and Kayobe are such modules. A task that
+calls one is covered only if `container` has a method for each of its options.
 
 The columns on the right leave out the tasks of all modules and action plugins that the project itself ships, covered or
 not. Roles with no other work are left out too.
@@ -126,6 +127,50 @@ READERS = {
     ("fetch", "running.md"): "fetch",
 }
 
+CONTAINER_WRAPPERS = ("kolla_container", "kayobe_container")
+
+# The actions of these wrappers that `container` performs.
+CONTAINER_ACTIONS = """recreate_or_restart_container remove_container restart_container start_container stop_container
+    stop_and_remove_container""".split()
+
+# Maps each option of these wrappers to the methods of `container` that replace it.
+CONTAINER_OPTIONS = {
+    "action": "stopped absent",
+    "cap_add": "cap_add",
+    "capabilities": "cap_add",
+    "cgroupns_mode": "cgroupns_mode",
+    "command": "command",
+    "common_options": "podman variable restart_policy stop_timeout",
+    "container_engine": "podman",
+    "detach": "one_shot",
+    "dimensions": "cpus memory ulimit host_config",
+    "env": "variable",
+    "environment": "variable",
+    "healthcheck": "health_check health_interval health_retries health_start_period health_timeout",
+    "image": "image",
+    "init": "init",
+    "ipc_mode": "ipc_mode",
+    "labels": "label",
+    "name": "",
+    "network_mode": "network",
+    "pid_mode": "pid_mode",
+    "ports": "publish",
+    "privileged": "privileged",
+    "read_only": "read_only",
+    "restart_policy": "restart_policy",
+    "security_opt": "security_opt",
+    "shm_size": "shm_size",
+    "state": "stopped absent",
+    "sysctls": "sysctl",
+    "tmpfs": "tmpfs",
+    "ulimits": "ulimit",
+    "user": "user",
+    "volumes": "volume",
+    "volumes_from": "volumes_from",
+}
+
+Task = collections.namedtuple("Task", "module options")
+
 
 class Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
     """Ignores the tags of Ansible, such as `!unsafe`."""
@@ -147,27 +192,27 @@ def short(module):
     return module.split(".")[-1]
 
 
-def host_modules(tasks):
-    """Yields the module of each task that works on a host."""
+def host_tasks(tasks):
+    """Yields each task that works on a host."""
     for task in tasks if isinstance(tasks, list) else []:
         if not isinstance(task, dict) or task.get("delegate_to") in ("localhost", "127.0.0.1"):
             continue
         if "block" in task:
             for part in ("block", "rescue", "always"):
-                yield from host_modules(task.get(part))
+                yield from host_tasks(task.get(part))
             continue
         names = [key for key in task if key not in KEYWORDS and not key.startswith("with_")]
-        yield from (name for name in names[:1] if short(name) not in CONTROL)
+        yield from (Task(name, task[name]) for name in names[:1] if short(name) not in CONTROL)
 
 
 def roles(archive, prefix):
-    """Returns the modules that each role calls. Omits roles that do no work on hosts."""
+    """Returns the tasks of each role. Omits roles that do no work on hosts."""
     found = collections.defaultdict(list)
     for name in archive.namelist():
         match = re.fullmatch(r"(.*/roles/.+?)/(?:tasks|handlers)/.*\.ya?ml", name)
         if match and name.startswith(prefix) and not re.search("/(molecule|tests?)/", name):
-            found[match[1]] += host_modules(yaml.load(archive.read(name), Loader))
-    return [modules for modules in found.values() if modules]
+            found[match[1]] += host_tasks(yaml.load(archive.read(name), Loader))
+    return [tasks for tasks in found.values() if tasks]
 
 
 def own_modules(archive, prefix):
@@ -182,14 +227,23 @@ def is_own(module, own):
     return short(module) in own and not module.startswith("ansible.builtin.")
 
 
-def shares(modules_by_role, covered):
-    tasks = [short(module) in covered for modules in modules_by_role for module in modules]
-    whole = [covered.issuperset(map(short, modules)) for modules in modules_by_role if modules]
-    return f"{len(tasks):5} tasks {sum(tasks) / len(tasks):6.1%}  {len(whole):4} roles {sum(whole) / len(whole):6.1%}"
+def container_can_replace(task, methods):
+    """Returns whether a task calls a container wrapper, and uses only options that the given methods replace."""
+    if short(task.module) not in CONTAINER_WRAPPERS or not isinstance(task.options, dict):
+        return False
+    if "action" in task.options and task.options["action"] not in CONTAINER_ACTIONS:
+        return False
+    return all(name in CONTAINER_OPTIONS and methods.issuperset(CONTAINER_OPTIONS[name].split()) for name in task.options)
 
 
-def print_missing(title, modules_by_role, covered):
-    missing = collections.Counter(short(module) for modules in modules_by_role for module in modules if short(module) not in covered)
+def shares(tasks_by_role, is_covered):
+    each = [is_covered(task) for tasks in tasks_by_role for task in tasks]
+    whole = [all(map(is_covered, tasks)) for tasks in tasks_by_role if tasks]
+    return f"{len(each):5} tasks {sum(each) / len(each):6.1%}  {len(whole):4} roles {sum(whole) / len(whole):6.1%}"
+
+
+def print_missing(title, tasks_by_role, is_covered):
+    missing = collections.Counter(short(task.module) for tasks in tasks_by_role for task in tasks if not is_covered(task))
     print(f"{title}:", ", ".join(f"{name} {count}" for name, count in missing.most_common(15)))
 
 
@@ -203,19 +257,29 @@ def main():
         description = page.with_name(file)
         if description.exists() and re.search(rf"`{name}\b", description.read_text()):
             covered.update(modules.split())
+    section = "".join(re.findall(r"^## container$(.*?)^## ", page.read_text(), re.M | re.S))
+    methods = set(re.findall(r"^\| `\.(\w+)\(", section, re.M))
+
+    def has_kind(task):
+        return short(task.module) in covered
+
+    def is_covered(task):
+        return has_kind(task) or container_can_replace(task, methods)
+
     everything, everything_general = [], []
     print(f"{'':20} {'all tasks':37} | without the project's own modules")
     for package, projects in PACKAGES.items():
         archive = wheel(package)
         for project, prefix in projects.items():
             found, own = roles(archive, prefix), own_modules(archive, prefix)
-            general = [[module for module in modules if not is_own(module, own)] for modules in found]
-            print(f"{project:20} {shares(found, covered)} | {shares(general, covered)}")
+            general = [[task for task in tasks if not is_own(task.module, own)] for tasks in found]
+            print(f"{project:20} {shares(found, is_covered)} | {shares(general, is_covered)}")
             everything += found
             everything_general += general
-    print(f"{'all':20} {shares(everything, covered)} | {shares(everything_general, covered)}")
-    print_missing("most frequent modules without a kind", everything, covered)
-    print_missing("the same without own modules", everything_general, covered)
+    print(f"{'all':20} {shares(everything, is_covered)} | {shares(everything_general, is_covered)}")
+    print(f"{'wrappers uncovered':20} {shares(everything, has_kind)}")
+    print_missing("most frequent modules without a kind", everything, is_covered)
+    print_missing("the same without own modules", everything_general, is_covered)
 
 
 main()
