@@ -440,6 +440,23 @@ fn pruning_keeps_paths_with_only_if_missing() {
 }
 
 #[test]
+fn stopped_run_manages_only_files_it_wrote() {
+    let (system, mut store, options) = (FakeSystem::new(), Store::in_memory(), ConvergeOptions::default());
+    let files = catalog(|cx| {
+        for number in 0..300 {
+            cx.add(file(format!("/etc/file-{number}")).content("x"));
+        }
+    });
+    let summary = converge(&files, &system, &mut store, &options, &mut |event| {
+        if matches!(event, Event::ResourceFinished { .. }) {
+            options.control.stop();
+        }
+    });
+    assert!((1..300).contains(&summary.changed), "{summary:?}");
+    assert_eq!(store.ledger().orphans(&catalog(|_| {})).len(), summary.changed);
+}
+
+#[test]
 fn exclusive_copy_keeps_paths_of_other_resources() {
     let system = host_with(&[
         ("/srv/a/x", ""),

@@ -134,8 +134,9 @@ fn package_file_life_cycle(host: &Host<'_>) {
     let drift = "dpkg -i /srv/own/library_1.deb && apt-mark auto library";
     assert_drift_is_repaired(host, "autoremove", "package-autoremove", drift);
     host.sh(&is_applied);
-    // The removal is a one-time step and not a managed state, so pruning does not undo it.
-    host.program("empty").run(&["apply", "--prune"], 0);
+    host.program("empty")
+        .run(&["apply", "--prune"], 0)
+        .assert_output_contains("removed packages are not installed again");
     host.sh(&is_applied);
 }
 
@@ -171,10 +172,10 @@ fn upgrade_life_cycle(host: &Host<'_>) {
     host.apply("full-upgrade");
     let is_upgraded = has_packages_script("ii app 5,rc extra 1,ii library 1,hi web 1");
     host.sh(&is_upgraded);
-    // The upgrade is a one-time step and not a managed state, so pruning does not undo it.
     host.program("empty")
         .run(&["apply", "--prune"], 0)
-        .assert_output_contains("package-lists[all]  no longer managed: it existed before");
+        .assert_output_contains("the earlier package lists no longer exist")
+        .assert_output_contains("upgrades are not undone");
     host.sh(&format!("{is_upgraded} && apt-cache show rival"));
 }
 

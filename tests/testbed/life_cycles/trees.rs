@@ -115,7 +115,7 @@ const TESTS: &[Test] = &[
             case: "once",
             is_applied: "grep -q first /srv/once",
             drift: "rm /srv/once",
-            pruning: Pruning::Keeps("cannot be removed"),
+            pruning: Pruning::Keeps("others may have changed it"),
         }
         .verify(host);
     }),

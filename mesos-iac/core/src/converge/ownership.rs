@@ -1,7 +1,7 @@
 //! Determines whether a resource was created by a run or existed before.
 
 use super::executor::{Change, Run, check};
-use crate::kinds::{CopiedPath, File, HttpRequest, Package};
+use crate::kinds::{CopiedPath, File, HttpRequest, Package, is_maintenance};
 use crate::model::{
     Check, Diff, Entry, Error, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result, SystemError,
 };
@@ -63,12 +63,20 @@ impl<'c> Run<'c, '_> {
         }]);
     }
 
-    /// Stops managing a resource that has never converged, if its failed change left nothing on the host. Otherwise the
-    /// resource could become an orphan, and pruning could remove an object that another program has created since.
+    /// Calls [`Self::forget_unmade_change`] if the change has failed.
     pub(super) fn forget_if_untouched(&mut self, change: &Change<'c>, result: &Result<()>) {
         // `Unknowable` only means that the system cannot determine the result, so do not count it as a failure.
         let has_failed = !matches!(result, Ok(()) | Err(Error::System(SystemError::Unknowable { .. })));
-        if has_failed && matches!(self.is_untouched(change), Ok(true)) {
+        if has_failed {
+            self.forget_unmade_change(change);
+        }
+    }
+
+    /// Stops managing a resource that has never converged, unless an attempt to change it has left something on the host.
+    /// Otherwise the resource could become an orphan, and pruning could remove an object that another program has
+    /// created since.
+    pub(super) fn forget_unmade_change(&mut self, change: &Change<'c>) {
+        if matches!(self.is_untouched(change), Ok(true)) {
             let id = change.entry.id.clone();
             self.record(vec![LedgerRecord::Forgotten { id }]);
         }
@@ -120,7 +128,9 @@ pub(super) fn ownership(entry: &Entry, creates: bool) -> Ownership {
     let behavior = entry.resource.behavior();
     // An HTTP request writes nothing on the host. Track the request anyway if it has an undo request, which pruning must send.
     let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
-    if behavior.effects().writes.is_empty() && !has_undo {
+    if is_maintenance(&entry.id) {
+        Ownership::Created
+    } else if behavior.effects().writes.is_empty() && !has_undo {
         Ownership::Transient
     } else if creates {
         Ownership::Created

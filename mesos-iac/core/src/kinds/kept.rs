@@ -1,6 +1,9 @@
-//! Explains why pruning keeps some resources. Kinds that hold data have no inverse, so pruning cannot remove them.
+//! Explains why pruning keeps some resources. They hold data, or their changes cannot be undone.
 
-use super::{ArchiveFiles, ContainerVolume, Debconf, Filesystem, GitCheckout, Locale, LogicalVolume, VolumeGroup};
+use super::{
+    ArchiveFiles, ContainerVolume, CopiedPath, Debconf, File, Filesystem, GitCheckout, Locale, LogicalVolume,
+    PackageAutoremove, PackageLists, PackageUpgrade, VolumeGroup,
+};
 use crate::model::Kind as _;
 use crate::words::ResourceId;
 
@@ -10,13 +13,23 @@ pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
         ArchiveFiles::KIND => "its files share their directory with others; remove them with `file(…).absent()`",
         ContainerVolume::KIND => "it may hold data; to delete the volume, declare it with `.absent()`",
         Debconf::KIND => "the earlier answers are not known; purging the package removes its answers",
+        File::KIND | CopiedPath::KIND => "it was declared with `.only_if_missing()`, so others may have changed it",
         Filesystem::KIND => "it may hold data; to erase the file system, run `wipefs`",
         GitCheckout::KIND => {
             "a checkout may contain local changes and data; remove it with `directory(…).absent().recursive()`"
         }
         Locale::KIND => "logins may need it; to remove it, declare it with `.absent()`",
         LogicalVolume::KIND => "it may hold data; to delete the volume, run `lvremove`",
+        PackageAutoremove::KIND => "removed packages are not installed again; declare those that you need",
+        PackageLists::KIND => "the earlier package lists no longer exist",
+        PackageUpgrade::KIND => "upgrades are not undone; to downgrade a package, declare its `.version(…)`",
         VolumeGroup::KIND => "it may hold data; to delete the group, run `vgremove`",
         _ => "resources of this kind cannot be removed",
     }
+}
+
+/// Returns whether a resource maintains all packages of a host. Such a resource owns no object, but pruning must still
+/// explain why it is not undone.
+pub(crate) fn is_maintenance(id: &ResourceId) -> bool {
+    [PackageAutoremove::KIND, PackageLists::KIND, PackageUpgrade::KIND].contains(&id.kind.as_str())
 }
