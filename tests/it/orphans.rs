@@ -432,6 +432,33 @@ fn prune_keeps_a_file_with_managed_ssh_keys() {
         |cx| _ = cx.add(authorized_keys("anna", [KEY])),
     );
     assert_eq!(system.text(KEYS), Some(format!("{KEY}\n")));
+
+    let system = system.with_file(&path("/srv/source/anna"), format!("{KEY}\n"));
+    assert_taken_over(
+        &system,
+        |cx| _ = cx.add(copy("/srv/keys").from("/srv/source")),
+        |cx| _ = cx.add(authorized_key("anna", KEY).path("/srv/keys/anna")),
+    );
+    assert_eq!(system.text("/srv/keys/anna"), Some(format!("{KEY}\n")));
+}
+
+#[test]
+fn prune_keeps_a_link_above_managed_ssh_keys() {
+    const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
+    let root = tempfile::tempdir().unwrap();
+    let (place, uid) = (|name: &str| root.path().join(name), rustix::process::getuid().as_raw());
+    let gid = rustix::process::getgid().as_raw();
+    for directory in ["etc", "data"] {
+        std::fs::create_dir(place(directory)).unwrap();
+    }
+    std::fs::write(place("etc/passwd"), format!("anna:x:{uid}:{gid}::/anna:/bin/sh\n")).unwrap();
+    std::fs::write(place("etc/group"), format!("anna:x:{gid}:\n")).unwrap();
+    assert_taken_over(
+        &LocalSystem::with_root(root.path()).unwrap(),
+        |cx| _ = cx.add(symlink("/anna", "/data")),
+        |cx| _ = cx.add(authorized_key("anna", KEY)),
+    );
+    assert!(place("anna").is_symlink());
 }
 
 #[test]
@@ -441,8 +468,18 @@ fn key_survives_a_move_to_another_kind() {
     let as_key: fn(&mut Cx<'_>) = |cx| _ = cx.add(authorized_key("anna", KEY));
     let as_line: fn(&mut Cx<'_>) = |cx| _ = cx.add(line(KEYS).content(KEY));
     let as_file: fn(&mut Cx<'_>) = |cx| _ = cx.add(file(KEYS).content(format!("{KEY}\n")));
-    for (before, after) in [(as_line, as_key), (as_key, as_line), (as_key, as_file)] {
+    let as_default: fn(&mut Cx<'_>) = |cx| _ = cx.add(file(KEYS).content(format!("{KEY}\n")).only_if_missing());
+    let as_tree: fn(&mut Cx<'_>) = |cx| _ = cx.add(copy("/srv/anna/.ssh").from("/srv/keys"));
+    for (before, after) in [
+        (as_line, as_key),
+        (as_line, as_tree),
+        (as_key, as_line),
+        (as_key, as_file),
+        (as_key, as_default),
+        (as_key, as_tree),
+    ] {
         let system = FakeSystem::new().with_file(&path(KEYS), "");
+        let system = system.with_file(&path("/srv/keys/authorized_keys"), format!("{KEY}\n"));
         let account = catalog_of(|cx| _ = cx.add(user("anna").home("/srv/anna")));
         run(&account, &system, &mut Store::in_memory(), false);
         let mut store = Store::in_memory();
@@ -476,6 +513,11 @@ fn prune_keeps_what_is_managed_through_a_link() {
         &linked(),
         |cx| _ = cx.add(line("/srv/real/old").content("a")),
         |cx| _ = cx.add(line("/srv/to-old").content("a")),
+    );
+    assert_taken_over(
+        &linked(),
+        |cx| _ = cx.add(line("/srv/to-old").content("a")),
+        |cx| _ = cx.add(file("/srv/real/old").content("a\n")),
     );
 }
 

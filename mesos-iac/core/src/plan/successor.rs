@@ -1,8 +1,8 @@
 //! Finds declared resources that still need the files or objects of an orphan (a managed resource that was removed from
 //! the definition).
 
-use crate::kinds::{AuthorizedKeys, CopiedPath, Edit, SynchronizedDirectory};
-use crate::model::{Catalog, Effect, Entry, Orphan, ReadSystem, Resource};
+use crate::kinds::{AuthorizedKeys, CopiedPath, Edit, File, SynchronizedDirectory};
+use crate::model::{Catalog, Effect, Entry, Orphan, PathKind, ReadSystem, Resource};
 use crate::words::{AbsPath, ResourceId};
 use std::any::Any;
 
@@ -23,7 +23,9 @@ pub(crate) fn find_successor<'c>(
     let removed = inverse.behavior().effects().writes;
     let is_successor = |entry: &&Entry| {
         removed.iter().any(|effect| match effect {
-            Effect::Object(..) => entry.resource.behavior().effects().provides.contains(effect),
+            Effect::Object(..) => {
+                entry.resource.behavior().effects().provides.contains(effect) || declares_key(entry, &*inverse, system)
+            }
             Effect::Path(path) => {
                 takes_over(entry, path, system)
                     || is_tree && writes_within(entry, path, system)
@@ -46,8 +48,24 @@ fn takes_over(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -> boo
         _ => false,
     };
     // The effects of SSH keys do not name the key file, because its path depends on the user's home directory.
-    let has_keys_there = key_file(&*entry.resource, system).is_some_and(|file| leads_to(&file, orphaned, system));
+    let has_keys_there = key_file(&*entry.resource, system)
+        .is_some_and(|file| leads_to(&file, orphaned, system) || file.is_within(orphaned) && is_link(orphaned, system));
     !effects.removes && (has_keys_there || effects.writes.iter().any(is_same))
+}
+
+fn is_link(path: &AbsPath, system: &dyn ReadSystem) -> bool {
+    matches!(system.entry(path), Ok(Some(entry)) if matches!(entry.kind, PathKind::Symlink(_)))
+}
+
+/// Returns whether `removal` would remove an SSH key from a file whose declared content has that key. If the file has
+/// `.only_if_missing()`, no run would restore the key.
+fn declares_key(entry: &Entry, removal: &dyn Resource, system: &dyn ReadSystem) -> bool {
+    let any: &dyn Any = removal;
+    let (Some(keys), Some(file)) = (any.downcast_ref::<AuthorizedKeys>(), entry.as_kind::<File>()) else {
+        return false;
+    };
+    key_file(removal, system).is_some_and(|path| leads_to(&path, file.path(), system))
+        && file.text().is_some_and(|text| keys.are_all_in(&text))
 }
 
 /// Returns the file in which a resource manages SSH keys, or `None` for a resource of another kind.
@@ -71,9 +89,19 @@ pub(crate) fn share_key_file(one: &dyn Resource, other: &dyn Resource, system: &
 
 /// Returns whether a resource sets the whole content of a file, or removes the file.
 fn manages_content(entry: &Entry, file: &AbsPath, system: &dyn ReadSystem) -> bool {
-    let writes = entry.resource.behavior().effects().writes;
-    let is_file = |effect: &Effect| matches!(effect, Effect::Path(path) if is_same_entry(path, file, system));
-    writes.iter().any(is_file) && Edit::is_excluded_by(&*entry.resource)
+    let effects = entry.resource.behavior().effects();
+    let is_file = |effect: &Effect| match effect {
+        // A resource writes through a link, but removes only the link itself.
+        Effect::Path(path) => leads_to(file, path, system) || !effects.removes && leads_to(path, file, system),
+        _ => false,
+    };
+    let is_in_tree = || {
+        tree_contains(entry, file, system)
+            || system
+                .resolve(file)
+                .is_ok_and(|real| tree_contains(entry, &real, system))
+    };
+    (effects.writes.iter().any(is_file) || is_in_tree()) && Edit::is_excluded_by(&*entry.resource)
 }
 
 /// Returns whether two paths name the same directory entry, such as `/lib/a` and `/usr/lib/a` if `/lib` is a link.
@@ -94,6 +122,7 @@ fn leads_to(path: &AbsPath, target: &AbsPath, system: &dyn ReadSystem) -> bool {
 /// Returns whether `path` is `top` or lies below it, either as written or after resolving links.
 fn is_within(path: &AbsPath, top: &AbsPath, system: &dyn ReadSystem) -> bool {
     path.is_within(top)
+        || path_through(top, path, system).is_some()
         || matches!((system.resolve(path), system.resolve(top)), (Ok(path), Ok(top)) if path.is_within(&top))
 }
 
@@ -103,7 +132,8 @@ fn writes_within(entry: &Entry, top: &AbsPath, system: &dyn ReadSystem) -> bool 
         Effect::Path(path) | Effect::FilePart(path, _) => is_within(path, top, system),
         _ => false,
     };
-    !effects.removes && effects.writes.iter().any(is_in_tree)
+    let has_keys_there = key_file(&*entry.resource, system).is_some_and(|file| is_within(&file, top, system));
+    !effects.removes && (has_keys_there || effects.writes.iter().any(is_in_tree))
 }
 
 fn tree_contains(entry: &Entry, path: &AbsPath, system: &dyn ReadSystem) -> bool {
