@@ -569,6 +569,12 @@ fn ini_setting_never_splits_a_multiline_value() {
         "a =\n  x>=1\n",
         "a=1\n# note\n  more\n",
         "deps =\n  x\n  a=1\n",
+        "deps =\n  x\n\n  a=1\n",
+        "deps =\n  a=2\na=5\n",
+        "run=x \\\n  a=2\na=5\n",
+        "a =\n\n  x\n",
+        "a =\n  [1, 2]\n",
+        "a=X=1,\n  Y=2\n",
     ] {
         for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
             let mut machine = Machine::new(text);
@@ -584,6 +590,24 @@ fn ini_setting_never_splits_a_multiline_value() {
     }
     let edited = content_after_edits("run=x \\\n  more\n# c \\\n", catalog![setting().value("2")]);
     assert_eq!(edited, "run=x \\\n  more\na = 2\n# c \\\n");
+}
+
+#[test]
+fn ini_key_is_set_after_a_multiline_value() {
+    for value in [
+        "deps =\n  x\n  # a=1\n  y\n",
+        "deps =\n  x\n# a=1\n  y=1\n",
+        "run = x\n; a=1\n\n  y\n",
+        "matrix =\n  [1, 2]\n",
+    ] {
+        for rest in ["", "a = 1\n"] {
+            let edited = content_after_edits(
+                &format!("{value}{rest}[b]\n"),
+                catalog![ini_setting(PATH, "", "a").value("2")],
+            );
+            assert_eq!(edited, format!("{value}a = 2\n[b]\n"));
+        }
+    }
 }
 
 #[test]

@@ -26,9 +26,9 @@ pub struct IniSettingBuilder {
 ///
 /// The section `""` is the part before the first header. An existing key keeps its indentation and spacing, and its
 /// duplicates in the section are removed. A new key is inserted after its commented-out default, or else after the last
-/// setting of the section. A missing section is added. Names are case-sensitive, and a value is the whole rest of one
-/// line. It is an error to change or remove a setting that continues on the next line, after a backslash or by deeper
-/// indentation.
+/// setting of the section, but never directly before indented lines. A missing section is added. Names are
+/// case-sensitive, and a value is the whole rest of one line. It is an error to change or remove any line of a setting
+/// that has several lines, joined by backslashes or by deeper indentation.
 pub fn ini_setting(path: impl Into<String>, section: &str, key: &str) -> IniSettingBuilder {
     IniSettingBuilder {
         options: EditOptions::new(path.into()),
@@ -134,7 +134,7 @@ impl Setting {
         let (mut indices, mut after_default, mut end) = (Vec::new(), None, is_inside.then_some(0));
         for (index, line) in lines.iter().map(<[u8]>::trim_ascii_start).enumerate() {
             match line {
-                [b'[', header @ ..] => {
+                [b'[', header @ ..] if list_start(lines, index).is_none() => {
                     let name = header.split(|byte| *byte == b']').next().unwrap_or_default();
                     is_inside = !self.section.is_empty() && name.trim_ascii() == self.section.as_bytes();
                     end = is_inside.then_some(index + 1).or(end);
@@ -172,9 +172,12 @@ impl Setting {
         let Some((&first, repetitions)) = indices.split_first() else {
             let place = place.unwrap_or_else(|| self.add_section(lines));
             reject_backslash_before(lines, place)?;
+            let place = skip_indented_lines(lines, place);
+            reject_backslash_before(lines, place)?;
             lines.insert(place, &assignment(self.key.as_bytes()));
             return Ok(());
         };
+        reject_inner_line(lines, first)?;
         let line = lines.get(first);
         let rest = self.strip_key(line.trim_ascii_start()).unwrap_or_default();
         let current = rest.trim_ascii_start().strip_prefix(b"=").map(<[u8]>::trim_ascii_start);
@@ -212,41 +215,65 @@ fn is_comment(line: &[u8]) -> bool {
     matches!(line.trim_ascii_start(), [b'#' | b';', ..])
 }
 
-fn has_empty_value(line: &[u8]) -> bool {
-    let mut parts = line.splitn(2, |byte| *byte == b'=');
-    parts.nth(1).is_some_and(|value| value.trim_ascii().is_empty())
+/// Returns whether a line is neither blank nor a comment.
+fn has_content(line: &[u8]) -> bool {
+    !is_comment(line) && !line.trim_ascii().is_empty()
+}
+
+fn indentation(line: &[u8]) -> usize {
+    line.len() - line.trim_ascii_start().len()
+}
+
+/// Returns whether a setting has an empty value or ends with a comma. Indented lines after it are then list items, even
+/// if they look like settings or headers.
+fn opens_list(line: &[u8]) -> bool {
+    let value = line.splitn(2, |byte| *byte == b'=').nth(1);
+    value.is_some_and(|value| matches!(value.trim_ascii(), [] | [.., b',']))
+}
+
+/// Returns the index of the setting whose list contains the line at `index`, or `None` if the line is not a list item.
+fn list_start(lines: &Lines<'_>, index: usize) -> Option<usize> {
+    let depth = Some(indentation(lines.get(index))).filter(|depth| *depth > 0)?;
+    let is_outer = |line: &[u8]| has_content(line) && indentation(line) < depth;
+    let outer = (0..index).rfind(|previous| is_outer(lines.get(*previous)))?;
+    opens_list(lines.get(outer)).then_some(outer)
+}
+
+fn is_header(lines: &Lines<'_>, index: usize) -> bool {
+    lines.get(index).trim_ascii_start().starts_with(b"[") && list_start(lines, index).is_none()
+}
+
+/// Returns the index after the indented lines that follow `start`. These lines would continue a key inserted at `start`.
+fn skip_indented_lines(lines: &Lines<'_>, start: usize) -> usize {
+    let following = (start..lines.len()).filter(|index| has_content(lines.get(*index)));
+    let indented = following.take_while(|index| indentation(lines.get(*index)) > 0 && !is_header(lines, *index));
+    indented.last().map_or(start, |last| last + 1)
 }
 
 fn ends_with_backslash(line: &[u8]) -> bool {
     line.trim_ascii_end().ends_with(b"\\")
 }
 
+/// Fails if the line at `index` continues another setting.
+fn reject_inner_line(lines: &Lines<'_>, index: usize) -> Result<()> {
+    reject_backslash_before(lines, index)?;
+    list_start(lines, index).map_or(Ok(()), |start| Err(continuation_error(start)))
+}
+
 /// Fails if a setting at one of the indices continues on the next line, or is itself the continuation of another
 /// setting. Changing or removing only one line of a value would damage that value.
 fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
-    let indentation = |line: &[u8]| line.len() - line.trim_ascii_start().len();
     for &index in indices {
-        reject_backslash_before(lines, index)?;
+        reject_inner_line(lines, index)?;
         let line = lines.get(index);
-        let is_outer = |previous: &usize| {
-            let previous = lines.get(*previous);
-            !is_comment(previous) && (previous.trim_ascii().is_empty() || indentation(previous) < indentation(line))
-        };
-        let list_start = (0..index)
-            .rfind(is_outer)
-            .filter(|outer| has_empty_value(lines.get(*outer)));
-        if let Some(start) = list_start {
-            return Err(continuation_error(start));
-        }
-        // If the next line is indented and contains `=`, it is usually another setting. But if this setting's value is
-        // empty, that line is a list item and continues this setting.
-        let next = lines.iter().skip(index + 1).find(|next| !is_comment(next));
-        let is_next_line_continuation = next.is_some_and(|next| {
-            indentation(next) > indentation(line)
-                && (has_empty_value(line) || !next.contains(&b'='))
-                && !matches!(next.trim_ascii_start(), [] | [b'[', ..])
+        // An indented line with `=` is another setting, unless this setting opens a list.
+        let next = (index + 1..lines.len()).find(|next| has_content(lines.get(*next)));
+        let is_continued = next.is_some_and(|next| {
+            indentation(lines.get(next)) > indentation(line)
+                && (opens_list(line) || !lines.get(next).contains(&b'='))
+                && !is_header(lines, next)
         });
-        if ends_with_backslash(line) || is_next_line_continuation {
+        if ends_with_backslash(line) || is_continued {
             return Err(continuation_error(index));
         }
     }
