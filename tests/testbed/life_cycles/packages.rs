@@ -136,7 +136,7 @@ fn package_file_life_cycle(host: &Host<'_>) {
     host.sh(&is_applied);
     host.program("empty")
         .run(&["apply", "--prune"], 0)
-        .assert_output_contains("removed packages are not installed again");
+        .assert_output_contains("removed packages are not reinstalled");
     host.sh(&is_applied);
 }
 

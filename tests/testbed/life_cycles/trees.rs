@@ -115,7 +115,7 @@ const TESTS: &[Test] = &[
             case: "once",
             is_applied: "grep -q first /srv/once",
             drift: "rm /srv/once",
-            pruning: Pruning::Keeps("others may have changed it"),
+            pruning: Pruning::Keeps("may have been edited since"),
         }
         .verify(host);
     }),

@@ -1,8 +1,8 @@
 //! Explains why pruning keeps some resources. They hold data, or their changes cannot be undone.
 
 use super::{
-    ArchiveFiles, ContainerVolume, CopiedPath, Debconf, File, Filesystem, GitCheckout, Locale, LogicalVolume,
-    PackageAutoremove, PackageLists, PackageUpgrade, VolumeGroup,
+    ArchiveFiles, AuthorizedKeys, ContainerVolume, CopiedPath, Debconf, File, Filesystem, GitCheckout, Locale,
+    LogicalVolume, PackageAutoremove, PackageLists, PackageUpgrade, VolumeGroup,
 };
 use crate::model::Kind as _;
 use crate::words::ResourceId;
@@ -11,16 +11,17 @@ use crate::words::ResourceId;
 pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
     match id.kind.as_str() {
         ArchiveFiles::KIND => "its files share their directory with others; remove them with `file(…).absent()`",
+        AuthorizedKeys::KIND => "removing all keys could lock the user out",
         ContainerVolume::KIND => "it may hold data; to delete the volume, declare it with `.absent()`",
         Debconf::KIND => "the earlier answers are not known; purging the package removes its answers",
-        File::KIND | CopiedPath::KIND => "it was declared with `.only_if_missing()`, so others may have changed it",
+        File::KIND | CopiedPath::KIND => "it was declared with `.only_if_missing()` and may have been edited since",
         Filesystem::KIND => "it may hold data; to erase the file system, run `wipefs`",
         GitCheckout::KIND => {
             "a checkout may contain local changes and data; remove it with `directory(…).absent().recursive()`"
         }
         Locale::KIND => "logins may need it; to remove it, declare it with `.absent()`",
         LogicalVolume::KIND => "it may hold data; to delete the volume, run `lvremove`",
-        PackageAutoremove::KIND => "removed packages are not installed again; declare those that you need",
+        PackageAutoremove::KIND => "removed packages are not reinstalled; declare the packages that you need",
         PackageLists::KIND => "the earlier package lists no longer exist",
         PackageUpgrade::KIND => "upgrades are not undone; to downgrade a package, declare its `.version(…)`",
         VolumeGroup::KIND => "it may hold data; to delete the group, run `vgremove`",
