@@ -111,7 +111,7 @@ quietly() {
 # Measures the workload of each group. `mix` comes first, because each workload leaves its objects on the host.
 # `firewalld` comes last, because it replaces ufw.
 figure_kinds() {
-    local group files groups=(mix edits accounts trees machine packages postgres mysql code ufw containers http firewalld)
+    local group files groups=(mix local edits accounts trees machine packages languages git postgres mysql ufw containers http firewalld)
     if (($# > 0)); then groups=("$@"); fi
     if [[ -n ${BENCH_BUILD-} ]]; then
         PROGRAM=$BENCH_BUILD/testbed_kind_workload FLEET=$BENCH_BUILD/fleet

@@ -2,6 +2,7 @@
 //!
 //! - `files`: only `file` resources, which is the baseline;
 //! - `mix`: all of [`MIX`], as on a large host with applications and their databases;
+//! - `local`: 1,001 resources of [`LOCAL`], whose checks ask no server;
 //! - the name of a group: several copies of that group's resources. If the first run of a group is too slow, fewer
 //!   copies are used, and `file` resources make up the rest.
 //!
@@ -36,10 +37,22 @@ const MIX: &[Group] = &[
     ("packages", 4, PACKAGES),
     ("postgres", 2, POSTGRES),
     ("mysql", 4, MYSQL),
-    ("code", 5, CODE),
+    ("languages", 5, LANGUAGES),
+    ("git", 5, GIT),
     ("ufw", 1, UFW),
     ("containers", 1, CONTAINERS),
     ("http", 5, HTTP),
+];
+
+/// The groups that make up the workload `local`, each with its number of copies.
+const LOCAL: &[Group] = &[
+    ("edits", 1, EDITS),
+    ("accounts", 1, ACCOUNTS),
+    ("trees", 2, TREES),
+    ("machine", 2, MACHINE),
+    ("packages", 2, PACKAGES),
+    ("languages", 1, LANGUAGES),
+    ("ufw", 1, UFW),
 ];
 
 /// The group of firewalld resources. It is not part of [`MIX`], because a host can have only one firewall.
@@ -102,9 +115,12 @@ const MYSQL: &[Series] = series! {
     10: |n| mysql_privileges(format!("user{n}"), "*").grant(["PROCESS"]);
 };
 
-const CODE: &[Series] = series! {
+const LANGUAGES: &[Series] = series! {
     80: |n| pip_package(format!("lib{n}")).version("1.0").virtualenv("/opt/bench");
     15: |n| npm_package(format!("lib{n}")).version("1.0.0");
+};
+
+const GIT: &[Series] = series! {
     5: |n| git_checkout(format!("/srv/bench/checkout-{n}"), "file:///srv/origin").branch("main");
 };
 
@@ -154,6 +170,7 @@ impl Declares for Selected {
         let groups: Vec<Group> = match MIX.iter().chain([&FIREWALLD]).find(|group| group.0 == self.name) {
             Some(group) => vec![*group],
             None if self.name == "mix" => MIX.iter().map(|&(name, _, series)| (name, 1, series)).collect(),
+            None if self.name == "local" => LOCAL.to_vec(),
             None if self.name == "files" => Vec::new(),
             None => return Err(Error::message(format!("unknown workload {:?}", self.name))),
         };
