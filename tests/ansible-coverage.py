@@ -9,7 +9,8 @@ Only tasks that work on a host are counted. This excludes tasks that only contro
 task is covered if a kind does the job of its module. A role is covered if all its counted tasks are covered. Options,
 loops and conditions are not compared, so both shares are upper bounds. Modules that a project ships itself count as not
 covered, unless a kind does their job. The wrappers of Docker and Podman in Kolla and Kayobe are such modules. A task that
-calls one is covered only if `container` has a method for each of its options.
+calls one is the exception to the rule about options: it is covered only if each of its options has a method. Values are
+still not compared. The row `without wrappers` counts none of these tasks as covered.
 
 The columns on the right leave out the tasks of all modules and action plugins that the project itself ships, covered or
 not. Roles with no other work are left out too.
@@ -133,14 +134,16 @@ CONTAINER_WRAPPERS = ("kolla_container", "kayobe_container")
 CONTAINER_ACTIONS = """recreate_or_restart_container remove_container restart_container start_container stop_container
     stop_and_remove_container""".split()
 
-# Maps each option of these wrappers to the methods of `container` that replace it.
+# Maps each option of these wrappers to the methods of `container` and `container_image` that replace it.
 CONTAINER_OPTIONS = {
     "action": "stopped absent",
     "cap_add": "cap_add",
     "capabilities": "cap_add",
     "cgroupns_mode": "cgroupns_mode",
     "command": "command",
-    "common_options": "podman variable restart_policy stop_timeout",
+    # Kolla passes a registry login, the engine, variables, the restart policy with its retries, and the stop timeout.
+    # It also passes a time limit for API requests, which does not affect the container.
+    "common_options": "login podman variable restart_policy restart_retries stop_timeout",
     "container_engine": "podman",
     "detach": "one_shot",
     "dimensions": "cpus memory ulimit host_config",
@@ -158,6 +161,7 @@ CONTAINER_OPTIONS = {
     "privileged": "privileged",
     "read_only": "read_only",
     "restart_policy": "restart_policy",
+    "restart_retries": "restart_retries",
     "security_opt": "security_opt",
     "shm_size": "shm_size",
     "state": "stopped absent",
@@ -257,7 +261,7 @@ def main():
         description = page.with_name(file)
         if description.exists() and re.search(rf"`{name}\b", description.read_text()):
             covered.update(modules.split())
-    section = "".join(re.findall(r"^## container$(.*?)^## ", page.read_text(), re.M | re.S))
+    section = "".join(re.findall(r"^## container(?:_image)?$(.*?)(?=^## )", page.read_text(), re.M | re.S))
     methods = set(re.findall(r"^\| `\.(\w+)\(", section, re.M))
 
     def has_kind(task):
@@ -277,7 +281,7 @@ def main():
             everything += found
             everything_general += general
     print(f"{'all':20} {shares(everything, is_covered)} | {shares(everything_general, is_covered)}")
-    print(f"{'wrappers uncovered':20} {shares(everything, has_kind)}")
+    print(f"{'without wrappers':20} {shares(everything, has_kind)}")
     print_missing("most frequent modules without a kind", everything, is_covered)
     print_missing("the same without own modules", everything_general, is_covered)
 
