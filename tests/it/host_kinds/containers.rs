@@ -40,9 +40,18 @@ fn invalid_waits_are_rejected() {
     assert_rejected(web().health_check([""; 0]), "a program and its arguments");
     assert_rejected(web().health_interval(Duration::ZERO), "invalid health interval");
     assert_rejected(web().health_retries(0), "at least 1");
-    assert_rejected(web().timeout(Duration::from_secs(1)), "together with `.timeout(…)`");
-    assert_rejected(web().one_shot().restart_policy("always"), "no restart policy");
-    assert_rejected(web().one_shot().wait_until_healthy(), "no `.wait_until_healthy()`");
+    assert_rejected(web().timeout(Duration::from_secs(1)), "`.timeout(…)` only with");
+    assert_rejected(web().one_shot().restart_policy("always"), "without a restart policy");
+    assert_rejected(web().one_shot().wait_until_healthy(), "without `.wait_until_healthy()`");
+    assert_rejected(web().restart_retries(3), "the restart policy `on-failure`");
+}
+
+#[test]
+fn options_that_podman_distorts_are_rejected() {
+    let web = || container("web").image("nginx").podman();
+    assert_rejected(web().health_check(["sh", "-c", "exit 7"]), "Podman splits the words");
+    assert_rejected(web().health_retries(5), "Podman cannot adjust");
+    assert_rejected(web().cgroupns_mode("host"), "Podman ignores it");
 }
 
 #[test]

@@ -5,7 +5,7 @@
 
 use crate::areas::Area;
 use crate::host::Host;
-use crate::life_cycle::{LifeCycle, Pruning};
+use crate::life_cycle::{LifeCycle, Pruning, assert_drift_is_repaired};
 
 pub(crate) const AREAS: &[Area] = &[
     // All Docker tests share one host, because installing Docker and uploading the agent take most of the time.
@@ -20,7 +20,13 @@ pub(crate) const AREAS: &[Area] = &[
             ("follows_only_links_of_root", follows_only_links_of_root),
             ("pulls_with_login", pulls_with_login),
             ("options_reach_the_container", options_reach_the_container),
+            (
+                "sidecar_follows_recreated_container",
+                sidecar_follows_recreated_container,
+            ),
             ("waits_until_healthy", waits_until_healthy),
+            ("pending_restart_ends_a_stuck_start", pending_restart_ends_a_stuck_start),
+            ("running_one_shot_is_not_killed", running_one_shot_is_not_killed),
             ("one_shot_runs_until_it_succeeds", one_shot_runs_until_it_succeeds),
         ],
     ),
@@ -215,6 +221,33 @@ fn options_reach_the_container(host: &Host<'_>) {
         inspect("limited", "{{.NanoCpus}} {{.Sysctls}}"),
         "500000000 map[net.core.somaxconn:99]\n"
     );
+    assert_drift_is_repaired(host, "docker-options", "container", "docker update --cpus 1 limited");
+    host.sh("docker rm -f tool data limited");
+}
+
+fn sidecar_follows_recreated_container(host: &Host<'_>) {
+    prepare_state_directory(host);
+    host.apply("docker-sidecar");
+    host.sh("docker inspect sidecar | grep 'MaximumRetryCount.: 3' && docker rm -f main");
+    host.apply("docker-sidecar");
+    host.sh("docker restart sidecar && docker rm -f sidecar main");
+}
+
+fn pending_restart_ends_a_stuck_start(host: &Host<'_>) {
+    prepare_state_directory(host);
+    host.assert_apply_fails("docker-stuck", "is not healthy after 1s");
+    host.apply("docker-unstuck");
+    host.sh("test -e /srv/state/ready && docker rm -f reader");
+}
+
+fn running_one_shot_is_not_killed(host: &Host<'_>) {
+    prepare_state_directory(host);
+    host.assert_apply_fails("docker-slow-job", "is still running after 1s");
+    host.assert_apply_fails("docker-impatient-job", "is still running after 1s");
+    host.sh("touch /srv/state/go");
+    host.apply("docker-next-job");
+    assert_eq!(host.sh("cat /srv/state/runs"), "old\nnew\n");
+    host.sh("docker rm migrate");
 }
 
 fn waits_until_healthy(host: &Host<'_>) {

@@ -1,11 +1,11 @@
 use super::builder::{DeferredError, engine_methods, time_limit};
 use super::container_engine::{Engine, check_name, id_digits, items, short_id, text, with_tag};
-use super::container_settings::{DECLARATION_LABEL, Settings, is_network_mode};
+use super::container_settings::{Settings, is_network_mode};
 use super::container_watch::{Goal, has_finished, health, is_paused, is_running};
 use super::tool::{VariableSources, render_variables, require};
 use crate::model::{
     COMMAND_TIME_OUT, Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent,
-    ReadSystem, RefreshAction, Refreshed, Resource, Restart, Result, Shown, System,
+    ReadSystem, RefreshAction, Refreshed, Resource, Restart, Result, RunContext, Shown, System,
 };
 use crate::words::{AbsPath, HumanDuration, ResourceId};
 use mesos_iac_macros::Resource;
@@ -13,6 +13,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+/// The diff property that is set if a running container must be restarted to become healthy.
+const RESTARTED: &str = "restarted";
 
 /// A container of Docker or Podman; see [`container()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -25,9 +28,9 @@ pub struct Container {
     state: State,
     settings: Settings,
     variables: BTreeMap<String, Content>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
     waits_until_healthy: bool,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     timeout: Option<HumanDuration>,
 }
 
@@ -145,6 +148,11 @@ impl ContainerBuilder {
         self.set("restart policy", [policy])
     }
 
+    /// Limits the number of restarts under the restart policy `on-failure`.
+    pub fn restart_retries(self, count: u32) -> Self {
+        self.set("restart retries", [count.to_string()])
+    }
+
     /// Sets the user in the container, as `USER[:GROUP]`.
     pub fn user(self, user: impl Into<String>) -> Self {
         self.set("user", [user])
@@ -185,7 +193,7 @@ impl ContainerBuilder {
         self.push("security options", option)
     }
 
-    /// Shares the process IDs of the `host`, or of `container:NAME`.
+    /// Uses the PID namespace of the host (`host`) or of another container (`container:NAME`).
     pub fn pid_mode(self, mode: impl Into<String>) -> Self {
         self.set("PID mode", [mode])
     }
@@ -195,7 +203,7 @@ impl ContainerBuilder {
         self.set("IPC mode", [mode])
     }
 
-    /// Selects the cgroup namespace: `host` or `private`.
+    /// Selects the cgroup namespace, with Docker only: `host` or `private`.
     pub fn cgroupns_mode(self, mode: impl Into<String>) -> Self {
         self.set("cgroup namespace", [mode])
     }
@@ -268,7 +276,7 @@ impl ContainerBuilder {
     }
 
     /// Runs the container until it exits with status 0, as for a database migration. It runs again only if it has failed,
-    /// is recreated or is restarted with `.restart_on(…)`.
+    /// is recreated or is restarted. Use `.restart_on(…).immediately()`, so that it runs before its dependents.
     #[doc(alias = "detach")]
     pub fn one_shot(self) -> Self {
         self.set("one-shot", ["yes"])
@@ -398,8 +406,7 @@ impl Container {
 
     /// Compares the container with its declaration. Any difference that this function finds requires a new container.
     fn compare(&self, system: &dyn ReadSystem, current: &Value, diff: &mut Diff) -> Result<()> {
-        let Ok(recorded) = serde_json::from_str::<Settings>(text(&current["Config"]["Labels"][DECLARATION_LABEL]))
-        else {
+        let Some(recorded) = Settings::recorded_in(current) else {
             diff.push("created by", "another program", "mesos-iac");
             return Ok(());
         };
@@ -431,6 +438,7 @@ impl Container {
         );
         if diff.is_empty() {
             self.compare_mutable(current, diff);
+            self.compare_joined(system, current, diff)?;
         }
         Ok(())
     }
@@ -447,6 +455,16 @@ impl Container {
         );
         let memory = current["HostConfig"]["Memory"].to_string();
         diff.compare("memory", Some(memory.as_str()), self.settings.one("memory"));
+        let cpus = current["HostConfig"]["NanoCpus"]
+            .as_f64()
+            .map(|billionths| billionths / 1e9);
+        if self.settings.nano_cpus() != current["HostConfig"]["NanoCpus"].as_u64() && !self.engine.is_podman {
+            diff.compare(
+                "CPUs",
+                cpus.map(|cpus| cpus.to_string()).as_deref(),
+                self.settings.one("CPUs"),
+            );
+        }
         let connected = &current["NetworkSettings"]["Networks"];
         // Skip the default network `bridge`, because Podman reports it under another name.
         let is_named = |name: &&String| !is_network_mode(name) && *name != "bridge";
@@ -459,21 +477,38 @@ impl Container {
         }
     }
 
+    /// Compares the containers whose namespaces this container has joined. The engine stores their IDs, so this
+    /// container cannot start again after one of them has been recreated.
+    fn compare_joined(&self, system: &dyn ReadSystem, current: &Value, diff: &mut Diff) -> Result<()> {
+        for (name, field) in self.settings.joined_containers() {
+            let joined = text(&current["HostConfig"][field]).strip_prefix("container:");
+            if let Some(joined) = joined.filter(|joined| *joined != name)
+                && let Some(other) = self.engine.inspect(system, name)?
+            {
+                let id = short_id(text(&other["Id"]));
+                diff.compare(&format!("ID of {name}"), Some(short_id(joined)), Some(id));
+            }
+        }
+        Ok(())
+    }
+
     /// Compares whether the container runs, has finished or is healthy.
     fn compare_status(&self, current: &Value, diff: &mut Diff) {
         let must_run = self.state == State::Running;
-        match text(&current["State"]["Status"]) {
-            status @ ("paused" | "restarting") => diff.push(status, true, false),
-            "running" if must_run && self.is_one_shot() => diff.push("finished", false, true),
-            _ if must_run && self.is_one_shot() && has_finished(current) => {}
-            "created" if must_run && self.is_one_shot() => diff.push("exit status", Shown::Absent, "0"),
-            _ if must_run && self.is_one_shot() => {
-                diff.push("exit status", current["State"]["ExitCode"].to_string(), "0")
-            }
-            "running" if must_run && self.waits_until_healthy => {
-                diff.compare("health", health(current), Some("healthy"))
-            }
+        let goal = if must_run { self.goal() } else { Goal::KeepRunning };
+        match (text(&current["State"]["Status"]), goal) {
+            (status @ ("paused" | "restarting"), _) => diff.push(status, true, false),
+            ("running", Goal::Finish(_)) => diff.push("finished", false, true),
+            ("created", Goal::Finish(_)) => diff.push("exit status", Shown::Absent, "0"),
+            (_, Goal::Finish(_)) if has_finished(current) => {}
+            (_, Goal::Finish(_)) => diff.push("exit status", current["State"]["ExitCode"].to_string(), "0"),
+            ("running", Goal::BecomeHealthy(_)) => diff.compare("health", health(current), Some("healthy")),
             _ => diff.compare("running", Some(is_running(current)), Some(must_run)),
+        }
+        // Docker also reports a paused container as unhealthy, until the first check after the pause.
+        let is_unhealthy = (is_running(current) || is_paused(current)) && health(current) == Some("unhealthy");
+        if matches!(goal, Goal::BecomeHealthy(_)) && is_unhealthy && !diff.has("container") {
+            diff.push(RESTARTED, false, true);
         }
     }
 
@@ -532,7 +567,6 @@ impl Container {
         }
         match self.goal() {
             Goal::KeepRunning => Ok(()),
-            Goal::BecomeHealthy(_) if health(current) == Some("unhealthy") => self.start(system, "restart"),
             _ => self.wait(system),
         }
     }
@@ -568,8 +602,9 @@ impl Container {
         if self.engine.image_id(system, image)?.is_none() {
             self.engine.pull(system, image, None)?;
         }
-        // A one-shot container serves nothing, so the old one is not worth restoring.
+        // Do not keep the old container: a one-shot container provides no service to restore.
         if self.is_one_shot() {
+            old.map_or(Ok(()), |old| self.wait_for_earlier_run(system, old))?;
             self.remove(system, &self.name)?;
         }
         let old = old.filter(|_| !self.is_one_shot());
@@ -605,6 +640,19 @@ impl Container {
         }
     }
 
+    /// Waits until an old one-shot container has exited. Removing it earlier could interrupt a migration.
+    fn wait_for_earlier_run(&self, system: &dyn ReadSystem, old: &Value) -> Result<()> {
+        if !is_running(old) || Settings::recorded_in(old).is_none_or(|settings| settings.one("one-shot").is_none()) {
+            return Ok(());
+        }
+        // Ignore the exit status of the old container, because the new one does the work again.
+        let result = self.wait(system);
+        match self.engine.inspect(system, &self.name)? {
+            Some(old) if is_running(&old) => result,
+            _ => Ok(()),
+        }
+    }
+
     fn remove(&self, system: &dyn System, name: &str) -> Result<()> {
         match self.engine.inspect(system, name)? {
             Some(_) => self.engine.remove_container(system, name),
@@ -619,18 +667,16 @@ impl Converge for Container {
         let has_image = self.settings.one("image").is_some() || self.state == State::Absent;
         require(has_image, "container", &self.name, "an `.image(…)`")?;
         self.settings.validate()?;
+        if self.engine.is_podman {
+            self.settings.validate_for_podman()?;
+        }
         let has_wait = self.is_one_shot() || self.waits_until_healthy;
-        let expected = "`.wait_until_healthy()` or `.one_shot()` together with `.timeout(…)`";
+        let expected = "`.timeout(…)` only with `.wait_until_healthy()` or `.one_shot()`";
         require(has_wait || self.timeout.is_none(), "container", &self.name, expected)?;
-        let keeps_running =
+        let is_service =
             self.waits_until_healthy || self.settings.one("restart policy").is_some_and(|policy| policy != "no");
-        let expected = "no restart policy and no `.wait_until_healthy()` together with `.one_shot()`";
-        require(
-            !(self.is_one_shot() && keeps_running),
-            "container",
-            &self.name,
-            expected,
-        )
+        let expected = "`.one_shot()` only without a restart policy and without `.wait_until_healthy()`";
+        require(!(self.is_one_shot() && is_service), "container", &self.name, expected)
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
@@ -660,6 +706,24 @@ impl Converge for Container {
         Ok(diff.into())
     }
 
+    fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {
+        let mut check = self.check(system)?;
+        // Do not wait for a container whose restart is pending: it may be stuck because of its old configuration.
+        if let Check::Change(diff) = &mut check
+            && run.refresh().is_some()
+            && diff.has("health")
+            && !self.satisfies(diff, RefreshAction::Restart)
+        {
+            diff.push(RESTARTED, false, true);
+        }
+        Ok(check)
+    }
+
+    fn is_noticed(&self, diff: &Diff) -> bool {
+        // Waiting for a container that is still starting changes nothing.
+        diff.changes.iter().any(|change| change.property != "health")
+    }
+
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let is_interrupted = diff.has("leftover") && self.recover(system)?;
         let current = self.engine.inspect(system, &self.name)?;
@@ -675,6 +739,7 @@ impl Converge for Container {
                     current.as_ref().is_some_and(is_running) || is_interrupted && self.state == State::Running;
                 self.replace(system, current.as_ref(), was_running)
             }
+            State::Running if diff.has(RESTARTED) => self.start(system, "restart"),
             State::Running => self.resume(system, &current.unwrap_or_default()),
             State::Stopped => self.engine.act(system, &self.name, "stop"),
         }
@@ -697,7 +762,7 @@ impl Converge for Container {
     }
 
     fn satisfies(&self, diff: &Diff, _: RefreshAction) -> bool {
-        ["container", "running", "exit status"]
+        ["container", "running", "exit status", RESTARTED]
             .iter()
             .any(|property| diff.has(property))
     }

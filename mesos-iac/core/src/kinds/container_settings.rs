@@ -1,6 +1,6 @@
 //! The declared options of a container: their validation, and their translation to the Docker API.
 
-use super::container_engine::{check_image, items};
+use super::container_engine::{check_image, items, text};
 use super::tool::{is_word, require};
 use crate::model::Result;
 use crate::words::AbsPath;
@@ -11,7 +11,7 @@ use std::net::IpAddr;
 
 /// The container label that records the declared settings. A check compares the definition with this label. The
 /// settings that the engine reports are unsuitable, because they include defaults that would show up as differences.
-pub(super) const DECLARATION_LABEL: &str = "mesos-iac.declaration";
+const DECLARATION_LABEL: &str = "mesos-iac.declaration";
 
 /// The resource limits that Docker and Podman accept.
 const ULIMITS: &str = "core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack";
@@ -30,6 +30,11 @@ const HEALTH_TIMES: [(&str, &str); 3] = [
 pub(super) struct Settings(pub(super) BTreeMap<String, Vec<String>>);
 
 impl Settings {
+    /// Returns the settings with which a container was created, or `None` if another program created it.
+    pub(super) fn recorded_in(container: &Value) -> Option<Self> {
+        serde_json::from_str(text(&container["Config"]["Labels"][DECLARATION_LABEL])).ok()
+    }
+
     pub(super) fn all(&self, option: &str) -> &[String] {
         self.0.get(option).map_or(&[], Vec::as_slice)
     }
@@ -58,15 +63,26 @@ impl Settings {
         self.all("volumes").iter().filter_map(|volume| parse_source(volume))
     }
 
+    pub(super) fn nano_cpus(&self) -> Option<u64> {
+        self.one("CPUs").and_then(billionths)
+    }
+
+    /// Returns the containers whose namespaces this container joins, each with its field in `HostConfig`.
+    pub(super) fn joined_containers(&self) -> impl Iterator<Item = (&str, &'static str)> {
+        let modes = [
+            ("networks", "NetworkMode"),
+            ("PID mode", "PidMode"),
+            ("IPC mode", "IpcMode"),
+        ]
+        .into_iter();
+        modes.filter_map(|(option, field)| Some((self.one(option)?.strip_prefix("container:")?, field)))
+    }
+
     /// Returns the containers whose volumes or namespaces this container uses.
     pub(super) fn other_containers(&self) -> impl Iterator<Item = &str> {
-        let modes = ["networks", "PID mode", "IPC mode"]
-            .into_iter()
-            .flat_map(|option| self.all(option));
         let with_volumes = self.all("volumes from").iter();
-        modes
-            .filter_map(|mode| mode.strip_prefix("container:"))
-            .chain(with_volumes.filter_map(|source| source.split(':').next()))
+        let with_volumes = with_volumes.filter_map(|source| source.split(':').next());
+        self.joined_containers().map(|(name, _)| name).chain(with_volumes)
     }
 
     /// Checks each value of an option.
@@ -84,6 +100,10 @@ impl Settings {
         self.require("restart policy", "restart policy", expected, |policy| {
             matches!(policy, "no" | "always" | "unless-stopped" | "on-failure")
         })?;
+        let expected = "at least 1, and the restart policy `on-failure`";
+        self.require("restart retries", "number of restarts", expected, |count| {
+            count != "0" && self.one("restart policy") == Some("on-failure")
+        })?;
         let has_command = self.0.get("health check").is_none_or(|words| !words.is_empty());
         require(has_command, "health check", "", "a program and its arguments")?;
         self.require("health retries", "number of retries", "at least 1", |count| {
@@ -93,6 +113,24 @@ impl Settings {
         self.require("host config", "host config", expected, |field| {
             parse_field(field).is_some()
         })
+    }
+
+    /// Rejects settings that the Docker API of Podman changes or ignores without an error.
+    pub(super) fn validate_for_podman(&self) -> Result<()> {
+        let expected = "no spaces, because Podman splits the words again; put the check into a script";
+        self.require("health check", "word of the health check", expected, |word| {
+            !word.is_empty() && !word.contains(char::is_whitespace)
+        })?;
+        let expected = "a `.health_check(…)`, because Podman cannot adjust the check of an image";
+        for option in HEALTH_TIMES
+            .map(|(option, _)| option)
+            .into_iter()
+            .chain(["health retries"])
+        {
+            self.require(option, option, expected, |_| self.one("health check").is_some())?;
+        }
+        let expected = "no `.cgroupns_mode(…)`, because Podman ignores it";
+        self.require("cgroup namespace", "cgroup namespace", expected, |_| false)
     }
 
     fn validate_network(&self) -> Result<()> {
@@ -190,7 +228,10 @@ impl Settings {
             "PidMode": self.one("PID mode"),
             "IpcMode": self.one("IPC mode"),
             "CgroupnsMode": self.one("cgroup namespace"),
-            "RestartPolicy": { "Name": self.one("restart policy").unwrap_or("no") },
+            "RestartPolicy": {
+                "Name": self.one("restart policy").unwrap_or("no"),
+                "MaximumRetryCount": self.number("restart retries"),
+            },
             "CapAdd": self.all("added capabilities"),
             "CapDrop": self.all("dropped capabilities"),
             "SecurityOpt": self.all("security options"),
@@ -198,7 +239,7 @@ impl Settings {
             "ReadonlyRootfs": self.one("read-only").is_some(),
             "Init": self.one("init").map(|_| true),
             "Memory": self.number("memory"),
-            "NanoCpus": self.one("CPUs").and_then(billionths),
+            "NanoCpus": self.nano_cpus(),
             "ShmSize": self.number("shared memory"),
             "Ulimits": ulimits.collect::<Value>(),
             "Sysctls": self.pairs("sysctls", '='),

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 /// Time for which a container must keep running before its start counts as successful.
 const WATCH_TIME: Duration = Duration::from_millis(500);
 
-/// Time between two questions to the engine.
+/// Time between two requests to the engine.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The state that a started container must reach.
@@ -82,8 +82,13 @@ impl Goal {
                 format!("exited with status {status}: expected status 0")
             }
             Self::Finish(limit) if elapsed < limit.0 => return None,
-            Self::Finish(limit) => format!("still runs after {limit}: expected it to exit; the next run waits again"),
-            _ if !keeps_running => {
+            Self::Finish(limit) => {
+                format!("is still running after {limit}: expected it to exit; the next run waits again")
+            }
+            Self::BecomeHealthy(_) if !keeps_running => {
+                format!("exited with status {status} before it became healthy: expected it to keep running")
+            }
+            Self::KeepRunning if !keeps_running => {
                 format!("exited with status {status} right after its start: expected it to keep running")
             }
             Self::KeepRunning => return (elapsed >= WATCH_TIME).then_some(Ok(())),
@@ -115,7 +120,7 @@ mod tests {
     fn waits_end_at_their_time_limit() {
         let starting = json!({ "Status": "running", "Health": { "Status": "starting" } });
         for (goal, problem) in [
-            (Goal::Finish(LIMIT), "still runs after 5s"),
+            (Goal::Finish(LIMIT), "still running after 5s"),
             (Goal::BecomeHealthy(LIMIT), "not healthy after 5s: no health check has"),
         ] {
             assert_eq!(judge(goal, starting.clone(), 4), None);

@@ -55,6 +55,26 @@ pub(super) const CASES: &[Case] = &[
         );
         Ok(())
     }),
+    ("docker-sidecar", |cx| {
+        cx.add(probe("main", "true").ipc_mode("shareable"));
+        let sidecar = probe("sidecar", "true").ipc_mode("container:main");
+        cx.add(sidecar.restart_policy("on-failure").restart_retries(3));
+        Ok(())
+    }),
+    ("docker-stuck", |cx| declare_reader(cx, "true", 1)),
+    ("docker-unstuck", |cx| declare_reader(cx, ": >/state/ready", 50)),
+    ("docker-slow-job", |cx| {
+        cx.add(job("until cat /state/go; do sleep 0.2; done; echo old >>/state/runs").timeout(Duration::from_secs(1)));
+        Ok(())
+    }),
+    ("docker-impatient-job", |cx| {
+        cx.add(job("echo new >>/state/runs").timeout(Duration::from_secs(1)));
+        Ok(())
+    }),
+    ("docker-next-job", |cx| {
+        cx.add(job("echo new >>/state/runs"));
+        Ok(())
+    }),
     ("docker-healthy", |cx| {
         cx.add(probe("probe", "sleep 1; : >/state/ready").wait_until_healthy());
         Ok(())
@@ -122,16 +142,26 @@ fn probe(name: &str, script: &str) -> ContainerBuilder {
         .health_retries(2)
 }
 
+/// Declares a container that runs `script` from a mounted file when it starts.
+#[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
+fn declare_reader(cx: &mut Cx<'_>, script: &str, seconds_to_wait: u64) -> Result<()> {
+    let script = cx.add(file("/srv/state/script").content(script));
+    let reader = probe("reader", ". /state/script").wait_until_healthy();
+    cx.add(reader.timeout(Duration::from_secs(seconds_to_wait)).restart_on(script));
+    Ok(())
+}
+
+fn job(script: &str) -> ContainerBuilder {
+    let job = container("migrate").image(IMAGE).network("none").one_shot();
+    job.command(["sh", "-c", script]).volume("/srv/state:/state")
+}
+
 /// Declares a container that logs each of its runs, and exits with the status in `/srv/state/status`.
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
 fn declare_migration(cx: &mut Cx<'_>, version: &str) -> Result<()> {
     let version = cx.add(file("/srv/state/version").content(format!("{version}\n")));
     let script = "sleep 1; cat /state/version >>/state/runs; exit $(cat /state/status)";
-    let migration = container("migrate")
-        .image(IMAGE)
-        .network("none")
-        .command(["sh", "-c", script]);
-    cx.add(migration.volume("/srv/state:/state").one_shot().restart_on(version));
+    cx.add(job(script).restart_on(version).immediately());
     Ok(())
 }
 
