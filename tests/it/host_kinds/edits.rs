@@ -611,6 +611,18 @@ fn ini_key_is_set_after_a_multiline_value() {
 }
 
 #[test]
+fn indented_ini_settings_are_not_list_items() {
+    for text in [
+        "[s]\n   x = y\nempty =\n\n   a = 1\n",
+        "[r]\n  x = y\nempty =\n  [s]\n  a = 1\n",
+        "[s]\n\tempty =\n    a = 1\n",
+    ] {
+        let edited = content_after_edits(text, catalog![ini_setting(PATH, "s", "a").value("2")]);
+        assert_eq!(edited, text.replace('1', "2"));
+    }
+}
+
+#[test]
 fn file_with_cr_line_endings_is_rejected() {
     let mut machine = Machine::new("a\rb\r");
     assert_contains(

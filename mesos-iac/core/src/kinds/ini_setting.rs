@@ -26,9 +26,9 @@ pub struct IniSettingBuilder {
 ///
 /// The section `""` is the part before the first header. An existing key keeps its indentation and spacing, and its
 /// duplicates in the section are removed. A new key is inserted after its commented-out default, or else after the last
-/// setting of the section, but never directly before indented lines. A missing section is added. Names are
-/// case-sensitive, and a value is the whole rest of one line. It is an error to change or remove any line of a setting
-/// that has several lines, joined by backslashes or by deeper indentation.
+/// setting of the section. If indented lines follow that place, the key is inserted after them. A missing section is
+/// added. Names are case-sensitive, and a value is the whole rest of one line. It is an error to change or remove any
+/// line of a setting that has several lines, joined by backslashes or by deeper indentation.
 pub fn ini_setting(path: impl Into<String>, section: &str, key: &str) -> IniSettingBuilder {
     IniSettingBuilder {
         options: EditOptions::new(path.into()),
@@ -236,14 +236,25 @@ fn list_start(lines: &Lines<'_>, index: usize) -> Option<usize> {
     let depth = Some(indentation(lines.get(index))).filter(|depth| *depth > 0)?;
     let is_outer = |line: &[u8]| has_content(line) && indentation(line) < depth;
     let outer = (0..index).rfind(|previous| is_outer(lines.get(*previous)))?;
-    opens_list(lines.get(outer)).then_some(outer)
+    let has_same_margin = lines
+        .get(index)
+        .starts_with(&lines.get(outer)[..indentation(lines.get(outer))]);
+    (opens_list(lines.get(outer)) && has_same_margin && depth > section_indentation(lines, outer)).then_some(outer)
+}
+
+/// Returns the indentation of the first setting in the section that contains the line at `index`. Files such as
+/// `smb.conf` indent all their settings.
+fn section_indentation(lines: &Lines<'_>, index: usize) -> usize {
+    let header = (0..index).rfind(|previous| lines.get(*previous).starts_with(b"["));
+    let mut settings = (header.map_or(0, |header| header + 1)..=index).map(|index| lines.get(index));
+    settings.find(|line| has_content(line)).map_or(0, indentation)
 }
 
 fn is_header(lines: &Lines<'_>, index: usize) -> bool {
     lines.get(index).trim_ascii_start().starts_with(b"[") && list_start(lines, index).is_none()
 }
 
-/// Returns the index after the indented lines that follow `start`. These lines would continue a key inserted at `start`.
+/// Skips the indented lines at `start`, because they would continue a key inserted there. Returns the next index.
 fn skip_indented_lines(lines: &Lines<'_>, start: usize) -> usize {
     let following = (start..lines.len()).filter(|index| has_content(lines.get(*index)));
     let indented = following.take_while(|index| indentation(lines.get(*index)) > 0 && !is_header(lines, *index));
