@@ -43,15 +43,16 @@ fn invalid_waits_are_rejected() {
     assert_rejected(web().timeout(Duration::from_secs(1)), "`.timeout(…)` only with");
     assert_rejected(web().one_shot().restart_policy("always"), "without a restart policy");
     assert_rejected(web().one_shot().wait_until_healthy(), "without `.wait_until_healthy()`");
-    assert_rejected(web().restart_retries(3), "the restart policy `on-failure`");
+    assert_rejected(web().restart_retries(3), "`.restart_policy(\"on-failure\")`");
+    assert_rejected(web().memory(1 << 30).host_config("Memory", "1"), "no other option sets");
 }
 
 #[test]
 fn options_that_podman_distorts_are_rejected() {
     let web = || container("web").image("nginx").podman();
-    assert_rejected(web().health_check(["sh", "-c", "exit 7"]), "Podman splits the words");
+    assert_rejected(web().health_check(["sh", "-c", "exit 7"]), "Podman split it");
     assert_rejected(web().health_retries(5), "Podman cannot adjust");
-    assert_rejected(web().cgroupns_mode("host"), "Podman ignores it");
+    assert_rejected(web().cgroupns_mode("host"), "Podman ignore it");
 }
 
 #[test]

@@ -230,7 +230,14 @@ fn sidecar_follows_recreated_container(host: &Host<'_>) {
     host.apply("docker-sidecar");
     host.sh("docker inspect sidecar | grep 'MaximumRetryCount.: 3' && docker rm -f main");
     host.apply("docker-sidecar");
-    host.sh("docker restart sidecar && docker rm -f sidecar main");
+    assert_drift_is_repaired(host, "docker-sidecar", "container", "docker restart main");
+    let namespace = |name| {
+        host.sh(&format!(
+            "readlink /proc/$(docker inspect -f '{{{{.State.Pid}}}}' {name})/ns/ipc"
+        ))
+    };
+    assert_eq!(namespace("sidecar"), namespace("main"));
+    host.sh("docker rm -f sidecar main");
 }
 
 fn pending_restart_ends_a_stuck_start(host: &Host<'_>) {

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The diff property that is set if a running container must be restarted to become healthy.
+/// Diff property that requests the restart of a running container.
 const RESTARTED: &str = "restarted";
 
 /// A container of Docker or Podman; see [`container()`].
@@ -276,7 +276,7 @@ impl ContainerBuilder {
     }
 
     /// Runs the container until it exits with status 0, as for a database migration. It runs again only if it has failed,
-    /// is recreated or is restarted. Use `.restart_on(…).immediately()`, so that it runs before its dependents.
+    /// is recreated or is restarted. Add `.immediately()` to `.restart_on(…)`, so that it runs before its dependents.
     #[doc(alias = "detach")]
     pub fn one_shot(self) -> Self {
         self.set("one-shot", ["yes"])
@@ -492,6 +492,21 @@ impl Container {
         Ok(())
     }
 
+    /// Returns whether a joined container was started after this one. That container then has new namespaces, while this
+    /// one is left in the old ones.
+    fn has_lost_namespace(&self, system: &dyn ReadSystem, current: &Value) -> Result<bool> {
+        if self.state != State::Running || self.is_one_shot() || !is_running(current) {
+            return Ok(false);
+        }
+        for (name, _) in self.settings.joined_containers() {
+            let other = self.engine.inspect(system, name)?.unwrap_or_default();
+            if is_running(&other) && text(&other["State"]["StartedAt"]) > text(&current["State"]["StartedAt"]) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Compares whether the container runs, has finished or is healthy.
     fn compare_status(&self, current: &Value, diff: &mut Diff) {
         let must_run = self.state == State::Running;
@@ -642,7 +657,8 @@ impl Container {
 
     /// Waits until an old one-shot container has exited. Removing it earlier could interrupt a migration.
     fn wait_for_earlier_run(&self, system: &dyn ReadSystem, old: &Value) -> Result<()> {
-        if !is_running(old) || Settings::recorded_in(old).is_none_or(|settings| settings.one("one-shot").is_none()) {
+        let is_one_shot = Settings::recorded_in(old).is_some_and(|settings| settings.one("one-shot").is_some());
+        if !(is_one_shot && (is_running(old) || is_paused(old))) {
             return Ok(());
         }
         // Ignore the exit status of the old container, because the new one does the work again.
@@ -698,6 +714,9 @@ impl Converge for Container {
                     diff.push("container", short_id(text(&current["Id"])), "recreated");
                 }
                 self.compare_status(&current, &mut diff);
+                if !self.satisfies(&diff, RefreshAction::Restart) && self.has_lost_namespace(system, &current)? {
+                    diff.push(RESTARTED, false, true);
+                }
             }
         }
         if has_leftover {
@@ -711,7 +730,10 @@ impl Converge for Container {
         // Do not wait for a container whose restart is pending: it may be stuck because of its old configuration.
         if let Check::Change(diff) = &mut check
             && run.refresh().is_some()
-            && diff.has("health")
+            && diff
+                .changes
+                .iter()
+                .any(|change| change.property == "health" && change.from != Shown::Absent)
             && !self.satisfies(diff, RefreshAction::Restart)
         {
             diff.push(RESTARTED, false, true);

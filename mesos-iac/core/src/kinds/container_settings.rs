@@ -100,10 +100,26 @@ impl Settings {
         self.require("restart policy", "restart policy", expected, |policy| {
             matches!(policy, "no" | "always" | "unless-stopped" | "on-failure")
         })?;
-        let expected = "at least 1, and the restart policy `on-failure`";
-        self.require("restart retries", "number of restarts", expected, |count| {
-            count != "0" && self.one("restart policy") == Some("on-failure")
+        self.require("restart retries", "number of restarts", "at least 1", |count| {
+            count != "0"
         })?;
+        let expected = "`.restart_policy(\"on-failure\")`";
+        self.require("restart retries", "number of restarts", expected, |_| {
+            self.one("restart policy") == Some("on-failure")
+        })?;
+        // A check compares these fields with their options, so a second value would recreate the container in every run.
+        for (option, field) in [
+            ("CPUs", "NanoCpus"),
+            ("memory", "Memory"),
+            ("restart policy", "RestartPolicy"),
+        ] {
+            self.require(
+                "host config",
+                "host config",
+                "a field that no other option sets",
+                |entry| self.one(option).is_none() || parse_field(entry).is_none_or(|(name, _)| name != field),
+            )?;
+        }
         let has_command = self.0.get("health check").is_none_or(|words| !words.is_empty());
         require(has_command, "health check", "", "a program and its arguments")?;
         self.require("health retries", "number of retries", "at least 1", |count| {
@@ -115,13 +131,13 @@ impl Settings {
         })
     }
 
-    /// Rejects settings that the Docker API of Podman changes or ignores without an error.
+    /// Rejects settings that older versions of Podman change or ignore without an error.
     pub(super) fn validate_for_podman(&self) -> Result<()> {
-        let expected = "no spaces, because Podman splits the words again; put the check into a script";
+        let expected = "a word without spaces, because older versions of Podman split it; use a script";
         self.require("health check", "word of the health check", expected, |word| {
             !word.is_empty() && !word.contains(char::is_whitespace)
         })?;
-        let expected = "a `.health_check(…)`, because Podman cannot adjust the check of an image";
+        let expected = "a `.health_check(…)`, because older versions of Podman cannot adjust the check of an image";
         for option in HEALTH_TIMES
             .map(|(option, _)| option)
             .into_iter()
@@ -129,7 +145,7 @@ impl Settings {
         {
             self.require(option, option, expected, |_| self.one("health check").is_some())?;
         }
-        let expected = "no `.cgroupns_mode(…)`, because Podman ignores it";
+        let expected = "no `.cgroupns_mode(…)`, because older versions of Podman ignore it";
         self.require("cgroup namespace", "cgroup namespace", expected, |_| false)
     }
 

@@ -83,7 +83,7 @@ impl Goal {
             }
             Self::Finish(limit) if elapsed < limit.0 => return None,
             Self::Finish(limit) => {
-                format!("is still running after {limit}: expected it to exit; the next run waits again")
+                format!("is still running after {limit}: expected it to exit; run again, or raise `.timeout(…)`")
             }
             Self::BecomeHealthy(_) if !keeps_running => {
                 format!("exited with status {status} before it became healthy: expected it to keep running")
