@@ -8,9 +8,10 @@ Needs PyYAML. Downloads the projects from PyPI into target/ansible-coverage, but
 Only tasks that work on a host are counted. This excludes tasks that only control the play or run on the controller. A
 task is covered if a kind does the job of its module. A role is covered if all its counted tasks are covered. Options,
 loops and conditions are not compared, so both shares are upper bounds. Modules that a project ships itself count as not
-covered, unless a kind does their job. The wrappers of Docker and Podman in Kolla and Kayobe are such modules. A task that
-calls one is the exception to the rule about options: it is covered only if each of its options has a method. Values are
-still not compared. The row `without wrappers` counts none of these tasks as covered.
+covered, unless a kind does their job.
+
+Kolla and Kayobe ship wrappers for Docker and Podman. A task that calls a wrapper is covered only if each of its options
+has a method; their values are not compared. The row `without wrappers` counts none of these tasks as covered.
 
 The columns on the right leave out the tasks of all modules and action plugins that the project itself ships, covered or
 not. Roles with no other work are left out too.
