@@ -491,6 +491,20 @@ fn key_survives_a_move_to_another_kind() {
 }
 
 #[test]
+fn prune_revokes_a_key_declared_with_limits() {
+    const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
+    const KEYS: &str = "/srv/anna/.ssh/authorized_keys";
+    let (system, mut store) = (FakeSystem::new().with_file(&path(KEYS), ""), Store::in_memory());
+    let account = catalog_of(|cx| _ = cx.add(user("anna").home("/srv/anna")));
+    run(&account, &system, &mut Store::in_memory(), false);
+    let unlimited = catalog_of(|cx| _ = cx.add(authorized_key("anna", KEY)));
+    assert_eq!(run(&unlimited, &system, &mut store, false).1.changed, 1);
+    let limited = catalog_of(|cx| _ = cx.add(file(KEYS).content(format!("restrict {KEY}\n")).only_if_missing()));
+    run(&limited, &system, &mut store, true);
+    assert_eq!(system.text(KEYS).unwrap(), "");
+}
+
+#[test]
 fn prune_keeps_what_is_managed_through_a_link() {
     let linked = || {
         let system = FakeSystem::new().with_file(&path("/srv/real/old"), "");

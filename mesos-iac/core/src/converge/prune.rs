@@ -223,7 +223,7 @@ impl Run<'_, '_> {
             } else if let Some(reason) = remaining.reason_to_keep(&orphan, self.system) {
                 OrphanOutcome::Kept(reason)
             } else if let Some(successor) = crate::plan::find_successor(&orphan, catalog, self.system) {
-                OrphanOutcome::Released(format!("{successor} manages it now"))
+                OrphanOutcome::Released(crate::kinds::reason_to_hand_over(&orphan.id, successor))
             } else {
                 self.set_phase(&format!("removing {}", orphan.id));
                 match self.prepare().and_then(|()| self.record_orphan_undo_steps(&orphan)) {

@@ -145,10 +145,12 @@ impl AuthorizedKeys {
         Effect::Object("SSH key".to_owned(), format!("{file} {fingerprint}"))
     }
 
-    /// Returns whether the text of a key file contains all keys of this resource.
+    /// Returns whether the text of a key file contains all keys of this resource, with the same options.
     pub(crate) fn are_all_in(&self, text: &str) -> bool {
-        let present: BTreeSet<String> = text.lines().filter(|line| is_entry(line)).map(fingerprint).collect();
-        self.lines.iter().all(|line| present.contains(&fingerprint(line)))
+        let entries = || text.lines().filter(|line| is_entry(line));
+        self.lines
+            .iter()
+            .all(|line| entries().any(|entry| ssh_key::grants_same_access(entry, line)))
     }
 
     /// Returns the path of the key file with its links resolved, or `None` if the user does not exist.

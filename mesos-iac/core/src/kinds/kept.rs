@@ -34,3 +34,11 @@ pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
 pub(crate) fn is_maintenance(id: &ResourceId) -> bool {
     [PackageAutoremove::KIND, PackageLists::KIND, PackageUpgrade::KIND].contains(&id.kind.as_str())
 }
+
+/// Returns the reason why pruning keeps an orphan that the declared resource `successor` still needs.
+pub(crate) fn reason_to_hand_over(orphan: &ResourceId, successor: &ResourceId) -> String {
+    match successor.kind.as_str() == AuthorizedKeys::KIND && orphan.kind != successor.kind {
+        true => format!("check it for other SSH keys, which stay valid; {successor} needs it now"),
+        false => format!("{successor} manages it now"),
+    }
+}

@@ -20,6 +20,11 @@ pub(super) fn is_key(line: &str) -> bool {
     parse(line).is_some()
 }
 
+/// Returns whether two lines have the same key and the same options. Their comments may differ.
+pub(super) fn grants_same_access(one: &str, other: &str) -> bool {
+    parse(one).is_some_and(|parsed| Some(parsed) == parse(other))
+}
+
 /// Returns the fingerprint of the key, as `ssh-keygen -l` prints it. For a line without a key, returns the digest of
 /// the line.
 pub(super) fn fingerprint(line: &str) -> String {

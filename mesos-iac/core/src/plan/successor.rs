@@ -57,8 +57,8 @@ fn is_link(path: &AbsPath, system: &dyn ReadSystem) -> bool {
     matches!(system.entry(path), Ok(Some(entry)) if matches!(entry.kind, PathKind::Symlink(_)))
 }
 
-/// Returns whether `removal` would remove an SSH key from a file whose declared content has that key. If the file has
-/// `.only_if_missing()`, no run would restore the key.
+/// Returns whether `entry` is a file that declares the SSH keys that `removal` removes. A file with
+/// `.only_if_missing()` would never restore them.
 fn declares_key(entry: &Entry, removal: &dyn Resource, system: &dyn ReadSystem) -> bool {
     let any: &dyn Any = removal;
     let (Some(keys), Some(file)) = (any.downcast_ref::<AuthorizedKeys>(), entry.as_kind::<File>()) else {
@@ -96,10 +96,9 @@ fn manages_content(entry: &Entry, file: &AbsPath, system: &dyn ReadSystem) -> bo
         _ => false,
     };
     let is_in_tree = || {
-        tree_contains(entry, file, system)
-            || system
-                .resolve(file)
-                .is_ok_and(|real| tree_contains(entry, &real, system))
+        system
+            .resolve(file)
+            .is_ok_and(|real| tree_contains(entry, &real, system))
     };
     (effects.writes.iter().any(is_file) || is_in_tree()) && Edit::is_excluded_by(&*entry.resource)
 }
