@@ -146,7 +146,7 @@ impl Host {
     pub(crate) fn assert_converged(&self, edition: Edition, when: &str) {
         for daemon in 0..DAEMONS {
             let contents = (0..FILES).map(|number| {
-                let content = self.content(daemon, number).expect("the file exists");
+                let content = self.read_config_file(daemon, number).expect("the file exists");
                 assert!(
                     content == edition.content(daemon, number),
                     "{when}: file {number} of daemon {daemon} differs"
@@ -159,7 +159,7 @@ impl Host {
         }
     }
 
-    fn content(&self, daemon: usize, number: usize) -> Option<String> {
+    fn read_config_file(&self, daemon: usize, number: usize) -> Option<String> {
         fs::read_to_string(self.0.path().join(format!("etc/daemon-{daemon}/{number}.conf"))).ok()
     }
 
@@ -168,7 +168,7 @@ impl Host {
     pub(crate) fn assert_no_damage(&self, editions: &[Edition], when: &str) {
         for daemon in 0..DAEMONS {
             for number in 0..FILES {
-                let Some(content) = self.content(daemon, number) else {
+                let Some(content) = self.read_config_file(daemon, number) else {
                     continue;
                 };
                 assert!(

@@ -15,7 +15,7 @@ fn cluster_with_config(text: &str) -> ClusterBuilder {
 }
 
 /// Returns a cluster whose HAProxy configuration has a valid `defaults` section followed by `text`.
-fn config_with_defaults(text: &str) -> ClusterBuilder {
+fn cluster_with_defaults(text: &str) -> ClusterBuilder {
     cluster_with_config(&format!("{DEFAULTS}{text}"))
 }
 
@@ -126,14 +126,14 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::HAPROXY_OPEN_STATS,
-            bad: || config_with_defaults("listen stats\n  bind *:9090\n  stats enable\n"),
-            good: || config_with_defaults("listen stats\n  bind 127.0.0.1:9090\n  stats enable\n"),
+            bad: || cluster_with_defaults("listen stats\n  bind *:9090\n  stats enable\n"),
+            good: || cluster_with_defaults("listen stats\n  bind 127.0.0.1:9090\n  stats enable\n"),
         },
         Case {
             lint: &lints::HAPROXY_PREFIX_HOST,
-            bad: || config_with_defaults("frontend http-in\n  bind *:80\n  acl host_www hdr_beg(host) -i www\n"),
+            bad: || cluster_with_defaults("frontend http-in\n  bind *:80\n  acl host_www hdr_beg(host) -i www\n"),
             good: || {
-                config_with_defaults("frontend http-in\n  bind *:80\n  acl host_www hdr(host) -i www.example.org\n")
+                cluster_with_defaults("frontend http-in\n  bind *:80\n  acl host_www hdr(host) -i www.example.org\n")
             },
         },
         Case {
@@ -143,17 +143,17 @@ pub(super) fn cases() -> Vec<Case> {
                     "defaults\n  mode tcp\n  timeout connect 5s\nlisten web\n  bind :80\n  server a 10.0.0.1:80\n",
                 )
             },
-            good: || config_with_defaults("listen web\n  bind :80\n  server a 10.0.0.1:80\n"),
+            good: || cluster_with_defaults("listen web\n  bind :80\n  server a 10.0.0.1:80\n"),
         },
         Case {
             lint: &lints::HAPROXY_DUPLICATE_SECTION,
             bad: || {
-                config_with_defaults(
+                cluster_with_defaults(
                     "backend www_cluster\n  server a 10.0.0.1:80\nbackend www_cluster\n  server b 10.0.0.1:81\n",
                 )
             },
             good: || {
-                config_with_defaults(
+                cluster_with_defaults(
                     "frontend www\n  bind :80\n  default_backend www\nbackend www\n  server a 10.0.0.1:80\n",
                 )
             },
@@ -161,21 +161,21 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::HAPROXY_UNKNOWN_BACKEND,
             bad: || {
-                config_with_defaults(
+                cluster_with_defaults(
                     "frontend http-in\n  bind *:80\n  default_backend web\nbackend www\n  server a 10.0.0.1:80\n",
                 )
             },
             good: || {
                 let map = "frontend http-in\n  bind *:80\n  use_backend %[req.hdr(host),map(/etc/haproxy/hosts)]\n";
-                config_with_defaults(&format!(
+                cluster_with_defaults(&format!(
                     "{map}  default_backend web\nbackend web\n  server a 10.0.0.1:80\n"
                 ))
             },
         },
         Case {
             lint: &lints::HAPROXY_NO_BIND,
-            bad: || config_with_defaults("listen nginx-80\n  server nginx-1 10.0.0.1:31001 check\n"),
-            good: || config_with_defaults("listen nginx-80 0.0.0.0:80\n  server nginx-1 10.0.0.1:31001 check\n"),
+            bad: || cluster_with_defaults("listen nginx-80\n  server nginx-1 10.0.0.1:31001 check\n"),
+            good: || cluster_with_defaults("listen nginx-80 0.0.0.0:80\n  server nginx-1 10.0.0.1:31001 check\n"),
         },
         Case {
             lint: &lints::MARATHONS_COMMENT,

@@ -140,8 +140,8 @@ fn tokenize(text: &str, release: Release) -> Result<Vec<Token>> {
 }
 
 fn read_word(word: &str, release: Release) -> Result<Token> {
-    // Only a Rocks condition can still contain a dot here, because `parse` has replaced the dots in Stacki conditions.
-    // Accept such a word only if it is a floating-point number.
+    // Accept a word with a dot only if it is a floating-point number. This affects only Rocks conditions: `parse` has
+    // already replaced the dots in Stacki conditions.
     if word.contains('.') {
         let number = word
             .parse()

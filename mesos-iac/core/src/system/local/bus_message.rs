@@ -88,21 +88,21 @@ impl MethodCall<'_> {
     pub(super) fn encode(&self, serial: u32) -> Vec<u8> {
         let mut body = Writer(Vec::new());
         for argument in self.arguments {
-            body.argument(argument);
+            body.write_argument(argument);
         }
         let mut fields = Writer(Vec::new());
         let signature: String = self.arguments.iter().map(Argument::signature).collect();
-        fields.field(PATH, "o", self.path);
-        fields.field(INTERFACE, "s", self.interface);
-        fields.field(MEMBER, "s", self.member);
-        fields.field(DESTINATION, "s", self.destination);
+        fields.write_field(PATH, "o", self.path);
+        fields.write_field(INTERFACE, "s", self.interface);
+        fields.write_field(MEMBER, "s", self.member);
+        fields.write_field(DESTINATION, "s", self.destination);
         if !signature.is_empty() {
-            fields.field(SIGNATURE, "g", &signature);
+            fields.write_field(SIGNATURE, "g", &signature);
         }
         let mut message = Writer(vec![b'l', METHOD_CALL, 0, 1]);
-        message.number(body.0.len());
+        message.write_number(body.0.len());
         message.0.extend(serial.to_le_bytes());
-        message.number(fields.0.len());
+        message.write_number(fields.0.len());
         message.0.extend(fields.0);
         message.pad(8);
         message.0.extend(body.0);
@@ -117,42 +117,42 @@ impl Writer {
         self.0.resize(self.0.len().next_multiple_of(to), 0);
     }
 
-    fn number(&mut self, number: usize) {
+    fn write_number(&mut self, number: usize) {
         self.pad(4);
         // The conversion never overflows, because messages are only a few hundred bytes long.
         self.0.extend(u32::try_from(number).unwrap_or(u32::MAX).to_le_bytes());
     }
 
-    fn argument(&mut self, argument: &Argument<'_>) {
+    fn write_argument(&mut self, argument: &Argument<'_>) {
         match argument {
-            Argument::Text(text) => self.text(text),
-            Argument::NoUnits => self.array(8, |_| {}),
-            Argument::Properties(properties) => self.array(8, |array| {
+            Argument::Text(text) => self.write_text(text),
+            Argument::NoUnits => self.write_array(8, |_| {}),
+            Argument::Properties(properties) => self.write_array(8, |array| {
                 for (name, value) in *properties {
                     array.pad(8);
-                    array.text(name);
-                    array.variant(value);
+                    array.write_text(name);
+                    array.write_variant(value);
                 }
             }),
         }
     }
 
-    fn variant(&mut self, value: &Property<'_>) {
+    fn write_variant(&mut self, value: &Property<'_>) {
         match value {
             Property::Text(text) => {
-                self.signature("s");
-                self.text(text);
+                self.write_signature("s");
+                self.write_text(text);
             }
             Property::Numbers(numbers) => {
-                self.signature("au");
-                self.array(4, |array| {
+                self.write_signature("au");
+                self.write_array(4, |array| {
                     for number in *numbers {
                         array.0.extend(number.to_le_bytes());
                     }
                 });
             }
             Property::Microseconds(number) => {
-                self.signature("t");
+                self.write_signature("t");
                 self.pad(8);
                 self.0.extend(number.to_le_bytes());
             }
@@ -161,10 +161,10 @@ impl Writer {
 
     /// Writes an array whose elements are aligned to `alignment`. The array's length field excludes the padding before
     /// the first element.
-    fn array(&mut self, alignment: usize, elements: impl FnOnce(&mut Self)) {
+    fn write_array(&mut self, alignment: usize, elements: impl FnOnce(&mut Self)) {
         self.pad(4);
         let length_position = self.0.len();
-        self.number(0);
+        self.write_number(0);
         self.pad(alignment);
         let first = self.0.len();
         elements(self);
@@ -174,28 +174,28 @@ impl Writer {
         }
     }
 
-    fn text(&mut self, text: &str) {
-        self.number(text.len());
+    fn write_text(&mut self, text: &str) {
+        self.write_number(text.len());
         self.0.extend(text.as_bytes());
         self.0.push(0);
     }
 
-    fn signature(&mut self, signature: &str) {
+    fn write_signature(&mut self, signature: &str) {
         self.0.push(u8::try_from(signature.len()).unwrap_or(u8::MAX));
         self.0.extend(signature.as_bytes());
         self.0.push(0);
     }
 
-    fn field(&mut self, code: u8, signature: &str, value: &str) {
+    fn write_field(&mut self, code: u8, signature: &str, value: &str) {
         // D-Bus aligns fields relative to the start of the message. Aligning relative to this buffer has the same
         // result, because the buffer starts at an eight-byte boundary of the message.
         self.pad(8);
         self.0.push(code);
-        self.signature(signature);
+        self.write_signature(signature);
         if signature == "g" {
-            self.signature(value);
+            self.write_signature(value);
         } else {
-            self.text(value);
+            self.write_text(value);
         }
     }
 }
@@ -204,9 +204,9 @@ impl Writer {
 pub(super) fn length_of_rest(preamble: &[u8]) -> Option<usize> {
     let mut reader = Reader::new(preamble)?;
     reader.position = 4;
-    let body = reader.number()?;
+    let body = reader.read_number()?;
     reader.position = 12;
-    let fields = reader.number()?;
+    let fields = reader.read_number()?;
     usize::try_from(fields)
         .ok()?
         .checked_next_multiple_of(8)?
@@ -221,18 +221,18 @@ pub(super) fn decode(message: &[u8]) -> Option<Message> {
     }
     let mut reader = Reader::new(message)?;
     reader.position = 12;
-    let fields_end = PREAMBLE.checked_add(usize::try_from(reader.number()?).ok()?)?;
+    let fields_end = PREAMBLE.checked_add(usize::try_from(reader.read_number()?).ok()?)?;
     let (mut to, mut error, mut signature) = (None, String::new(), String::new());
     while reader.position < fields_end {
         reader.pad(8);
-        let code = reader.byte()?;
-        match (code, reader.signature()?.as_str()) {
-            (REPLY_SERIAL, "u") => to = Some(reader.number()?),
-            (ERROR_NAME, "s") => error = reader.text()?,
-            (SIGNATURE, "g") => signature = reader.signature()?,
-            (_, "s" | "o") => drop(reader.text()?),
-            (_, "g") => drop(reader.signature()?),
-            (_, "u") => drop(reader.number()?),
+        let code = reader.read_byte()?;
+        match (code, reader.read_signature()?.as_str()) {
+            (REPLY_SERIAL, "u") => to = Some(reader.read_number()?),
+            (ERROR_NAME, "s") => error = reader.read_text()?,
+            (SIGNATURE, "g") => signature = reader.read_signature()?,
+            (_, "s" | "o") => drop(reader.read_text()?),
+            (_, "g") => drop(reader.read_signature()?),
+            (_, "u") => drop(reader.read_number()?),
             _ => return None,
         }
     }
@@ -240,13 +240,13 @@ pub(super) fn decode(message: &[u8]) -> Option<Message> {
     reader.pad(8);
     let outcome = if kind == ERROR {
         let text = if signature.starts_with('s') {
-            reader.text()?
+            reader.read_text()?
         } else {
             String::new()
         };
         Err((error, text))
     } else {
-        Ok(reader.value(&signature)?)
+        Ok(reader.read_value(&signature)?)
     };
     Some(Message::Answer(Answer { to: to?, outcome }))
 }
@@ -282,11 +282,11 @@ impl<'a> Reader<'a> {
         Some(bytes)
     }
 
-    fn byte(&mut self) -> Option<u8> {
+    fn read_byte(&mut self) -> Option<u8> {
         self.take(1)?.first().copied()
     }
 
-    fn number(&mut self) -> Option<u32> {
+    fn read_number(&mut self) -> Option<u32> {
         self.pad(4);
         let bytes = self.take(4)?.try_into().ok()?;
         Some(if self.is_little {
@@ -296,55 +296,55 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn text(&mut self) -> Option<String> {
-        let length = usize::try_from(self.number()?).ok()?;
-        self.nul_terminated_text(length)
+    fn read_text(&mut self) -> Option<String> {
+        let length = usize::try_from(self.read_number()?).ok()?;
+        self.read_nul_terminated_text(length)
     }
 
-    fn signature(&mut self) -> Option<String> {
-        let length = usize::from(self.byte()?);
-        self.nul_terminated_text(length)
+    fn read_signature(&mut self) -> Option<String> {
+        let length = usize::from(self.read_byte()?);
+        self.read_nul_terminated_text(length)
     }
 
-    fn nul_terminated_text(&mut self, length: usize) -> Option<String> {
+    fn read_nul_terminated_text(&mut self, length: usize) -> Option<String> {
         let text = std::str::from_utf8(self.take(length)?).ok()?.to_owned();
-        (self.byte()? == 0).then_some(text)
+        (self.read_byte()? == 0).then_some(text)
     }
 
     /// Reads an array of strings or string pairs, whose elements have the given alignment.
-    fn texts(&mut self, alignment: usize) -> Option<Vec<String>> {
-        let length = usize::try_from(self.number()?).ok()?;
+    fn read_texts(&mut self, alignment: usize) -> Option<Vec<String>> {
+        let length = usize::try_from(self.read_number()?).ok()?;
         self.pad(alignment);
         let end = self.position.checked_add(length)?;
         let mut texts = Vec::new();
         while self.position < end {
             self.pad(alignment);
-            texts.push(self.text()?);
+            texts.push(self.read_text()?);
             if alignment == 8 {
-                texts.push(self.text()?);
+                texts.push(self.read_text()?);
             }
         }
         (self.position == end).then_some(texts)
     }
 
-    fn value(&mut self, signature: &str) -> Option<Value> {
+    fn read_value(&mut self, signature: &str) -> Option<Value> {
         match signature {
-            "s" | "o" => self.text().map(Value::Text),
-            "b" => self.number().map(|number| Value::Flag(number != 0)),
-            "u" => self.number().map(Value::Number),
-            "as" => self.texts(4).map(Value::Texts),
-            "a(ss)" => self.texts(8).map(Value::Texts),
+            "s" | "o" => self.read_text().map(Value::Text),
+            "b" => self.read_number().map(|number| Value::Flag(number != 0)),
+            "u" => self.read_number().map(Value::Number),
+            "as" => self.read_texts(4).map(Value::Texts),
+            "a(ss)" => self.read_texts(8).map(Value::Texts),
             "(ss)" => {
                 self.pad(8);
-                Some(Value::Texts(vec![self.text()?, self.text()?]))
+                Some(Value::Texts(vec![self.read_text()?, self.read_text()?]))
             }
             "v" => {
                 // Do not decode a variant inside a variant, so that the recursion stays bounded.
-                let inner = self.signature()?;
+                let inner = self.read_signature()?;
                 if inner == "v" {
                     Some(Value::Other)
                 } else {
-                    self.value(&inner)
+                    self.read_value(&inner)
                 }
             }
             _ => Some(Value::Other),
@@ -359,16 +359,16 @@ mod tests {
     fn encode_answer(kind: u8, to: u32, signature: &str, error: Option<&str>, body: &[u8]) -> Vec<u8> {
         let mut fields = Writer(Vec::new());
         fields.0.push(REPLY_SERIAL);
-        fields.signature("u");
-        fields.number(to as usize);
-        fields.field(SIGNATURE, "g", signature);
+        fields.write_signature("u");
+        fields.write_number(to as usize);
+        fields.write_field(SIGNATURE, "g", signature);
         if let Some(error) = error {
-            fields.field(ERROR_NAME, "s", error);
+            fields.write_field(ERROR_NAME, "s", error);
         }
         let mut message = Writer(vec![b'l', kind, 0, 1]);
-        message.number(body.len());
-        message.number(7);
-        message.number(fields.0.len());
+        message.write_number(body.len());
+        message.write_number(7);
+        message.write_number(fields.0.len());
         message.0.extend(fields.0);
         message.pad(8);
         message.0.extend(body);
@@ -407,8 +407,8 @@ mod tests {
             ("D", Property::Text("d")),
         ];
         let mut body = Writer(Vec::new());
-        body.argument(&Argument::Properties(&properties));
-        body.argument(&Argument::NoUnits);
+        body.write_argument(&Argument::Properties(&properties));
+        body.write_argument(&Argument::NoUnits);
         // The array starts with its length, padded to eight bytes.
         let mut expected = b"\x42\0\0\0\0\0\0\0".to_vec();
         expected.extend(b"\x01\0\0\0P\0\x02au\0\0\0\x08\0\0\0\x07\0\0\0\x08\0\0\0");
