@@ -2,10 +2,15 @@
 
 use crate::bed::{Bed, repository};
 use crate::host::Host;
+use std::num::NonZeroUsize;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
+use std::sync::Mutex;
 use std::time::Instant;
+
+/// Number of areas that run at the same time, per processor. With many more, slow tests exceed their time limits.
+const AREAS_PER_PROCESSOR: usize = 6;
 
 /// Name and function of a test. The function receives the first host of the test's area.
 pub(crate) type Test = (&'static str, fn(&Host<'_>));
@@ -87,10 +92,16 @@ pub(crate) fn main(example: &str, selector: &'static str, areas: &'static [Area]
         }
     };
     let started = Instant::now();
+    let waiting = Mutex::new(selected.iter());
+    let run_areas = || {
+        let next_area = || waiting.lock().unwrap().next();
+        let run_area = |(area, tests): &(&Area, Vec<_>)| run_area_tests(&Host::new(&bed, &file, selector, area), tests);
+        std::iter::from_fn(next_area).flat_map(run_area).collect::<Vec<_>>()
+    };
+    let processors = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let failed: Vec<String> = std::thread::scope(|scope| {
-        let running: Vec<_> = selected
-            .iter()
-            .map(|(area, tests)| scope.spawn(|| run_area_tests(&Host::new(&bed, &file, selector, area), tests)))
+        let running: Vec<_> = (0..processors * AREAS_PER_PROCESSOR)
+            .map(|_| scope.spawn(run_areas))
             .collect();
         running.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
     });
