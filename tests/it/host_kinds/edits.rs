@@ -524,6 +524,7 @@ fn check_rejects_invalid_edits() {
     assert_rejected!("invalid key": ini_setting(PATH, "s", "a=b").value("1"));
     assert_rejected!("invalid section": ini_setting(PATH, "[s]", "a").value("1"));
     assert_rejected!("invalid value of a setting": ini_setting(PATH, "s", "a").value("1\n[t]"));
+    assert_rejected!("no final backslash": ini_setting(PATH, "s", "a").value("C:\\"));
     assert_rejected!("exactly one of": ini_setting(PATH, "s", "a"));
     assert_rejected!("invalid address \"10.0.0.256\"": hosts_entry("db").address("10.0.0.256"));
     assert_rejected!("invalid host name": hosts_entry("10.0.0.1").address("10.0.0.1"));
@@ -573,6 +574,9 @@ fn ini_setting_never_splits_a_multiline_value() {
         "deps =\n  a=2\na=5\n",
         "run=x \\\n  a=2\na=5\n",
         "a =\n\n  x\n",
+        "a = pytest>=7\n  mock>=4\n",
+        "a = x\n  mock==4\n",
+        "a = -q\n  --cov=shop\n",
         "a =\n  [1, 2]\n",
         "a=X=1,\n  Y=2\n",
     ] {
@@ -608,6 +612,16 @@ fn ini_key_is_set_after_a_multiline_value() {
             assert_eq!(edited, format!("{value}a = 2\n[b]\n"));
         }
     }
+}
+
+#[test]
+fn ini_setting_with_a_colon_is_not_duplicated() {
+    let setting = || ini_setting(PATH, "", "a");
+    for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
+        assert_contains(&Machine::new("a: 1\n").run(edit), "line 1 has the form `key: value`");
+    }
+    let edited = content_after_edits("a:b = 1\n", catalog![setting().value("2")]);
+    assert_eq!(edited, "a:b = 1\na = 2\n");
 }
 
 #[test]

@@ -14,7 +14,7 @@ pub struct IniSettingBuilder {
     has_no_value: bool,
 }
 
-/// Ensures that a key in a section of an INI file has a value, and keeps the rest of the file.
+/// Ensures that a key in a section of an INI file has exactly one value, and keeps the other settings.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -127,9 +127,15 @@ impl Setting {
         matches!(rest.trim_ascii_start(), [] | [b'=', ..]).then_some(rest)
     }
 
+    /// Returns whether a line sets the key in the form `key: value`, which Python accepts.
+    fn is_set_with_colon(&self, line: &[u8]) -> bool {
+        let rest = line.strip_prefix(self.key.as_bytes()).map(<[u8]>::trim_ascii);
+        matches!(rest, Some([b':'] | [b':', b' ' | b'\t', ..]))
+    }
+
     /// Returns the indices of the lines that set the key. If the section exists, also returns the index at which to
     /// insert a new key.
-    fn find(&self, lines: &Lines<'_>) -> (Vec<usize>, Option<usize>) {
+    fn find(&self, lines: &Lines<'_>) -> Result<(Vec<usize>, Option<usize>)> {
         let mut is_inside = self.section.is_empty();
         let (mut indices, mut after_default, mut end) = (Vec::new(), None, is_inside.then_some(0));
         for (index, line) in lines.iter().map(<[u8]>::trim_ascii_start).enumerate() {
@@ -146,6 +152,12 @@ impl Setting {
                         after_default = Some(index + 1);
                     }
                 }
+                _ if self.is_set_with_colon(line) && list_start(lines, index).is_none() => {
+                    return Err(Error::message(format!(
+                        "the setting in line {} has the form `key: value`: expected `key = value`; use `line`",
+                        index + 1
+                    )));
+                }
                 _ => {
                     end = Some(index + 1);
                     if self.strip_key(line).is_some() {
@@ -154,7 +166,7 @@ impl Setting {
                 }
             }
         }
-        (indices, after_default.or(end))
+        Ok((indices, after_default.or(end)))
     }
 
     pub(super) fn set(&self, lines: &mut Lines<'_>, value: Option<&[u8]>) -> Result<()> {
@@ -163,12 +175,17 @@ impl Setting {
                 "invalid value of a setting: expected one line without surrounding spaces",
             ));
         }
+        if value.is_some_and(ends_with_backslash) {
+            return Err(Error::message(
+                "invalid value of a setting: expected no final backslash, which would join the next line; use `line`",
+            ));
+        }
         let separator: &[u8] = if self.compact { b"=" } else { b" = " };
         let assignment = |key: &[u8]| match value {
             Some(value) => [key, separator, value].concat().trim_ascii_end().to_vec(),
             None => key.to_vec(),
         };
-        let (indices, place) = self.find(lines);
+        let (indices, place) = self.find(lines)?;
         let Some((&first, repetitions)) = indices.split_first() else {
             let place = place.unwrap_or_else(|| self.add_section(lines));
             reject_backslash_before(lines, place)?;
@@ -204,7 +221,7 @@ impl Setting {
     }
 
     pub(super) fn remove(&self, lines: &mut Lines<'_>) -> Result<()> {
-        let (indices, _) = self.find(lines);
+        let (indices, _) = self.find(lines)?;
         reject_continued_lines(lines, &indices)?;
         lines.remove(&indices);
         Ok(())
@@ -250,6 +267,17 @@ fn section_indentation(lines: &Lines<'_>, index: usize) -> usize {
     settings.find(|line| has_content(line)).map_or(0, indentation)
 }
 
+/// Returns whether a line has the form `key = value`. Values such as `mock>=4` and `--cov=shop` do not count.
+fn looks_like_setting(line: &[u8]) -> bool {
+    let line = line.trim_ascii_start();
+    let Some(position) = line.iter().position(|byte| *byte == b'=') else {
+        return false;
+    };
+    let is_comparison =
+        matches!(line[..position], [.., b'<' | b'>' | b'!' | b'~']) || line[position..].starts_with(b"==");
+    !line.starts_with(b"-") && !is_comparison
+}
+
 fn is_header(lines: &Lines<'_>, index: usize) -> bool {
     lines.get(index).trim_ascii_start().starts_with(b"[") && list_start(lines, index).is_none()
 }
@@ -277,11 +305,11 @@ fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     for &index in indices {
         reject_inner_line(lines, index)?;
         let line = lines.get(index);
-        // An indented line with `=` is another setting, unless this setting opens a list.
+        // An indented line can be another setting, unless this setting opens a list.
         let next = (index + 1..lines.len()).find(|next| has_content(lines.get(*next)));
         let is_continued = next.is_some_and(|next| {
             indentation(lines.get(next)) > indentation(line)
-                && (opens_list(line) || !lines.get(next).contains(&b'='))
+                && (opens_list(line) || !looks_like_setting(lines.get(next)))
                 && !is_header(lines, next)
         });
         if ends_with_backslash(line) || is_continued {
