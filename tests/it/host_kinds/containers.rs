@@ -21,6 +21,10 @@ fn invalid_containers_are_rejected() {
     assert_rejected(web().restart_policy("sometimes"), "`unless-stopped`");
     assert_rejected(web().variable("A=B", "c"), "a name without `=`");
     assert_rejected(web().host_config("Dns", "[1"), "a JSON value");
+    assert_rejected(web().memory(512), "at least 6 MiB");
+    assert_rejected(web().hostname("a b"), "invalid host name");
+    assert_rejected(web().label("", "x"), "invalid label");
+    assert_rejected(web().label("mesos-iac.declaration", "x"), "invalid label");
     assert_rejected(web().tmpfs("tmp"), "invalid tmpfs");
     assert_rejected(web().volumes_from("db:readonly"), "invalid source of volumes");
     assert_rejected(web().pid_mode("private"), "`host` or `container:NAME`");

@@ -20,10 +20,8 @@ pub(crate) const AREAS: &[Area] = &[
             ("follows_only_links_of_root", follows_only_links_of_root),
             ("pulls_with_login", pulls_with_login),
             ("options_reach_the_container", options_reach_the_container),
-            (
-                "sidecar_follows_recreated_container",
-                sidecar_follows_recreated_container,
-            ),
+            ("sidecar_follows_its_parent", sidecar_follows_its_parent),
+            ("pruning_keeps_a_network_in_use", pruning_keeps_a_network_in_use),
             ("waits_until_healthy", waits_until_healthy),
             ("pending_restart_ends_a_stuck_start", pending_restart_ends_a_stuck_start),
             ("running_one_shot_is_not_killed", running_one_shot_is_not_killed),
@@ -225,7 +223,7 @@ fn options_reach_the_container(host: &Host<'_>) {
     host.sh("docker rm -f tool data limited");
 }
 
-fn sidecar_follows_recreated_container(host: &Host<'_>) {
+fn sidecar_follows_its_parent(host: &Host<'_>) {
     prepare_state_directory(host);
     host.apply("docker-sidecar");
     host.sh("docker inspect sidecar | grep 'MaximumRetryCount.: 3' && docker rm -f main");
@@ -237,7 +235,23 @@ fn sidecar_follows_recreated_container(host: &Host<'_>) {
         ))
     };
     assert_eq!(namespace("sidecar"), namespace("main"));
+    host.apply("docker-sidecar-config");
+    assert_eq!(namespace("sidecar"), namespace("main"));
+    host.assert_apply_fails("docker-sidecar-broken", "the old container is restored");
+    assert_eq!(namespace("sidecar"), namespace("main"));
+    let plan = host.program("docker-sidecar-new").run(&["plan"], 0);
+    plan.assert_output_contains("container[sidecar]");
+    host.apply("docker-sidecar-new");
+    assert_eq!(namespace("sidecar"), namespace("main"));
     host.sh("docker rm -f sidecar main");
+}
+
+fn pruning_keeps_a_network_in_use(host: &Host<'_>) {
+    prepare_state_directory(host);
+    host.apply("docker-with-network");
+    let pruned = host.program("docker-without-network").run(&["apply", "--prune"], 0);
+    pruned.assert_output_contains("container[user] still uses it");
+    host.sh("docker rm user && docker network rm used");
 }
 
 fn pending_restart_ends_a_stuck_start(host: &Host<'_>) {

@@ -1,6 +1,7 @@
 use super::builder::{DeferredError, engine_methods, time_limit};
 use super::container_engine::{Engine, check_name, id_digits, items, short_id, text, with_tag};
 use super::container_settings::{Settings, is_network_mode};
+use super::container_sidecars::{compare_parents, has_lost_namespace, restart_sidecars};
 use super::container_watch::{Goal, has_finished, health, is_paused, is_running};
 use super::tool::{VariableSources, render_variables, require};
 use crate::model::{
@@ -122,7 +123,8 @@ impl ContainerBuilder {
         self.push("ports", port)
     }
 
-    /// Mounts a named volume or a path of the host, as `SOURCE:PATH[:OPTIONS]`.
+    /// Mounts a named volume or a path of the host, as `SOURCE:PATH[:OPTIONS]`. Docker creates a missing path as a
+    /// directory.
     pub fn volume(self, volume: impl Into<String>) -> Self {
         self.push("volumes", volume)
     }
@@ -137,8 +139,8 @@ impl ContainerBuilder {
         self.push("tmpfs", mount)
     }
 
-    /// Connects the container to a network instead of the default one. `host` and `none` cannot be combined with other
-    /// networks.
+    /// Connects the container to a network, or shares the network of the `host` or of `container:NAME`. These two and
+    /// `none` cannot be combined with other networks.
     pub fn network(self, name: impl Into<String>) -> Self {
         self.push("networks", name)
     }
@@ -223,7 +225,7 @@ impl ContainerBuilder {
         self.set("read-only", ["yes"])
     }
 
-    /// Limits the memory, in bytes.
+    /// Limits the memory, in bytes. The minimum is 6 MiB.
     pub fn memory(self, bytes: u64) -> Self {
         self.set("memory", [bytes.to_string()])
     }
@@ -438,7 +440,7 @@ impl Container {
         );
         if diff.is_empty() {
             self.compare_mutable(current, diff);
-            self.compare_joined(system, current, diff)?;
+            compare_parents(system, &self.engine, &self.settings, current, diff)?;
         }
         Ok(())
     }
@@ -475,36 +477,6 @@ impl Container {
                 Some(true),
             );
         }
-    }
-
-    /// Compares the containers whose namespaces this container has joined. The engine stores their IDs, so this
-    /// container cannot start again after one of them has been recreated.
-    fn compare_joined(&self, system: &dyn ReadSystem, current: &Value, diff: &mut Diff) -> Result<()> {
-        for (name, field) in self.settings.joined_containers() {
-            let joined = text(&current["HostConfig"][field]).strip_prefix("container:");
-            if let Some(joined) = joined.filter(|joined| *joined != name)
-                && let Some(other) = self.engine.inspect(system, name)?
-            {
-                let id = short_id(text(&other["Id"]));
-                diff.compare(&format!("ID of {name}"), Some(short_id(joined)), Some(id));
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns whether a joined container was started after this one. That container then has new namespaces, while this
-    /// one is left in the old ones.
-    fn has_lost_namespace(&self, system: &dyn ReadSystem, current: &Value) -> Result<bool> {
-        if self.state != State::Running || self.is_one_shot() || !is_running(current) {
-            return Ok(false);
-        }
-        for (name, _) in self.settings.joined_containers() {
-            let other = self.engine.inspect(system, name)?.unwrap_or_default();
-            if is_running(&other) && text(&other["State"]["StartedAt"]) > text(&current["State"]["StartedAt"]) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 
     /// Compares whether the container runs, has finished or is healthy.
@@ -547,7 +519,7 @@ impl Container {
     /// Checks that the engine has applied the memory limit of the new container. If not, removes the container and
     /// fails. Without this check, every run would see the missing limit and recreate the container.
     fn remove_if_limit_is_lost(&self, system: &dyn System) -> Result<()> {
-        if self.settings.one("memory").is_none_or(|limit| limit == "0") {
+        if self.settings.one("memory").is_none() {
             return Ok(());
         }
         if self.engine.inspect(system, &self.name)?.unwrap_or_default()["HostConfig"]["Memory"] != 0 {
@@ -563,8 +535,13 @@ impl Container {
 
     /// Starts or restarts the container, and fails unless it reaches its goal.
     fn start(&self, system: &dyn System, action: &str) -> Result<()> {
-        self.engine.act(system, &self.name, action)?;
+        self.start_with_sidecars(system, action)?;
         self.wait(system)
+    }
+
+    fn start_with_sidecars(&self, system: &dyn System, action: &str) -> Result<()> {
+        self.engine.act(system, &self.name, action)?;
+        restart_sidecars(system, &self.engine, &self.name)
     }
 
     /// Waits until the started container has reached its goal.
@@ -640,7 +617,7 @@ impl Container {
         let restore = || {
             self.restore_name(system)?;
             match was_running {
-                true => self.engine.act(system, &self.name, "start"),
+                true => self.start_with_sidecars(system, "start"),
                 false => Ok(()),
             }
         };
@@ -714,7 +691,10 @@ impl Converge for Container {
                     diff.push("container", short_id(text(&current["Id"])), "recreated");
                 }
                 self.compare_status(&current, &mut diff);
-                if !self.satisfies(&diff, RefreshAction::Restart) && self.has_lost_namespace(system, &current)? {
+                if self.state == State::Running
+                    && !self.satisfies(&diff, RefreshAction::Restart)
+                    && has_lost_namespace(system, &self.engine, &self.settings, &current)?
+                {
                     diff.push(RESTARTED, false, true);
                 }
             }
@@ -805,6 +785,10 @@ impl Converge for Container {
     fn effects(&self) -> Effects {
         let engine = &self.engine;
         let mut effects = engine.effects("container", &self.name, self.state != State::Absent);
+        if self.state != State::Absent {
+            // Provide the container too, so that plans expect its sidecars to change with it.
+            effects.provides.push(engine.object("container", &self.name));
+        }
         effects
             .reads
             .extend(self.settings.one("image").map(|image| engine.object("image", image)));

@@ -11,7 +11,7 @@ use std::net::IpAddr;
 
 /// The container label that records the declared settings. A check compares the definition with this label. The
 /// settings that the engine reports are unsuitable, because they include defaults that would show up as differences.
-const DECLARATION_LABEL: &str = "mesos-iac.declaration";
+pub(super) const DECLARATION_LABEL: &str = "mesos-iac.declaration";
 
 /// The resource limits that Docker and Podman accept.
 const ULIMITS: &str = "core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack";
@@ -152,11 +152,11 @@ impl Settings {
     fn validate_network(&self) -> Result<()> {
         let expected = "`[ADDRESS:]HOST_PORT:PORT[/udp]`, such as `8080:80`";
         self.require("ports", "port", expected, |port| parse_port(port).is_some())?;
-        let expected = "names of networks, or only `host` or `none`";
+        let expected = "names of networks, or only one of `host`, `none` and `container:NAME`";
         self.require("networks", "network", expected, |name| {
             is_word(name, "_.-:") && (!is_network_mode(name) || self.all("networks").len() == 1)
         })?;
-        let expected = "no published ports in the networks `host` and `none`";
+        let expected = "no published ports in the networks `host`, `none` and `container:NAME`";
         self.require("ports", "port", expected, |_| {
             !self.one("networks").is_some_and(is_network_mode)
         })
@@ -190,6 +190,18 @@ impl Settings {
         self.require("cgroup namespace", "cgroup namespace", "`host` or `private`", |mode| {
             matches!(mode, "host" | "private")
         })?;
+        self.require("memory", "memory limit", "at least 6 MiB, in bytes", |bytes| {
+            bytes.parse().is_ok_and(|bytes: u64| bytes >= 6 << 20)
+        })?;
+        self.require("hostname", "host name", "letters, digits, `_`, `.` and `-`", |name| {
+            is_word(name, "_.-")
+        })?;
+        self.require(
+            "labels",
+            "label",
+            "a name that does not start with `mesos-iac.`",
+            |label| !label.starts_with('=') && !label.starts_with("mesos-iac."),
+        )?;
         self.require("CPUs", "number of CPUs", "0.01 to 4096", |count| {
             count.parse().is_ok_and(|count: f64| (0.01..=4096.0).contains(&count))
         })?;

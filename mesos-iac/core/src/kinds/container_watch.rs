@@ -79,7 +79,9 @@ impl Goal {
             _ if current.is_null() => "was removed by another program".to_owned(),
             Self::Finish(_) if has_finished(current) => return Some(Ok(())),
             Self::Finish(_) if matches!(text(&current["State"]["Status"]), "exited" | "dead") => {
-                format!("exited with status {status}: expected status 0")
+                format!(
+                    "exited with status {status}: expected status 0; see its log with `docker logs` or `podman logs`"
+                )
             }
             Self::Finish(limit) if elapsed < limit.0 => return None,
             Self::Finish(limit) => {

@@ -1,8 +1,8 @@
 //! Explains why pruning keeps some resources. They hold data, or their changes cannot be undone.
 
 use super::{
-    ArchiveFiles, AuthorizedKeys, ContainerVolume, CopiedPath, Debconf, File, Filesystem, GitCheckout, Locale,
-    LogicalVolume, PackageAutoremove, PackageLists, PackageUpgrade, VolumeGroup,
+    Archive, ArchiveFiles, AuthorizedKeys, Container, ContainerVolume, CopiedPath, Debconf, File, Filesystem,
+    GitCheckout, Locale, LogicalVolume, PackageAutoremove, PackageLists, PackageUpgrade, VolumeGroup,
 };
 use crate::model::Kind as _;
 use crate::words::ResourceId;
@@ -10,6 +10,7 @@ use crate::words::ResourceId;
 /// Returns the reason why pruning keeps an orphaned resource that has no inverse (no resource that undoes it).
 pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
     match id.kind.as_str() {
+        Archive::KIND => "its directory may hold data; remove it with `directory(…).absent().recursive()`",
         ArchiveFiles::KIND => "its files share their directory with others; remove them with `file(…).absent()`",
         AuthorizedKeys::KIND => "removing all keys could lock the user out",
         ContainerVolume::KIND => "it may hold data; to delete the volume, declare it with `.absent()`",
@@ -37,8 +38,11 @@ pub(crate) fn is_maintenance(id: &ResourceId) -> bool {
 
 /// Returns the reason why pruning keeps an orphan that the declared resource `successor` still needs.
 pub(crate) fn reason_to_hand_over(orphan: &ResourceId, successor: &ResourceId) -> String {
-    match successor.kind.as_str() == AuthorizedKeys::KIND && orphan.kind != successor.kind {
-        true => format!("check it for other SSH keys, which stay valid; {successor} needs it now"),
-        false => format!("{successor} manages it now"),
+    match successor.kind.as_str() {
+        AuthorizedKeys::KIND if orphan.kind != successor.kind => {
+            format!("check it for other SSH keys, which stay valid; {successor} needs it now")
+        }
+        Container::KIND => format!("{successor} still uses it"),
+        _ => format!("{successor} manages it now"),
     }
 }

@@ -28,6 +28,7 @@ mod container_engine;
 mod container_image;
 mod container_network;
 mod container_settings;
+mod container_sidecars;
 mod container_volume;
 mod container_watch;
 mod copy;

@@ -1,7 +1,7 @@
 //! Finds declared resources that still need the files or objects of an orphan (a managed resource that was removed from
 //! the definition).
 
-use crate::kinds::{AuthorizedKeys, CopiedPath, Edit, File, SynchronizedDirectory};
+use crate::kinds::{AuthorizedKeys, Container, CopiedPath, Edit, File, SynchronizedDirectory};
 use crate::model::{Catalog, Effect, Entry, Orphan, PathKind, ReadSystem, Resource};
 use crate::words::{AbsPath, ResourceId};
 use std::any::Any;
@@ -9,9 +9,12 @@ use std::any::Any;
 /// Returns a declared resource that still needs an object or path of the orphan. Pruning must then leave that object or
 /// path in place.
 ///
-/// There are four cases. The resource may provide the orphan's object, as when a set of SSH keys contains a key that
-/// used to be declared alone. It may write or edit the orphan's path, or a path in the orphan's tree. It may be a tree
-/// that contains the orphan's path. Or it may manage the whole content of a file that the orphan edited.
+/// That is the case if the resource:
+/// - provides the orphan's object, as when a set of SSH keys contains a key that used to be declared alone;
+/// - is a container that uses the orphan, such as an image or a network;
+/// - writes or edits the orphan's path, or a path in the orphan's tree;
+/// - is a tree that contains the orphan's path;
+/// - manages the whole content of a file that the orphan edited.
 pub(crate) fn find_successor<'c>(
     orphan: &Orphan,
     catalog: &'c Catalog,
@@ -24,7 +27,10 @@ pub(crate) fn find_successor<'c>(
     let is_successor = |entry: &&Entry| {
         removed.iter().any(|effect| match effect {
             Effect::Object(..) => {
-                entry.resource.behavior().effects().provides.contains(effect) || declares_key(entry, &*inverse, system)
+                let effects = entry.resource.behavior().effects();
+                let is_used =
+                    entry.as_kind::<Container>().is_some() && !effects.removes && effects.reads.contains(effect);
+                is_used || effects.provides.contains(effect) || declares_key(entry, &*inverse, system)
             }
             Effect::Path(path) => {
                 takes_over(entry, path, system)

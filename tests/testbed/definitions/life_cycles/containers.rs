@@ -55,10 +55,17 @@ pub(super) const CASES: &[Case] = &[
         );
         Ok(())
     }),
-    ("docker-sidecar", |cx| {
-        cx.add(probe("main", "true").ipc_mode("shareable"));
-        let sidecar = probe("sidecar", "true").ipc_mode("container:main");
-        cx.add(sidecar.restart_policy("on-failure").restart_retries(3));
+    ("docker-sidecar", |cx| declare_sidecar(cx, "one", "true")),
+    ("docker-sidecar-config", |cx| declare_sidecar(cx, "two", "true")),
+    ("docker-sidecar-broken", |cx| declare_sidecar(cx, "two", "exit 3")),
+    ("docker-sidecar-new", |cx| declare_sidecar(cx, "two", ":")),
+    ("docker-with-network", |cx| {
+        cx.add(container_network("used"));
+        cx.add(container("user").image(IMAGE).command(["sh"]).network("used").stopped());
+        Ok(())
+    }),
+    ("docker-without-network", |cx| {
+        cx.add(container("user").image(IMAGE).command(["sh"]).network("used").stopped());
         Ok(())
     }),
     ("docker-stuck", |cx| declare_reader(cx, "true", 1)),
@@ -140,6 +147,16 @@ fn probe(name: &str, script: &str) -> ContainerBuilder {
         .health_timeout(Duration::from_secs(20))
         .health_start_period(Duration::from_secs(60))
         .health_retries(2)
+}
+
+/// Declares the container `main`, which runs `script` and restarts if `config` changes, and its sidecar.
+#[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
+fn declare_sidecar(cx: &mut Cx<'_>, config: &str, script: &str) -> Result<()> {
+    let config = cx.add(file("/srv/state/config").content(config));
+    cx.add(probe("main", script).ipc_mode("shareable").restart_on(config));
+    let sidecar = probe("sidecar", "true").ipc_mode("container:main");
+    cx.add(sidecar.restart_policy("on-failure").restart_retries(3));
+    Ok(())
 }
 
 /// Declares a container that runs `script` from a mounted file when it starts.
