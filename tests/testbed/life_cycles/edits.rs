@@ -101,8 +101,10 @@ const TESTS: &[Test] = &[
     }),
     ("verify_keeps_the_old_file", |host| {
         host.sh("cp /etc/ssh/sshd_config /srv/before");
-        host.assert_apply_fails("rejected", "NoSuchOption");
-        host.sh("cmp /etc/ssh/sshd_config /srv/before");
+        for case in ["rejected", "rejected-block"] {
+            host.assert_apply_fails(case, "NoSuchOption");
+            host.sh("cmp /etc/ssh/sshd_config /srv/before");
+        }
     }),
     ("verify_rejects_settings_and_replacements", |host| {
         host.sh(r"printf '[main]\nsize = 1\n' | tee /srv/before >/srv/verified.ini");

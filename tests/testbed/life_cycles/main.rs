@@ -16,11 +16,12 @@ mod access;
 mod accounts;
 #[path = "../area_modules.rs"]
 mod area_modules;
-mod code;
+mod basics;
 mod containers;
 mod databases;
 mod edits;
 mod firewalls;
+mod git_pip_npm;
 mod http;
 mod life_cycle;
 mod machine;
@@ -34,7 +35,8 @@ fn main() -> ExitCode {
     let modules = [
         access::AREAS,
         accounts::AREAS,
-        code::AREAS,
+        basics::AREAS,
+        git_pip_npm::AREAS,
         containers::AREAS,
         databases::AREAS,
         edits::AREAS,

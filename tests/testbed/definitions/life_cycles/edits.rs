@@ -57,6 +57,14 @@ pub(super) const CASES: &[Case] = &[
         cx.add(line(SSHD_CONFIG).content("NoSuchOption yes").verify(VERIFY_SSHD));
         Ok(())
     }),
+    ("rejected-block", |cx| {
+        cx.add(
+            block(SSHD_CONFIG, "wrong")
+                .content("NoSuchOption yes\n")
+                .verify(VERIFY_SSHD),
+        );
+        Ok(())
+    }),
     ("rejected-setting", |cx| {
         let size = ini_setting("/srv/verified.ini", "main", "size").value("huge");
         cx.add(size.verify(VERIFY_SIZE));

@@ -3,11 +3,12 @@
 
 mod access;
 mod accounts;
-mod code;
+mod basics;
 mod containers;
 mod databases;
 mod edits;
 mod firewalls;
+mod git_pip_npm;
 mod http;
 mod machine;
 #[path = "../os.rs"]
@@ -24,7 +25,8 @@ type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 const MODULES: &[(&str, &[Case])] = &[
     ("access", access::CASES),
     ("accounts", accounts::CASES),
-    ("code", code::CASES),
+    ("basics", basics::CASES),
+    ("git_pip_npm", git_pip_npm::CASES),
     ("containers", containers::CASES),
     ("databases", databases::CASES),
     ("edits", edits::CASES),

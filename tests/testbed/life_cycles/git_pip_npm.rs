@@ -6,7 +6,7 @@ use crate::life_cycle::{LifeCycle, Pruning};
 
 pub(crate) const AREAS: &[Area] = &[
     Area::new(
-        "code",
+        "git_pip_npm",
         &["code-1"],
         &[
             ("checkout_follows_branch", checkout_follows_branch),
@@ -15,13 +15,13 @@ pub(crate) const AREAS: &[Area] = &[
         ],
     ),
     Area::new(
-        "code-pip",
+        "git_pip_npm-pip",
         &["code-2"],
         &[("installs_into_virtualenv", installs_into_virtualenv)],
     ),
     // This area runs only on request, because Debian's npm consists of several hundred packages.
     Area::new(
-        "code-npm",
+        "git_pip_npm-npm",
         &["code-3"],
         &[("installs_globally_and_locally", installs_with_npm)],
     )
