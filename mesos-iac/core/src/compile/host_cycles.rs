@@ -2,7 +2,7 @@
 
 use super::compiled::CompiledHost;
 use super::node::Wire;
-use super::order::{VALUE_HINT, cyclic_groups, shortest_path};
+use super::order::{VALUE_CYCLE_HINT, cyclic_groups, shortest_path};
 use crate::model::{Code, Entry, Kind as _, Problem, Reason, RemoteValue, ValueReader};
 use crate::words::HostName;
 use std::collections::{BTreeSet, HashMap};
@@ -94,5 +94,5 @@ fn cycle_problem<'c>(cycle: impl Iterator<Item = Member<'c>>) -> Problem {
             problem = problem.at(format!("{} declared", name(step)), declaration.at.clone());
         }
     }
-    problem.hint(VALUE_HINT)
+    problem.hint(VALUE_CYCLE_HINT)
 }

@@ -8,7 +8,7 @@ use std::collections::hash_map::Entry::Vacant;
 use std::collections::{BinaryHeap, HashMap, VecDeque};
 
 /// Hint for a cycle that contains an exposed value.
-pub(super) const VALUE_HINT: &str = "by default, an exposed value is read after all resources of its role; name only \
+pub(super) const VALUE_CYCLE_HINT: &str = "by default, an exposed value is read after all resources of its role; name only \
                                      the resources that it needs with `.after(…)`, or add `.early()`";
 
 /// Rejects cycles of declared edges.
@@ -44,7 +44,7 @@ fn cycle_problem(nodes: &[Node], members: &[usize], host: &HostName) -> Problem 
         problem = problem.at(label, node.draft.at.clone());
     }
     match members.iter().any(|member| nodes[*member].draft.is_exposed) {
-        true => problem.hint(VALUE_HINT),
+        true => problem.hint(VALUE_CYCLE_HINT),
         false => problem.hint("remove one of these dependencies"),
     }
 }

@@ -129,7 +129,7 @@ pub(super) fn ownership(entry: &Entry, creates: bool) -> Ownership {
     // An HTTP request writes nothing on the host. Track the request anyway if it has an undo request, which pruning must send.
     let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
     if is_maintenance(&entry.id) {
-        // Record package maintenance as created, so that it becomes an orphan and pruning reports why it stays.
+        // Track package maintenance, so that pruning can later report why it is not undone.
         Ownership::Created
     } else if behavior.effects().writes.is_empty() && !has_undo {
         Ownership::Transient

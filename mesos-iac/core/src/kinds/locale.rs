@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 /// Debian's list of the locales to generate. An upgrade of the C library deletes the locales that are not listed.
 const LOCALE_GEN: &str = "/etc/locale.gen";
 const DEBIAN_DEFAULT: &str = "/etc/default/locale";
-const SYSTEMD_DEFAULT: &str = "/etc/locale.conf";
+const SYSTEMD_LOCALE_FILE: &str = "/etc/locale.conf";
 
 /// Name of the diff property for the compiled locale.
 const GENERATED_PROPERTY: &str = "generated";
@@ -176,7 +176,11 @@ impl Locale {
 /// Returns the file that sets the default locale, with links resolved.
 fn default_file(system: &dyn ReadSystem) -> Result<AbsPath> {
     let is_debian = exists(system, "/etc/debian_version")? || system.facts()?.os.family() == Some(Family::Debian);
-    Ok(system.resolve(&AbsPath::new(if is_debian { DEBIAN_DEFAULT } else { SYSTEMD_DEFAULT })?)?)
+    Ok(system.resolve(&AbsPath::new(if is_debian {
+        DEBIAN_DEFAULT
+    } else {
+        SYSTEMD_LOCALE_FILE
+    })?)?)
 }
 
 impl Converge for Locale {
@@ -263,7 +267,7 @@ impl Converge for Locale {
             .reads
             .extend(packages.map(|name| Effect::Package(name.to_owned())));
         effects.reads.extend(
-            [LOCALE_GEN, DEBIAN_DEFAULT, SYSTEMD_DEFAULT]
+            [LOCALE_GEN, DEBIAN_DEFAULT, SYSTEMD_LOCALE_FILE]
                 .into_iter()
                 .filter_map(path_effect),
         );

@@ -30,7 +30,7 @@ pub struct OwnedResource {
     /// The position of the resource in the last catalog that contained it. Pruning removes the orphaned resource with
     /// the highest position first.
     pub place: usize,
-    /// The inverse resource, which pruning applies to remove this resource. Only set if a run created this resource.
+    /// The resource that undoes this one during pruning. Only set if a run created this resource.
     pub inverse: Option<Inverse>,
 }
 
@@ -262,8 +262,7 @@ pub enum LedgerRecord {
         ownership: Ownership,
         /// The position in the catalog.
         place: usize,
-        /// The inverse resource, which pruning applies to remove this resource. Only set if the change creates the
-        /// resource.
+        /// The resource that undoes this one during pruning. Only set if the change creates the resource.
         inverse: Option<Inverse>,
     },
     /// A refresh becomes pending. The run saves this record before it makes the change that triggers the refresh.

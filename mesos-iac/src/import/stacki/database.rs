@@ -232,8 +232,8 @@ impl Database {
         match cond.release {
             Release::Rocks if name == "os" => Some("linux"),
             _ if LIST_ATTRIBUTES.contains(&name) || matches!(name, "os" | "arch") => None,
-            // Some host defines the attribute, so no fallback is needed: Stacki 5 accepts an entity (`&NAME;`) even if
-            // its attribute is undefined on other hosts.
+            // Stacki 5 accepts `&NAME;` on every host if at least one host defines the attribute NAME, so no fallback
+            // is needed.
             Release::Stacki5 if self.values.contains_key(name) => None,
             // If the entity `&NAME;` stands alone as an operand, assume the value `False`. Without a value, a condition
             // such as `&master;` would expand to an empty condition, which is true on all hosts.

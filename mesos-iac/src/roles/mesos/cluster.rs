@@ -287,7 +287,7 @@ impl Mesos {
     }
 }
 
-/// Wraps an error in a problem with the code `InvalidValue`.
+/// Converts an error to a [`Problem`] whose code is `InvalidValue`.
 pub(in crate::roles) fn invalid_value(error: impl std::fmt::Display) -> Problems {
     Problems::from(Problem::new(Code::InvalidValue, error.to_string()))
 }

@@ -11,7 +11,7 @@ use std::collections::HashMap;
 const MAX_BYTES: u64 = 8 * 1024 * 1024;
 
 /// Estimated overhead of a cache entry in bytes, excluding its variables and its rendered content.
-const ENTRY_BYTES: u64 = 256;
+const ENTRY_OVERHEAD_BYTES: u64 = 256;
 
 /// The cache key: the identity of a template, and its variables as JSON.
 type CacheKey = (SourceKey, Vec<u8>);
@@ -28,7 +28,7 @@ thread_local! {
 
 impl Cache {
     fn insert(&mut self, key: CacheKey, content: &Content) {
-        self.bytes += ENTRY_BYTES + key.1.len() as u64 + content.plain_length();
+        self.bytes += ENTRY_OVERHEAD_BYTES + key.1.len() as u64 + content.plain_length();
         if self.bytes > MAX_BYTES {
             *self = Self::default();
         } else {
