@@ -77,8 +77,8 @@ impl Pattern {
     /// Matches the pattern against the whole value.
     #[must_use]
     pub fn matches(&self, value: &str) -> Match {
-        // Match only values that consist of printable ASCII. For other characters, `.` and character classes behave
-        // differently in Java and in the crate `regex`.
+        // Evaluate the pattern only if the value is printable ASCII. For other characters, `.` and character classes
+        // behave differently in Java and in the crate `regex`.
         let is_printable = value.bytes().all(|byte| (0x20..0x7f).contains(&byte));
         match &self.compiled {
             Some(regex) if is_printable => match regex.is_match(value.as_bytes()) {

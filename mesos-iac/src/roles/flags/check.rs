@@ -245,8 +245,8 @@ fn unsupported_flag_error(known: &Known, facts: &Facts, name: &str, version: Ver
     let removed = spans.iter().rev().find(|span| span.from <= version);
     let removed = removed.and_then(|span| span.before);
     let added = spans.iter().find(|span| span.from > version).map(|span| span.from);
-    // The hint names the version that added or removed the flag only if `version` is a Mesos release in the flag table.
-    // The tables of Marathon and Chronos cover too few releases to determine that version.
+    // The exact version that added or removed the flag is known only if `version` is a Mesos release in the flag table.
+    // The tables of Marathon and Chronos cover too few releases. In all other cases, the hint is less precise.
     let is_exact = *product == "Mesos" && versions.contains(&version);
     let problem = invalid_flag_error(format!("unknown flag `--{name}` of {product} {version}"));
     match (removed, added) {

@@ -231,9 +231,8 @@ fn check_list(facts: &Facts, version: Version, text: &str) -> Result<(), FormErr
         let mut known: Vec<&str> = facts.members.iter().copied().chain(added).collect();
         known.dedup();
         let close = find_closest_word(item, &known);
-        // An unknown item may be the name of a Mesos module. Treat the item as a module name if it has no slash, while
-        // some built-in items of the flag do (such as `cgroups/cpu`). Still reject an item that looks like a misspelled
-        // built-in item.
+        // Some flags have built-in items with a slash, such as `cgroups/cpu`. For these flags, assume that an unknown
+        // item without a slash names a Mesos module. Accept the item unless it looks like a misspelled built-in item.
         let may_be_module = facts.members.iter().any(|member| member.contains('/')) && !item.contains('/');
         if !may_be_module || close.is_some() {
             return Err(unknown_word_error(

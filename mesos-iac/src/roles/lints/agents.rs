@@ -100,8 +100,9 @@ fn check_work_dir(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
 fn check_undeclared_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon) {
     let other = daemon.other();
     let is_installed = host.get::<Package>("mesos").is_some_and(Package::is_present);
-    // Mesos packages normally contain units for both the master and the agent. Photon's package contains no units and
-    // no start script, so it starts no daemon by itself.
+    // Mesos packages normally contain units for both the master and the agent. Photon's own package has no units and no
+    // start script, so it starts no daemon. If a Photon host uses the start script, assume that it has a normal
+    // package.
     let has_units = host.view().family() != Some(Family::Photon)
         || read_mesos(host, daemon).is_some_and(|mesos| mesos.uses_start_script);
     if is_installed && has_units && read_mesos(host, other).is_none() && other.declared_state(host).is_none() {

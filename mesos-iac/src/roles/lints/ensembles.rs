@@ -189,8 +189,8 @@ fn check_own_server_entry(
             format_servers(&config.servers)
         ),
         Some(server) => match members_by_address.get(server.address) {
-            // Report this host if the `server` line for its ID has another host's address. If this host has that
-            // address too, the lint `address-twice` reports it instead.
+            // The `server` line for this host's ID has the address of another host, so the ID is wrong. Skip the case
+            // where both hosts have that address, because the lint `address-twice` reports it.
             Some(other) if *other != index && host.view().addr().ok() != Some(server.address) => {
                 format!(
                     "the server on {} has the ID {id}, which belongs to {} in {}",

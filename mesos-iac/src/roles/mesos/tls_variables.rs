@@ -71,8 +71,8 @@ pub(in crate::roles) fn tls_variable_support(variable_name: &str, version: Versi
     let is_newer = RENAMED_VARIABLES.iter().any(|(_, newer)| *newer == name);
     let is_known =
         is_newer || VARIABLE_NAMES.contains(&name) || (name == "ENABLE_SSL_V2" && version < Version::new(1, 0, 0));
-    // A variable that Mesos does not know may be meant for another program. The same applies to `SSL_CERT_FILE`,
-    // because OpenSSL also reads that variable.
+    // A variable with the short prefix `SSL_` may be meant for another program. This is possible if Mesos does not know
+    // the variable, or if it is `SSL_CERT_FILE`, which OpenSSL also reads.
     let is_foreign = !is_known || name == "CERT_FILE";
     let is_old_prefix = long.is_none() && version >= Version::new(1, 0, 0);
     if long.is_none() && is_foreign && (is_old_prefix || !is_known || version < FIRST_VERSION_WITH_TLS) {

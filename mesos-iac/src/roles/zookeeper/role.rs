@@ -585,8 +585,8 @@ impl Declares for ZooKeeper {
         let init = layout
             .init
             .as_ref()
-            // The layout's init command runs only if the path `created` does not exist yet. That path refers to the
-            // default data directory, so adjust the path if the user has set a custom data directory.
+            // The init command creates the path `created`, and is skipped if that path exists. The layout assumes the
+            // default data directory, so replace that part of the path with the configured data directory.
             .map(|(words, created)| {
                 let created = created.replacen(&layout.data, self.data_directory(layout), 1);
                 cx.add(

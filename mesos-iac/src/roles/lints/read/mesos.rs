@@ -381,8 +381,8 @@ impl<'c> Mesos<'c> {
         };
         for (name, value) in packaged {
             let path = format!("{directory}/{name}");
-            // The package's default file applies only if the definition neither replaces nor removes the file. An
-            // exclusive directory counts as a removal, unless that directory explicitly keeps the file.
+            // The package's default file applies only if the definition neither replaces nor removes it. A directory
+            // declared with `exclusive()` removes all undeclared files, except those it is configured to keep.
             let keeps_file = |directory: &Directory| directory.keeps(name);
             if host.get::<File>(&path).is_none() && host.get::<Directory>(&directory).is_none_or(keeps_file) {
                 self.settings.push(Setting {
