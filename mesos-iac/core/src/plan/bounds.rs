@@ -171,8 +171,8 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
             | (Planned::Unknown { .. }, _) => true,
             (planned, now) => planned == now,
         };
-        // A seal is the keyed digest of a secret, so a different seal means that the secret has changed. Skip this
-        // comparison if the saved plan has no seal, because the host had no key yet when that plan was made.
+        // A seal is the keyed digest of a secret, so a different seal means that the secret has changed. The saved plan
+        // has no seal if the host had no key yet when that plan was made. Skip the comparison in that case.
         let is_broken = known.seal.is_some() && resource.seal != known.seal && resource.planned != Planned::NoChange;
         if read.contains(&resource.id) && !is_within {
             differences.push(Difference {

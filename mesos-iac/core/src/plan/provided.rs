@@ -6,8 +6,8 @@ use crate::words::AbsPath;
 
 /// Returns whether the resource with the effects `first` provides something that `then` reads or writes.
 pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
-    // A command with `.creates(path)` is skipped if the path exists. So for a command, the paths in `provides` count as
-    // needed too. A command is recognized by its empty `writes`.
+    // A command with `.creates(path)` lists the path in `provides`, and is skipped if the path exists. So the command
+    // is affected if `first` creates that path, and the path counts as needed. An empty `writes` identifies a command.
     let created = then.provides.iter().filter(|_| then.writes.is_empty());
     let needed: Vec<&Effect> = then.writes.iter().chain(&then.reads).chain(created).collect();
     first.provides.iter().any(|provided| {

@@ -97,7 +97,8 @@ pub(crate) fn share_key_file(one: &dyn Resource, other: &dyn Resource, system: &
 fn manages_content(entry: &Entry, file: &AbsPath, system: &dyn ReadSystem) -> bool {
     let effects = entry.resource.behavior().effects();
     let is_file = |effect: &Effect| match effect {
-        // A resource writes through a link, but removes only the link itself.
+        // If `path` is a link to the file, writing to `path` changes the file, but removing `path` removes only the
+        // link.
         Effect::Path(path) => leads_to(file, path, system) || !effects.removes && leads_to(path, file, system),
         _ => false,
     };

@@ -159,8 +159,8 @@ impl ActiveHosts {
     /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
     fn lines(&self, size: TerminalSize, now: Instant) -> Vec<String> {
         let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
-        // List the hosts that have a turn first, and queued hosts last. If the list is cut off, it then still shows the
-        // hosts that hold up the run.
+        // Sort the hosts so that a truncated list still shows those that delay the run: hosts whose turn it is come
+        // first, and queued hosts come last.
         hosts.sort_by_cached_key(|(host, activity)| {
             (
                 activity.turns.is_empty(),

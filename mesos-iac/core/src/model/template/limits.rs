@@ -28,8 +28,8 @@ pub(super) fn fuel<'t>(texts: impl Iterator<Item = &'t str>) -> u64 {
 }
 
 fn longest_static_text_length(text: &str) -> usize {
-    // Splitting at `{{` and `{%` would underestimate a raw block, in which they are plain text. If the template has a
-    // raw block, use the length of the whole template as an upper bound.
+    // Inside a raw block, `{{` and `{%` are plain text, so splitting at them would underestimate the length. If the
+    // template has a raw block, use the length of the whole template as an upper bound.
     if text.contains("endraw") {
         return text.len();
     }

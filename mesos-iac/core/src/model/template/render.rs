@@ -75,14 +75,15 @@ pub(super) fn render(
     for stand_in in texts.chain(numeric_stand_ins(source, context)) {
         let is_text = stand_in.kind() == ValueKind::String;
         let expected = content.with_secrets_as(&stand_in.to_string());
-        // Skip this substitute if it makes the output so long that rendering could hit the size limit.
+        // The loop replaces the secrets with one test value at a time. Skip a test value that makes the output so long
+        // that rendering could hit the size limit.
         if expected.len() > MAX_TEXT / 4 {
             continue;
         }
         let guard = Arc::new(Guard::with_stand_in(stand_in));
-        // Render with the substitute, and reject the template if the output differs from the expected text. If
-        // rendering fails, reject the template only if the substitute is a string, because even a valid template may
-        // fail on a number.
+        // A template that only prints its secrets renders the expected text, so reject any other output. A rendering
+        // error rejects the template only if the test value is a string, because even a valid template may fail on a
+        // number.
         if render_with_guard(source, &guard, convert_context(context, &guard)).map_or(is_text, |text| text != expected)
         {
             let is_observed = |(_, json): &(_, _)| observed_references(json).next().is_some();

@@ -224,7 +224,7 @@ impl Apt {
         let verb = if is_held { "hold" } else { "unhold" };
         let command = command(["apt-mark", verb, "--", &plain_operand(name)?])?;
         let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        // apt-mark does not wait for dpkg's lock. `ServicesDenied::begin` does, so call it first.
+        // apt-mark does not wait for dpkg's lock. So first call `ServicesDenied::begin`, which waits for that lock.
         let denied = ServicesDenied::begin(files, Denied::Everything)?;
         let result = Call::new(&command, QUERY_TIME_OUT).run_checked();
         let cleanup = denied.end();

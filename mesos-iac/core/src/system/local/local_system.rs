@@ -601,7 +601,7 @@ impl System for LocalSystem {
                 self.apt.read_source(source)
             }
             (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.read_source(source),
-            // There is nothing to download for a yum repository unless the host is running and uses rpm.
+            // Download the metadata of a yum repository only on a running host that uses rpm. Otherwise do nothing.
             (Some(_), _) => Ok(()),
         }
     }
@@ -741,8 +741,8 @@ fn read_own_program() -> Result<Vec<u8>> {
     let length = std::fs::metadata(PROGRAM)
         .map_err(|error| fail(error.to_string()))?
         .len();
-    // Later runs read the installed copy of the program to compare it. Reject a program that exceeds the size limit for
-    // such reads.
+    // Later runs read the installed copy of the program to compare it with the running program. They can read at most
+    // `MOST_BYTES`, so reject a larger program.
     if length > MOST_BYTES {
         let mebibytes = MOST_BYTES / 1024 / 1024;
         return Err(fail(format!(

@@ -92,8 +92,9 @@ impl Rpm {
     fn replay_transaction(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
         let with = |wanted| self.select_changes(journal, |progress| progress == wanted);
         let options = journal.options();
-        // Collect the packages that the interrupted transaction had not removed yet. The transactions below may remove
-        // these packages. For example, a full upgrade removes obsolete packages when it installs their replacements.
+        // Collect the packages that the interrupted transaction had not removed yet. The transactions below are allowed
+        // to remove these packages as a side effect. For example, a full upgrade removes obsolete packages when it
+        // installs their replacements.
         let removed: Vec<String> = with(Progress::NotRemoved)?.iter().map(Change::name_and_arch).collect();
         let run = |verb, packages: &[PackageRequest]| match packages {
             [] => Ok(()),

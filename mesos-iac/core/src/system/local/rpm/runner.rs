@@ -112,8 +112,8 @@ impl Rpm {
             result.as_ref().err().and_then(PackageFailure::of),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
-        // A dry run never imports the key that signs the metadata, but a download of the metadata does. So also
-        // download the metadata again if that key is missing.
+        // A missing key for the metadata's signature is another reason to download the metadata again. The download
+        // imports that key, which a dry run never does.
         let lacks_metadata_key = result
             .as_ref()
             .is_err_and(|error| error.to_string().contains("repomd.xml") && error.to_string().contains("signature"));

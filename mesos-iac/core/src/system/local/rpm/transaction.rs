@@ -119,8 +119,8 @@ impl Rpm {
                 self.restore(file, "rpmsave")?;
             }
         }
-        // Restore the configuration files that already existed when a package first claimed their paths. rpm renames
-        // such a file to `.rpmorig`, not to `.rpmsave`.
+        // A package may install a configuration file over an existing file that no package owned. rpm then renames the
+        // existing file to `.rpmorig`, not to `.rpmsave`. Restore those files too.
         for file in self.database.files("--configfiles", &journal.package_names())? {
             if !journal.configuration.contains_key(&file) && Journal::is_older_than(&format!("{file}.rpmorig")) {
                 self.restore(&file, "rpmorig")?;
