@@ -142,8 +142,8 @@ fn pinned_key_of_any_type_is_accepted() {
         };
         let connect_with = |method| on_ssh_thread(async || try_connect(method, &target, &sshd.options()).await);
         assert_eq!(describe_outcome(connect_with(Method::Libssh2)), "accepted", "{kind}");
-        // OpenSSH fails at first, because it asks the server for an RSA or ECDSA host key only if a known-hosts file
-        // lists that key.
+        // OpenSSH asks the server for an RSA or ECDSA host key only if a known-hosts file lists that key. The
+        // connection therefore fails until the test adds the key to that file.
         assert_eq!(describe_outcome(connect_with(Method::OpenSsh)), "not pinned", "{kind}");
         sshd.trust(kind);
         assert_eq!(describe_outcome(connect_with(Method::OpenSsh)), "accepted", "{kind}");

@@ -24,7 +24,8 @@ fn main() -> ExitCode {
     let Err(error) = run(&arguments.iter().map(String::as_str).collect::<Vec<_>>()) else {
         return ExitCode::SUCCESS;
     };
-    // Print the failed command's output before the error message, because tests show only the last line.
+    // Tests show only the last line that this program prints. Print the failed command's output first, so that the
+    // error message comes last.
     for line in error.downcast_ref().map_or("", LabError::output).lines() {
         eprintln!("{line}");
     }

@@ -256,7 +256,8 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         exit_status_of_bridge(bed, BY_PORT) == "4"
     });
     assert_eq!(configuration(BY_PORT), now);
-    // Free the port only now. While the app `listener` had tasks, the bridge would have started to serve it.
+    // Keep port 5999 occupied until the app `listener` is gone from the task list. Otherwise the bridge would start to
+    // serve that app.
     bed.run_on(BY_PORT, "systemctl stop other");
     assert!(serves(BY_PORT, 80, "x", &["task 31001"]));
     program.run(&["apply"], 0);

@@ -119,7 +119,8 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
             "file[/etc/mesos-slave/ip] content",
-            // On a slave host, `mesos-master` depends on no file, so this service is changed before `mesos-slave`.
+            // `apply` changes `mesos-master` before `mesos-slave`, because on a slave host `mesos-master` depends on no
+            // file.
             "service[mesos-master] enabled",
             "service[mesos-slave] running"
         ]

@@ -118,7 +118,8 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     assert_eq!(inodes(), before);
     assert_serves_only_packages(server);
 
-    // Make the run on the server fail: the run refuses to delete a non-empty subdirectory of the package pool.
+    // Make `apply` fail on the mirror server by adding a non-empty subdirectory to the package pool. `apply` refuses to
+    // delete that subdirectory.
     server.sh(&format!("mkdir {POOL}/own && touch {POOL}/own/file"));
     let report = program.report(&["apply", "--fail-fast"], 4);
     for client in clients {

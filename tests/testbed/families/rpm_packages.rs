@@ -200,8 +200,8 @@ fn provider_satisfies_capability_or_old_name(host: &Host<'_>) {
     host.reset_packages_to("");
     host.converge("server(smtp) old-name");
     host.sh("rpm -q --whatprovides MTA old-name");
-    // Skip this check for zypper, which installs `old-name` rather than its replacement `new-name` as long as a
-    // repository still has `old-name`.
+    // Skip this check for zypper. If a repository still has `old-name`, zypper installs that package instead of its
+    // replacement `new-name`.
     assert!(host.uses_zypper() || host.version("new-name") == "2.0");
 }
 

@@ -106,7 +106,8 @@ fn tls(host: &Host<'_>) {
     }
     .verify(host);
 
-    // Pruning must also keep a key that was first declared as a file.
+    // Declare a path as a `file`, and then as a private key instead. Pruning the orphaned `file` resource must not
+    // delete the key.
     host.sh("rm /srv/tls/spare.key");
     host.apply("key-as-file");
     host.sh("openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-384 >/srv/tls/spare.key");

@@ -280,7 +280,8 @@ fn waits_until_healthy(host: &Host<'_>) {
     host.assert_apply_fails("docker-unhealthy", "ended with status 7 and printed \"no database\"")
         .assert_output_contains("the old container is restored");
     assert_eq!(host.sh("docker ps -qf name=probe"), id);
-    // The restored container may still be starting, so wait for it before making it unhealthy.
+    // The restored container may still be starting. Run `apply` to wait until the container is healthy, and only then
+    // make it unhealthy.
     host.program("docker-healthy").run(&["apply"], 0);
     let wait = format!(
         "for _ in $(seq 300); do {} && exit; sleep 0.2; done; exit 1",

@@ -160,8 +160,8 @@ fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
 fn firewalld_life_cycle_while_running(host: &Host<'_>) {
     install(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld && firewall-cmd --add-service dhcpv6-client");
-    // Repairing a zone reloads firewalld, and the reload would also restore the removed `https` service. The drift
-    // script therefore leaves the zone resource unchanged.
+    // The drift script leaves the zone unchanged, because repairing a zone reloads firewalld. That reload would restore
+    // the removed `https` service, and so hide a failure to repair the service.
     let both = |script: fn(&str) -> String| script("firewall-cmd") + " && " + &script("firewall-cmd --permanent");
     LifeCycle {
         case: "firewalld",

@@ -57,7 +57,7 @@ fn start_server(host: &Host<'_>) {
 
 fn request_life_cycle(host: &Host<'_>) {
     start_server(host);
-    // Nothing listens on this port, so a request through the proxy would fail.
+    // Configure a proxy on a port where nothing listens. The test then fails if a request uses the proxy.
     host.sh("echo http_proxy=http://127.0.0.1:1 >/etc/environment");
     LifeCycle {
         case: "request",

@@ -131,7 +131,8 @@ fn swap_life_cycle(host: &Host<'_>) {
 }
 
 fn settings_survive_a_reboot(host: &Host<'_>) {
-    // A test host boots with its original name and an empty `/run`, so only the files in `/etc` can restore this state.
+    // A reboot resets the name of a test host and empties `/run`. This check therefore passes after the reboot only if
+    // `apply` has saved the settings in `/etc`.
     let is_applied = "test $(uname -n) = db-2.example.org && test $(stat -c %a%U /run/queue) = 750deploy &&
         findmnt -O noexec,size=8192k '/srv/my scratch' && findmnt -O ro /srv/view && test /srv/view -ef /usr/share &&
         findmnt --fstab -t tmpfs /srv/spare && ! findmnt /srv/spare";

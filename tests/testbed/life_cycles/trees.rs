@@ -66,7 +66,8 @@ const TESTS: &[Test] = &[
         .verify(host);
     }),
     ("archives_share_a_directory", |host| {
-        // On Debian, /usr/local/man is a link to a directory.
+        // On Debian, `/usr/local/man` is a link to a directory. Unpacking the archive's `man` directory must keep that
+        // link.
         let digest = host.sh(
             "mkdir -p /srv/app-1/bin /srv/app-1/man; cd /srv; echo app >app-1/bin/app
             touch app-1/bin/other app-1/man/app.1 /usr/local/bin/kept; chmod 700 app-1/bin; tar cf app.tar app-1

@@ -111,7 +111,8 @@ fn lost_terraform_state_is_rejected() {
     for command in [launch, "fleet terminate --yes"] {
         project.expect(command, 1, "missing Terraform state");
     }
-    // A Terraform state that exists but is empty must be accepted, because an interrupted `terminate` leaves one.
+    // An interrupted `terminate` leaves an empty Terraform state. The program must accept an empty state, although it
+    // rejects a missing state.
     let destroy = "cd backup/fleet/providers/* && $(command -v terraform || command -v tofu) destroy -auto-approve";
     project.sh(destroy).expect(0);
     project.expect("fleet terminate --yes --machines backup", 0, "- destroy node-2");

@@ -240,8 +240,8 @@ fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
             locked_runs: 0,
         };
         site.run_under_load(limit, || {
-            // Measure how long a complete update takes, and derive the maximum delay before a kill from that duration.
-            // Even on a slow machine, the kills are then spread over the time needed to update one host.
+            // Time a complete update, and scale the maximum delay before a kill to that time. The kills are then spread
+            // over the update of one host, even on a slow machine.
             let started = Instant::now();
             update.finish_current_release();
             let longest = (started.elapsed() / 4).min(Duration::from_secs(2));

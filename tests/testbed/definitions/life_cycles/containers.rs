@@ -46,7 +46,7 @@ pub(super) const CASES: &[Case] = &[
             .shm_size(1 << 20);
         let tool = tool.pid_mode("host").ipc_mode("shareable").cgroupns_mode("host").init();
         cx.add(tool.ulimit("nofile", 100, 200).security_opt("no-new-privileges"));
-        // Test hosts can enforce neither of these options.
+        // Leave this container stopped, because test hosts can enforce neither the CPU limit nor the kernel parameter.
         cx.add(
             probe("limited", "true")
                 .cpus(0.5)
