@@ -30,7 +30,8 @@ struct Primary;
 
 impl Declares for Primary {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        // The certificate and password are read after this role is applied, so the replica waits for a ready primary.
+        // The certificate and password are read only after this role is applied. The replica needs both values, so it
+        // waits until the primary is ready.
         let primary = PrimaryAt {
             address: cx.addr()?.to_owned(),
             certificate: cx.observe(content_of("/etc/ssl/certs/ssl-cert-snakeoil.pem").verbatim())?,

@@ -84,7 +84,8 @@ impl Settings {
 
     /// Rejects settings that lock out the declared user or port of the host.
     fn check_login(&self, host: &HostView<'_>) -> Result<()> {
-        // `server_options` and `match_blocks` can override a setting, so skip the check if they contain its keyword.
+        // Do not check a setting whose keyword appears in `server_options` or `match_blocks`, because those lines can
+        // override the setting.
         let further_lines = [self.server_options.join(" "), self.match_blocks.join(" ")]
             .join(" ")
             .to_lowercase();
@@ -139,8 +140,8 @@ impl Declares for SshHardening {
             ("/etc/ssh/banner", settings.banner),
         ]
         .map(|(path, content)| {
-            // `--prune` keeps `sshd_config`, so it must also keep the files that `sshd_config` names. Create each file
-            // with a command, because `--prune` never deletes a file that existed before `file` managed it.
+            // `--prune` keeps `sshd_config`, so it must also keep the files that `sshd_config` names. `--prune` never
+            // deletes a file that existed before a `file` resource managed it. So create each file with `touch` first.
             let created = cx.add(command(["touch", path]).creates(path).after(server));
             cx.add(file(path).content(content).mode(0o644).after(created))
         });

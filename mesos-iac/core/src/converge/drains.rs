@@ -74,9 +74,9 @@ impl<'c> Run<'c, '_> {
             return false;
         }
         let is_ended = self.switch_state(rule, &rule.normal);
-        // If ending the drain failed on a supporting host, restore the drained state. The next run then finds the drain
-        // and retries the failed reload. It could not know about the reload otherwise, because a supporting host stores
-        // no pending refreshes.
+        // A supporting host takes part in the run only because selected hosts need it. It stores no pending refreshes,
+        // so the next run would not know about a failed reload. If ending the drain failed there, restore the drained
+        // state. The next run then finds the drain and retries the reload.
         if !is_ended && self.exchange.extras().is_supporting && !rule.subscribers.is_empty() {
             self.apply_standalone(&rule.drained).ok();
         }

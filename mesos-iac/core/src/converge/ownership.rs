@@ -28,8 +28,8 @@ impl<'c> Run<'c, '_> {
         entry.after.iter().any(|edge| {
             let is_provider = match edge.because {
                 Reason::Provider | Reason::Path => true,
-                // Treat a package that the resource explicitly depends on as a provider too. The declared edge replaces
-                // the automatic one, so such a package never has `Reason::Provider`.
+                // If the resource explicitly depends on a package, treat that package as a provider too. A declared
+                // edge replaces the automatic one, so the edge to that package never has `Reason::Provider`.
                 Reason::Declared | Reason::Refresh => edge.on.kind.as_str() == Package::KIND,
                 _ => false,
             };
@@ -101,7 +101,8 @@ impl<'c> Run<'c, '_> {
         if !matches!(&checked, Check::Change(diff) if *diff == change.diff) {
             return Ok(false);
         }
-        // The next run determines the ownership again, and must get the same result.
+        // If the resource is forgotten, the next run determines its ownership again. So count the resource as untouched
+        // only if that would give the same ownership as the one in the ledger.
         let is_provider_created = self.is_provider_created(entry);
         let creates = call_kind("check", || {
             entry
@@ -126,7 +127,8 @@ impl<'c> Run<'c, '_> {
 /// Returns the ownership of a resource that was not managed before.
 pub(super) fn ownership(entry: &Entry, creates: bool) -> Ownership {
     let behavior = entry.resource.behavior();
-    // An HTTP request writes nothing on the host. Track the request anyway if it has an undo request, which pruning must send.
+    // An HTTP request writes nothing on the host. Track the request anyway if it has an undo request, because pruning
+    // must send the undo request.
     let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
     if is_maintenance(&entry.id) {
         // Track package maintenance, so that pruning can later report why it is not undone.

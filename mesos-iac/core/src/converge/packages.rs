@@ -83,8 +83,8 @@ pub(super) fn change_one(
 pub(super) fn applied_diff(system: &dyn System, entry: &Entry, diff: Diff) -> Diff {
     match entry.resource.behavior().work(&diff) {
         Work::Install(request) => match system.package(&request.name) {
-            // Keep the original diff if the reported version has not changed. This happens when an older kernel is
-            // installed next to a newer one, because the query returns the newest.
+            // Keep the original diff if the host still reports the version from before the change. This happens when an
+            // older kernel is installed next to a newer one, because `System::package` returns the newest version.
             Ok(Some(version))
                 if diff
                     .change("version")

@@ -84,8 +84,8 @@ impl<'c> Run<'c, '_> {
             let refresh = pending
                 .get(&entry.id)
                 .filter(|refresh| refresh.timing == Timing::Delayed);
-            // Skip entries that depend on observed values. Such an entry can be checked only once the values are known,
-            // so its record is written later.
+            // Skip entries that depend on observed values, because they cannot be checked until the values are known.
+            // Their journal records are written later.
             refresh.is_some_and(|refresh| {
                 !entry.depends_on_values()
                     && self.is_refresh_selected(entry, refresh)

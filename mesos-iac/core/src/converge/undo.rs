@@ -308,8 +308,8 @@ impl Rollback<'_> {
 
     fn restore(&mut self, path: &AbsPath, before: &PathBefore) {
         let result = restore(self.system, path, before);
-        // During boot, any restored file may affect units, so make systemd reload them. Its generators have already
-        // derived units (such as `ssh.socket` on Ubuntu) from the changed files.
+        // During boot, systemd's generators have already derived units (such as `ssh.socket` on Ubuntu) from the
+        // changed files. Any restored file may therefore affect a unit, so make systemd reload its units.
         let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
         self.needs_unit_reload |= self.record(("restored", "restore"), path.as_str(), result) && affects_units;
     }
