@@ -156,10 +156,11 @@ impl Coordinator {
                 self.set_status(host, Status::Queued);
                 self.queue.push_back(host);
             }
-            // None of these messages changes the host's status. If `Waiting` has an outdated count, a message is
-            // already on its way to the host and will wake it. If a host without a slot sends `Waiting` or `Yield`, it
-            // was stopped and can end its run without a slot. A host that reboots or confirms its changes still counts
-            // as working, so that it keeps its turn.
+            // None of these messages changes the host's status:
+            // - `Waiting` with an outdated `received` count: a message is already on its way and will wake the host.
+            // - `Waiting` or `Yield` from a host without a slot: the host was stopped, and needs no slot to end its
+            //   run.
+            // - A reboot or a confirmation: the host still counts as working, so that it keeps its turn.
             HostMessage::Waiting { .. }
             | HostMessage::Yield
             | HostMessage::Detach

@@ -392,8 +392,8 @@ impl TurnScheduler {
             return is_in_place;
         }
         let (is_open, is_healthy) = (state.status(member).is_open, state.is_healthy(member));
-        // If a member has an unfinished turn, start a new drain only if the member is also unhealthy or stopped. A
-        // healthy member may be serving correctly, because a run with `--no-rolling` may have updated it since.
+        // An unfinished turn starts a new drain only if the member is also unhealthy or stopped. A healthy member may
+        // be serving correctly, because a later run with `--no-rolling` may have completed its update.
         let is_broken = is_open && matches!(state.status(member).health, Health::Unhealthy | Health::Stopped);
         let has_turn = self
             .batch

@@ -300,8 +300,8 @@ impl Converge for Acl {
             name: self.name.clone().unwrap_or_default(),
         })?;
         update_entry(&mut list, qualifier, self.permissions);
-        // New files ignore the umask as long as their directory has a default list. So remove the list if it only
-        // repeats the directory's mode.
+        // Remove a default list that only repeats the directory's mode. Even that list has an effect: new files ignore
+        // the umask as long as their directory has a default list.
         let is_obsolete = self.is_default && self.permissions.is_none() && list == self.base_entries(system)?;
         let value = (!is_obsolete).then(|| encode(&list));
         Ok(system.set_extended_attribute(&self.path, self.attribute_name(), value.as_deref())?)

@@ -240,7 +240,7 @@ fn list_prefix(uri: &str, suite: &str) -> String {
         Some((_, location)) => {
             let authority = location.find('/').unwrap_or(location.len());
             let host = location[..authority].rfind('@').map_or(0, |index| index + 1);
-            // apt leaves out the brackets of IPv6 addresses.
+            // Remove the brackets around an IPv6 address, because apt omits them from the file name.
             &location[host..].replace(['[', ']'], "")
         }
         None => uri.split_once(':').map_or(uri, |(_, location)| location),

@@ -314,8 +314,8 @@ impl Converge for AuthorizedKeys {
             .read(Effect::User(self.user.clone()))
             .read_if(self.path.clone().map(Effect::Path))
             .removing(self.scope == Scope::Absent);
-        // The user's real home directory is not known yet, so assume `/home/USER`. If the definition declares a
-        // directory on the path to the key file, that directory is applied first.
+        // Depend on the key file's path, so that its declared parent directories are applied first. The user's real
+        // home directory is not known yet, so assume `/home/USER`.
         let usual = AbsPath::new(format!("/home/{}/.ssh/authorized_keys", self.user));
         effects = effects.read_if(usual.ok().filter(|_| self.path.is_none()).map(Effect::Path));
         let keys = self.lines.iter().map(|line| self.key_effect(&fingerprint(line)));

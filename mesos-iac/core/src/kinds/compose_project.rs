@@ -198,8 +198,8 @@ impl ComposeProject {
     fn digest(&self, system: &dyn ReadSystem) -> Result<String> {
         let call = self.compose_command(system, &["config"])?;
         let mut digest = Sha256::new_with_prefix(call.read(system)?);
-        // Long output of `compose config` is truncated to its end, which could hide a change. So hash the input files
-        // and variables too.
+        // Hash the input files and variables too. If the output of `compose config` is long, only its end is kept, so
+        // the output alone could miss a change.
         for file in &self.inputs.files {
             digest.update(system.read(file)?.unwrap_or_default());
         }

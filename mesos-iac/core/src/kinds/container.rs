@@ -479,7 +479,7 @@ impl Container {
         }
     }
 
-    /// Compares whether the container runs, has finished or is healthy.
+    /// Compares the state of the container (running, finished or healthy) with its goal.
     fn compare_status(&self, current: &Value, diff: &mut Diff) {
         let must_run = self.state == State::Running;
         let goal = if must_run { self.goal() } else { Goal::KeepRunning };
@@ -492,7 +492,7 @@ impl Container {
             ("running", Goal::BecomeHealthy(_)) => diff.compare("health", health(current), Some("healthy")),
             _ => diff.compare("running", Some(is_running(current)), Some(must_run)),
         }
-        // Docker also reports a paused container as unhealthy, until the first check after the pause.
+        // Include paused containers: Docker reports them as unhealthy until the first health check after the pause.
         let is_unhealthy = (is_running(current) || is_paused(current)) && health(current) == Some("unhealthy");
         if matches!(goal, Goal::BecomeHealthy(_)) && is_unhealthy && !diff.has("container") {
             diff.push(RESTARTED, false, true);
@@ -707,7 +707,8 @@ impl Converge for Container {
 
     fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {
         let mut check = self.check(system)?;
-        // Do not wait for a container whose restart is pending: it may be stuck because of its old configuration.
+        // If the container is not healthy yet and a restart is pending, restart it now instead of waiting. Its old
+        // configuration may keep it from ever becoming healthy.
         if let Check::Change(diff) = &mut check
             && run.refresh().is_some()
             && diff
@@ -722,7 +723,7 @@ impl Converge for Container {
     }
 
     fn is_noticed(&self, diff: &Diff) -> bool {
-        // Waiting for a container that is still starting changes nothing.
+        // A difference in `health` only means waiting for the container to start, which affects no other resource.
         diff.changes.iter().any(|change| change.property != "health")
     }
 
@@ -786,7 +787,8 @@ impl Converge for Container {
         let engine = &self.engine;
         let mut effects = engine.effects("container", &self.name, self.state != State::Absent);
         if self.state != State::Absent {
-            // Provide the container too, so that plans expect its sidecars to change with it.
+            // List the container in `provides` too, so that a plan expects a change of this container to affect its
+            // sidecars (the containers that share its namespaces).
             effects.provides.push(engine.object("container", &self.name));
         }
         effects

@@ -107,7 +107,8 @@ impl Settings {
         self.require("restart retries", "number of restarts", expected, |_| {
             self.one("restart policy") == Some("on-failure")
         })?;
-        // A check compares these fields with their options, so a second value would recreate the container in every run.
+        // Reject a field that is set both by its own option and in the host config. A check compares the field with the
+        // option, so a different value in the host config would recreate the container in every run.
         for (option, field) in [
             ("CPUs", "NanoCpus"),
             ("memory", "Memory"),

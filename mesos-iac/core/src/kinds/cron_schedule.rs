@@ -139,8 +139,8 @@ pub(super) fn check_schedule(text: &str) -> Result<String> {
         parsed.push(field.parse(text).map_err(invalid)?);
     }
     let (days, months) = (&parsed[2], &parsed[3]);
-    // An impossible date is an error only if the day of week is `*`. If weekdays are given, cron runs the job on those
-    // days even though the date never occurs.
+    // An impossible date, such as February 30, is an error only if the day of week starts with `*`. Otherwise, cron
+    // still runs the job on the given weekdays.
     let any_weekday = fields[4].starts_with('*');
     let date_occurs = (1_u8..)
         .zip(DAYS_IN_MONTH)

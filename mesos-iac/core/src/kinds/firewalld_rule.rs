@@ -347,8 +347,8 @@ impl FirewalldRule {
         };
         let (what, name) = (what.to_owned(), name.to_owned());
         Err(match self.item {
-            // An earlier change may still create the service's file. A plan allows for this only if the error is a
-            // plain message, so convert `SystemError::Missing` to a message.
+            // Convert `SystemError::Missing` to a plain message, because an earlier resource may still create the
+            // service's file. A plan considers that possibility only for a plain message.
             Item::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
             _ => SystemError::Missing { what, name }.into(),
         })

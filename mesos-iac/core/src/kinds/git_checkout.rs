@@ -392,7 +392,7 @@ impl GitCheckout {
         let tips = ["rev-list", "--max-count=1", "--ignore-missing", "HEAD", &branch];
         let mut local = self.read(system, &[&tips[..], &NOT_REMOTE, &[&target.commit]].concat())?;
         if self.options.submodules && local.is_empty() {
-            // `$sha1` is the commit that the parent repository records.
+            // `git submodule foreach` sets `$sha1` to the commit that the parent repository records for the submodule.
             let script = "git rev-list --max-count=1 --ignore-missing HEAD --not --remotes --tags --branches \
                           '--glob=refs/mesos-iac/*' $sha1";
             local = self.read(system, &["submodule", "--quiet", "foreach", "--recursive", script])?;

@@ -305,7 +305,8 @@ fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     for &index in indices {
         reject_inner_line(lines, index)?;
         let line = lines.get(index);
-        // An indented line can be another setting, unless this setting opens a list.
+        // A next line with deeper indentation continues this setting. There are two exceptions: the next line is a
+        // header, or it looks like a setting and this setting does not open a list.
         let next = (index + 1..lines.len()).find(|next| has_content(lines.get(*next)));
         let is_continued = next.is_some_and(|next| {
             indentation(lines.get(next)) > indentation(line)
