@@ -198,8 +198,8 @@ fn stored_secret_digest_differs_between_hosts() {
     let stored = |ledger: &Ledger| ledger.owned[&entry.id].desired.clone().unwrap();
     assert_ne!(stored(&first).rsplit(':').next(), stored(&second).rsplit(':').next());
 
-    // Give the first ledger a digest in the format of release 0.1.0. The second ledger keeps its digest, which depends
-    // on a per-host key that the plan cannot read. The plan must still detect drift with each ledger.
+    // The plan must detect drift with both digest formats. Give the first ledger a digest in the format of release
+    // 0.1.0. The second ledger keeps the current format, which uses a per-host key that this plan cannot read.
     first.owned.get_mut(&entry.id).unwrap().desired = Some(entry.digest().unwrap());
     let system = system.with_file(&path("/etc/password"), "edited");
     for ledger in [first, second] {

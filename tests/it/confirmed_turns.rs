@@ -175,16 +175,15 @@ fn lockout_stops_update_and_reverts_that_host() {
 fn revert_covers_only_unconfirmed_changes() {
     let lab = Lab::new("coordinated");
     apply(&lab, &["--confirm=60s", "--set=has_neighbors=true"], None).expect(0);
-    // Inspect the states as they were at the first connection test of `app-4`. At that time, `app-1` had finished its
-    // update of the role `app`, and `app-4` was in the middle of that update.
+    // `at-app-4` holds copies of the state directories, taken at the first connection test of `app-4`. At that time,
+    // `app-1` had finished updating the role `app`, and `app-4` was still updating it.
     let seen = |host: &str| pending_revert(&lab, &format!("at-app-4/{host}")).unwrap();
     assert_eq!(seen("app-1"), "/etc/sshd_config service[ssh]");
     assert_eq!(
         seen("app-4"),
         "/etc/certificate /etc/release /etc/sshd_config service[app] service[ssh]"
     );
-    // While `app-4` waited for its turn, it must not have changed the certificate, because that change restarts the
-    // app.
+    // A new certificate restarts the app, so `app-4` must not change the certificate before its turn.
     assert_eq!(
         pending_revert(&lab, "at-app-1/app-4").unwrap(),
         "/etc/sshd_config service[ssh]"

@@ -135,8 +135,8 @@ impl StepProperties {
 }
 
 fn arbitrary_graph() -> impl Strategy<Value = Vec<StepProperties>> {
-    // Each bit of `one & other` is set with a probability of 25 %, so a quarter of the step pairs get a dependency. The
-    // mask `rerun_on` is ANDed with a third random number, so about 12 % of the pairs get a rerun trigger.
+    // Each bit of `one & other` is set with a probability of 25 %, so a quarter of the step pairs get a dependency.
+    // `rerun_on` combines three random numbers in the same way, so about 12 % of the pairs get a rerun trigger.
     let sparse = || (any::<u32>(), any::<u32>()).prop_map(|(one, other)| one & other);
     let properties = (
         any::<u32>(),

@@ -128,8 +128,8 @@ fn same_file_through_declared_link_is_rejected() {
         text.contains("path /srv/b/c/d is also declared by directory[/etc/link/d]"),
         "{text}"
     );
-    // Files with different names in the linked directory do not conflict. A link whose target is below the link itself
-    // is ignored.
+    // Files with different names in the linked directory do not conflict. The compiler ignores `/etc/round`, because
+    // that link points to a path inside itself.
     compile(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x"));

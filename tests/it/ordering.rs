@@ -97,8 +97,8 @@ fn role_dependency_skips_shared_resources() {
     let compiled = on_one_host(host("a").role(AfterZoo).role(Zoo)).compile().unwrap();
     assert!(comes_before(&compiled, "file[/srv/zoo]", "file[/srv/late]"));
     assert!(comes_before(&compiled, "package[openjdk]", "file[/srv/late]"));
-    // `AfterZoo` and `Zoo` both declare `zookeeperd`. The package must not wait for the end of `Zoo`, because the
-    // package would then wait for itself.
+    // `AfterZoo` waits for all resources of `Zoo`, but both roles declare the package `zookeeperd`. The package must be
+    // exempt from this dependency, or it would wait for itself.
     assert!(!comes_before(&compiled, "file[/srv/zoo]", "package[zookeeperd]"));
     assert!(!comes_before(&compiled, "file[/srv/zoo]", "package[openjdk]"));
 }

@@ -513,8 +513,8 @@ fn drain_does_not_load_an_incomplete_configuration() {
         cx.add(service("proxy").running().reload_on(mode).reload_on(Vec::from(pair)));
     };
     let mut fake = installed_cluster(&cluster_behind_proxy(proxy, "1"));
-    // Stop the service on `lb`, because a host whose service is down is updated first. Then make the second change on
-    // that host fail, so that the certificate is written but the key is not.
+    // A host whose service is down is updated first, so stop the service on `lb`. Then make the second change on `lb`
+    // fail, so that the certificate is written but the key is not.
     stop_unit(&fake, "lb", "proxy.service");
     fake.prepare("lb", |system| system.failing_at(2));
     let run = fake.redefine(&cluster_behind_proxy(proxy, "2")).unwrap().apply();

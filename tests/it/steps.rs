@@ -376,8 +376,8 @@ fn commands_receive_values_and_secrets_unchanged() {
             };
             cx.add(declared);
         }));
-        // A system that knows the password always redacts it, which would make the other cases pass trivially.
-        // Therefore give the system the password only if `origin` is "secret".
+        // A system that knows the password always redacts it. Give the system the password only if `origin` is
+        // "secret". The other cases then show whether the value is redacted because of its own declaration.
         let system = || {
             if origin == "secret" {
                 local_system()

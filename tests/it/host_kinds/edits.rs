@@ -662,7 +662,8 @@ fn broken_markers_are_reported_by_line() {
 #[test]
 fn edit_of_a_dangling_link_names_the_link() {
     let mut machine = Machine::new("");
-    // Simulated hosts tolerate missing files. `with_real_http` makes the fake host count as a real one.
+    // On a simulated host, the plan for a missing file is "unknown" instead of an error. `with_real_http` makes the
+    // fake host count as a real one.
     machine.system = machine.system.with_real_http();
     machine.system.write_symlink(&path("/etc/link"), "/etc/gone").unwrap();
     let planned = machine.plan_as_lines(catalog![line("/etc/link").content("a")]);

@@ -83,8 +83,9 @@ fn postgres_password_is_not_an_argument() {
 #[test]
 fn mysql_password_is_not_an_argument() {
     for plugin in ["mysql_native_password", "caching_sha2_password"] {
-        // After a password change, the resource reads the account again, and the fake server would repeat its old
-        // answer. The test therefore uses the client's own login account, which is not read again.
+        // After a password change, the resource normally checks the account again. That check would fail here, because
+        // the fake server always gives the same answer. The resource skips the check for the account that the `mysql`
+        // client logs in with, so use that account.
         let rows = format!("login\tshop@localhost\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");
         let system = host_with_secret("hunter2").with_output(MARIADB.split(' '), rows);
         let mut commands = apply(&system, |cx| _ = cx.add(mysql_user("shop").password(&secret())));

@@ -151,8 +151,8 @@ fn missing_marathon_address_hides_other_errors() {
         lines.iter().all(|line| line.contains("missing host address")),
         "{errors}"
     );
-    // If no host runs Marathon, no other error explains its absence, so HAProxy and the app must each report that
-    // Marathon is missing.
+    // If no host runs Marathon, the missing Marathon is the root cause, not a follow-up error. HAProxy and the app must
+    // then each report it.
     let errors = super::problems(&proxy().workload(app("/web")));
     assert!(errors.contains("unknown address of Marathon"), "{errors}");
     assert!(errors.contains("no host provides the API of Marathon"), "{errors}");

@@ -243,8 +243,8 @@ fn missing_ids_hide_errors_that_follow_from_them() {
             .all(|line| line.contains("missing value for attribute `zookeeper.id`")),
         "{errors}"
     );
-    // If no host runs ZooKeeper, no other error explains its absence, so the Mesos agent must report that ZooKeeper is
-    // missing.
+    // If no host runs ZooKeeper, the missing ZooKeeper is the root cause, not a follow-up error. The Mesos agent must
+    // then report it.
     let without_zookeeper = Cluster::new("lab").hosts(host("a").addr("198.18.0.11").role(mesos.agent()));
     assert!(problems(&without_zookeeper).contains("no host has the role ZooKeeper"));
 }
