@@ -264,8 +264,8 @@ fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_repla
     let candidates: Vec<Vec<usize>> = desired
         .iter()
         .map(|desired| {
-            // Order matters within an item that is itself a list, such as one entry of `constraints`. Pass an empty
-            // name for such an item, because `matches` ignores the order if the name is in `UNORDERED_LISTS`.
+            // `matches` ignores the order of a list whose name is in `UNORDERED_LISTS`. But order matters within a
+            // nested list, such as one entry of `constraints`. So pass the name only if the item is an object.
             let name = if desired.is_object() { name } else { "" };
             let is_match = |index: &usize| matches(name, desired, current.get(*index).copied(), is_replaced);
             (0..current.len()).filter(is_match).collect()

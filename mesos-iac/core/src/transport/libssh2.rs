@@ -205,9 +205,9 @@ async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, TransportError> {
 
 /// Connects to the server and verifies its host key.
 ///
-/// A server with several host keys presents the one whose type the client prefers, so this function first requests the
-/// types that the known-hosts files list. That is impossible for a pinned fingerprint, which does not reveal the key
-/// type. So if the presented key matches no pin, the function reconnects with each remaining key type.
+/// A server may have several host keys, and presents the key of the type that the client prefers. This function
+/// therefore first requests the key types that the known-hosts files list. A pinned fingerprint does not reveal its key
+/// type. So if the presented key matches no pinned fingerprint, the function reconnects with each remaining key type.
 async fn connect_verified(
     target: &Target,
     records: &HostRecords,
@@ -338,8 +338,9 @@ async fn handshake(
         let ciphers: Vec<&str> = std::iter::once(CIPHERS).chain(others).collect();
         session.method_pref(direction, &ciphers.join(",")).await.map_err(ssh)?;
     }
-    // Poll the handshake once to make the session write its version line. The handshake cannot finish yet, because the
-    // temporary socket has no input.
+    // The session still uses a temporary socket instead of the TCP connection. Poll the handshake once, so that the
+    // session writes its SSH version line to that socket. The handshake cannot finish yet, because the socket has no
+    // input.
     let first = poll_fn(|cx| Poll::Ready(pin!(session.handshake()).poll(cx))).await;
     if let Poll::Ready(Err(error)) = first {
         return Err(ssh(error));

@@ -50,8 +50,8 @@ pub(super) fn run(
         connection: session.session.clone(),
         gate: session.gate.clone(),
         host: session.host.clone(),
-        // Hold only a weak reference, so that a server that never answers this request cannot keep the connection open
-        // forever.
+        // A strong reference to `in_use` keeps the connection open. Hold a weak one, because the server may never
+        // answer this request.
         in_use: Rc::downgrade(&session.in_use),
         purpose,
         reply,

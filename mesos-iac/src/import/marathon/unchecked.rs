@@ -89,9 +89,8 @@ impl ImportedApp<'_> {
                 );
                 self.app = call!(self.app, secret_at(pointer, secret));
             } else if self.is_running && !pointer.starts_with("/env/") && lacks_field(&original, &pointer) {
-                // The conversion has added a field that the running app lacks, so remove the field again. Marathon
-                // would treat the added field as a change even if it only had the default value, such as the network
-                // `HOST`.
+                // The conversion has added a field that the running app lacks. Marathon treats any added field as a
+                // change, even a field with its default value, such as the network `HOST`. So remove the field again.
                 self.app = call!(self.app, unchecked_json(pointer, "null"));
             }
         }

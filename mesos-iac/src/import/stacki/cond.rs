@@ -107,8 +107,8 @@ impl Cond {
             release: self.release,
             attribute: &attribute,
         };
-        // Parse the text again with the real attribute values, because an entity's value is inserted into the source
-        // text and can change its syntax.
+        // An entity such as `&NAME;` is replaced by the attribute's value as plain text, which can change the syntax of
+        // the condition. So parse the condition again with the real values.
         let parsed = syntax::parse(&expand_entities(&self.text, &attribute)?, self.release);
         match parsed.and_then(|parsed| interpreter.holds(&parsed.expr)) {
             Err(CondError::Syntax | CondError::Exception) if self.release == Release::Stacki5 => Ok(false),

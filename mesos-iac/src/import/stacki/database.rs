@@ -235,8 +235,8 @@ impl Database {
             // Stacki 5 accepts `&NAME;` on every host if at least one host defines the attribute NAME, so no fallback
             // is needed.
             Release::Stacki5 if self.values.contains_key(name) => None,
-            // If the entity `&NAME;` stands alone as an operand, assume the value `False`. Without a value, a condition
-            // such as `&master;` would expand to an empty condition, which is true on all hosts.
+            // A condition such as `&master;` expands to empty text if the attribute has no value, and an empty
+            // condition is true on all hosts. So assume the value `False` if the entity `&NAME;` is a whole operand.
             _ => cond
                 .text
                 .split([' ', '(', ')'])

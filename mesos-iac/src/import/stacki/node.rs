@@ -241,7 +241,7 @@ impl<'a> NodeFile<'a> {
     ) {
         let source = &self.file.text;
         // A character reference such as `&#10;` decodes to an extra line break. The decoded lines then no longer match
-        // the lines of the file, so treat the script's state as unknown.
+        // the lines of the file, so stop tracking the script's control flow.
         script_state.is_unknown |= text.matches('\n').count() != source[range.clone()].matches('\n').count();
         let mut start = range.start;
         for (raw, decoded) in source[range.clone()].split('\n').zip(text.split('\n')) {

@@ -146,8 +146,8 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
         verdict(old.domain.is_none()),
     );
 
-    // If the agent detects any resource automatically, a new default role moves that resource to the new role, which
-    // requires a new agent ID. Explicitly configured resources are compared further below.
+    // Resources that the agent detects automatically belong to the default role. If the agent has any of these,
+    // changing the default role requires a new agent ID. Explicitly configured resources are compared further below.
     let detects_resources = |agent: &AgentDescription| {
         DETECTED_RESOURCES
             .iter()

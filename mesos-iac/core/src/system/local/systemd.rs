@@ -24,7 +24,7 @@ type Replies = Vec<std::result::Result<Value, (String, String)>>;
 /// Time limit for a response. systemd doesn't respond while it reloads its units.
 const RESPONSE_TIME_OUT: Duration = Duration::from_secs(60);
 
-/// Time limit for starting or stopping a unit. The limit of the unit itself, 90 seconds by default, applies first.
+/// Time limit for starting or stopping a unit. The unit's own timeout, 90 seconds by default, usually expires first.
 const CONTROL_TIME_OUT: Duration = Duration::from_secs(900);
 
 /// Number of journal lines in an error.

@@ -96,8 +96,8 @@ impl Systemd {
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
             can_reload: can_reload != Value::Flag(false),
-            // systemd also reports a failed condition for any unit that it has unloaded from memory. So trust that
-            // report only if the unit file declares a condition.
+            // For a unit that is unloaded from memory, systemd reports a failed condition even if the unit has no
+            // condition. So also check that the unit file declares a condition.
             fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
             triggers: texts(triggers),
             dependents: [wanted, required, bound, upheld].into_iter().flat_map(texts).collect(),
