@@ -272,9 +272,9 @@ impl Mount {
         }
     }
 
-    /// Returns whether the source of the current mount is known to differ from the declared source. The kernel has its
-    /// own names for many sources, so the result is `false` if in doubt. A wrong `true` would unmount the file system
-    /// in every run.
+    /// Returns whether the source of the current mount is known to differ from the declared source. The kernel lists
+    /// many sources under another name, so the comparison can be inconclusive. Returns `false` in that case, because a
+    /// wrong `true` would unmount the file system in every run.
     fn has_other_source(
         &self,
         current: &MountTableEntry,

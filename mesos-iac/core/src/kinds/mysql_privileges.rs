@@ -127,9 +127,11 @@ impl MysqlPrivileges {
         let grantee = format!("'{}'@'{}'", self.user, self.host);
         let has_grants = |database: &str| rows.has(&["grant", &grantee, &Mysql::printed(database), ""]);
         let escaped = self.database.replace('_', "\\_").replace('%', "\\%");
-        // In a grant, `_` and `%` in a database name are wildcards and are normally escaped. Use the unescaped name in
-        // two cases. First, `partial_revokes` is on, which turns the wildcards off. Second, only the unescaped name has
-        // grants: the server applies just the best match, so a new grant for the escaped name would hide those grants.
+        // In a grant, `_` and `%` in a database name are wildcards, so the name is normally escaped. Use the unescaped
+        // name in two cases:
+        // - `partial_revokes` is on. This setting turns the wildcards off.
+        // - The account has grants for the unescaped name, but none for the escaped name. The server applies only the
+        //   best match, so a new grant for the escaped name would hide the existing grants.
         let is_plain = rows.has(&["partial_revokes", "ON"]) || has_grants(&self.database) && !has_grants(&escaped);
         let (database, table) = match &self.table {
             Some(table) => (&*self.database, &**table),

@@ -66,7 +66,8 @@ impl MysqlVariable {
         {
             return Ok(value.to_owned());
         }
-        // Query the variable alone, because the list truncates long values and omits the variables of named key caches.
+        // `SHOW GLOBAL VARIABLES` truncates long values and omits the variables of named key caches, so query this
+        // variable separately.
         let rows = query(&format!(
             "SELECT 'value', IFNULL(CAST(@@GLOBAL.{} AS CHAR), '');",
             self.name

@@ -107,7 +107,8 @@ impl Converge for PackageAutoremove {
     }
 
     fn effects(&self) -> Effects {
-        // The dependency on `Repositories` also orders this resource after the removal of absent packages.
+        // This resource must run after the declared packages are installed or removed. A resource normally runs before
+        // the removal of its dependencies. Reading `Repositories` turns that rule off.
         Effects::none().read(Effect::Repositories).read(Effect::Packages)
     }
 }

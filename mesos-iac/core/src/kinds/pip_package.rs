@@ -330,8 +330,8 @@ impl PipPackage {
             let read = |directories| self.read_versions(system, directories).map(Arc::new);
             directories.map(read).transpose()
         })?;
-        // For a requirements file, ask Python for the package directories even if they are already known. The purpose
-        // is to run a command: the plan then assumes that earlier changes can affect the result of this check.
+        // If a check runs a command, the plan assumes that earlier changes can affect the check's result. A
+        // requirements file needs that assumption, so run Python even if the package directories are already known.
         if let Some(installed) = &*from_files
             && (self.requirements.is_none() || !self.has_environment(system)?)
         {

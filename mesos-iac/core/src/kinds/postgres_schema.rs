@@ -136,8 +136,8 @@ impl Converge for PostgresSchema {
             .read(server.dropped_users())
             .removing(!self.present);
         match self.present {
-            // Privileges may refer to this schema, so they must be applied after it. Privileges already depend on the
-            // effect `extensions in DATABASE`, so the schema provides that effect too.
+            // Privileges may refer to this schema, so the schema must be applied first. Privileges already depend on
+            // the effect `extensions in DATABASE`. Providing that effect puts the schema before them.
             true => effects.provide(server.object("extensions in", &self.database)),
             false => effects,
         }

@@ -376,8 +376,9 @@ impl Converge for UfwRule {
         if !is_enabled(system)? || is_running(system)? {
             return self.run_ufw(system);
         }
-        // If ufw is enabled but its rules are not in the kernel, a change fails halfway. Avoid that by marking ufw as
-        // disabled during the change. Starting ufw instead could block SSH, because some rules may still be missing.
+        // ufw is enabled, but its rules are not in the kernel. In this state, a rule change fails halfway, so mark ufw
+        // as disabled during the change. Do not start ufw instead: some rules may still be missing, so the firewall
+        // could block SSH.
         let path = AbsPath::new(CONFIG)?;
         let config = system.read(&path)?.unwrap_or_default();
         system.write_file(&path, &FileWrite::new(&[&config[..], b"\nENABLED=no\n"].concat()))?;

@@ -226,8 +226,8 @@ impl Registry {
                 return reject(&format!("{other} has that address"));
             }
         }
-        // If a member declares an address that is reserved for another host, and that other host does not exist, cancel
-        // the reservation.
+        // An address can be reserved for a host that does not exist. Cancel the reservation if another host now
+        // declares that address.
         self.entries
             .retain(|name, entry| owners.get(&entry.address).is_none_or(|owner| owner == name));
         let taken: BTreeSet<IpAddr> = owners

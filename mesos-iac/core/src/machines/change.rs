@@ -54,8 +54,8 @@ impl<'c> Change<'c> {
             .collect();
         let mut changes = Self::for_providers(cluster, store, &remaining)?;
         changes.retain(|change| !change.request.removed.is_empty());
-        // Reject `terminate` if one of the remaining machines is incomplete after an interrupted `launch`. The provider
-        // would otherwise create that machine during `terminate`.
+        // An interrupted `launch` can leave a machine incomplete. If that machine is not selected for removal, the
+        // provider would create it during `terminate`. Reject the command in that case.
         let unfinished: Vec<&HostName> = changes.iter().flat_map(|change| &change.request.added).collect();
         if !unfinished.is_empty() {
             return Err(MachineError::invalid(

@@ -3,8 +3,8 @@
 //! The index of a repository is derived from the lock file alone, and each host receives it with its catalog. The package
 //! manager verifies every package against this index, so a mirror needs no signing key and no trusted server.
 
-// The mesos-iac agent needs only the modules `packages` and `serve`. Every build that compiles definitions enables the
-// feature `lint`, so the modules that definitions need are gated on that feature.
+// The mesos-iac agent needs only the modules `packages` and `serve`. The modules for cluster definitions are gated on
+// the feature `lint`, because every build that compiles definitions enables that feature.
 #[cfg(feature = "controller")]
 mod deb;
 #[cfg(feature = "lint")]

@@ -151,8 +151,8 @@ fn find_inspected_secret(
 ) -> Result<Option<String>, Error> {
     let passes_on = PASS_THROUGH_FILTERS.contains(&name) && !(name == "dictsort" && sorts_by_value(arguments));
     if PRESENCE_CHECKS.contains(&name) {
-        // `default(…, true)` tests the truth of its input, and secrets must not be tested. A secret object detects such
-        // a test on its own. A plain string that contains a secret cannot, so check strings here.
+        // `default(…, true)` evaluates its input as a boolean, which is not allowed for secrets. A secret object
+        // detects that evaluation itself. A plain string cannot, so check here whether the string contains a secret.
         let text = arguments.first().filter(|value| value.as_str().is_some());
         return Ok(text.and_then(|text| guard.describe_if_secret(text)));
     }
