@@ -74,7 +74,7 @@ fn replacing_an_app_keeps_unsupported_fields() {
         &marathon,
         json!({ "residency": { "taskLostBehavior": "WAIT_FOREVER" } }),
     );
-    // Remove the command, which forces Marathon to replace the whole app.
+    // Declare the app without its command. Removing the command forces Marathon to replace the whole app.
     let image = app("/web").container(docker("nginx:1.25"));
     let planned = planned_changes(&marathon, &image);
     assert!(

@@ -39,7 +39,7 @@ impl FromStr for Edition {
 }
 
 impl Edition {
-    /// Returns the content that this edition declares for the file `number` of a daemon.
+    /// Returns this edition's content for one file of a daemon. `number` is the index of the file.
     pub(crate) fn content(self, daemon: usize, number: usize) -> String {
         let edition = if number.is_multiple_of(2) { self.label() } else { "1" };
         let secret = if number == 0 { SECRET } else { "" };

@@ -157,8 +157,8 @@ impl Framework<'_> {
         check_plain_path(&format!("path of {title}"), &self.program)
     }
 
-    /// Declares the framework's package or archive, Java and the configuration directory. The callback `provides`
-    /// records which paths and users the package creates. This method itself records the unit and the environment file.
+    /// Declares the framework's package or archive, Java and the configuration directory. This method marks the unit
+    /// and the environment file as created by the package. Use the `provides` callback to mark other paths and users.
     pub(super) fn declare_software(
         &self,
         cx: &mut Cx<'_>,

@@ -128,7 +128,7 @@ fn latest_version_is_unknown_before_apt_update() {
 }
 
 #[test]
-fn file_is_unknown_before_its_diversion() {
+fn pending_diversion_makes_file_plan_unknown() {
     let recipe = |cx: &mut Cx<'_>| {
         cx.add(dpkg_divert("/etc/issue"));
         cx.add(file("/etc/issue").content("ours"));

@@ -136,8 +136,8 @@ impl Converge for PostgresSchema {
             .read(server.dropped_users())
             .removing(!self.present);
         match self.present {
-            // Privileges may refer to this schema, so the schema must be applied first. Privileges already depend on
-            // the effect `extensions in DATABASE`. Providing that effect puts the schema before them.
+            // Reuse the effect `extensions in DATABASE` to order this schema before the privileges that may refer to it.
+            // All privileges already depend on that effect.
             true => effects.provide(server.object("extensions in", &self.database)),
             false => effects,
         }
