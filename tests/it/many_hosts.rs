@@ -100,7 +100,7 @@ fn explain_accepts_limit_option_instead_of_host() {
 }
 
 #[test]
-fn explain_suggests_rust_if_for_missing_resource() {
+fn explain_hints_at_an_if_statement_in_the_role() {
     let lab = Lab::new("ordinary_hosts");
     let explain = |host: &str, subject: &str| {
         let ran = lab.run(&["explain", host, subject, "--set", "ordinary.case=notice"]);

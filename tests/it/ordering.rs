@@ -57,7 +57,7 @@ fn on_one_host(host: impl Into<Hosts>) -> Cluster {
     Cluster::new("x").hosts(host).build().unwrap()
 }
 
-/// Returns whether `then` depends on `first`, directly or indirectly.
+/// Returns whether the resource named by `then` depends on the one named by `first`, directly or indirectly.
 fn comes_before(compiled: &Compiled, first: &str, then: &str) -> bool {
     let catalog = &compiled.hosts[0].catalog;
     let (first, then): (ResourceId, ResourceId) = (first.parse().unwrap(), then.parse().unwrap());

@@ -408,8 +408,8 @@ fn partly_applied_service_is_still_pruned() {
     assert_eq!(summary.pruned, 1, "{orphans:?}");
 }
 
-/// Applies `before`, and then applies `after` with `--prune`. Asserts that there is exactly one orphan, and that
-/// another resource has taken over its management.
+/// Applies the recipe `before`, and then the recipe `after` with `--prune`. Asserts that there is exactly one orphan,
+/// and that another resource has taken over its management.
 #[track_caller]
 fn assert_taken_over(system: &dyn System, before: fn(&mut Cx<'_>), after: fn(&mut Cx<'_>)) {
     let mut store = Store::in_memory();
@@ -462,7 +462,7 @@ fn prune_keeps_a_link_above_managed_ssh_keys() {
 }
 
 #[test]
-fn key_survives_a_move_to_another_kind() {
+fn prune_keeps_ssh_key_moved_to_another_kind() {
     const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
     const KEYS: &str = "/srv/anna/.ssh/authorized_keys";
     let as_key: fn(&mut Cx<'_>) = |cx| _ = cx.add(authorized_key("anna", KEY));
@@ -491,7 +491,7 @@ fn key_survives_a_move_to_another_kind() {
 }
 
 #[test]
-fn prune_revokes_a_key_declared_with_limits() {
+fn prune_revokes_key_redeclared_as_restricted() {
     const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
     const KEYS: &str = "/srv/anna/.ssh/authorized_keys";
     let (system, mut store) = (FakeSystem::new().with_file(&path(KEYS), ""), Store::in_memory());

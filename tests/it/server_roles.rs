@@ -30,7 +30,7 @@ fn read(path: &str) -> String {
     std::fs::read_to_string(repository().join(path)).unwrap()
 }
 
-/// Counts the code lines in a file of the example. Skips blank lines, and lines that start with `comment`.
+/// Counts the code lines in a file of the example. Skips blank lines, and lines with the prefix given in `comment`.
 fn count_code_lines(name: &str, comment: &str) -> usize {
     let text = read(&format!("examples/server_roles/{name}"));
     let lines = text.lines().map(str::trim);

@@ -64,7 +64,7 @@ impl Lab {
         self.run_with(arguments, |_| {})
     }
 
-    /// Like [`Lab::run`], but first lets `change` modify the command, for example to set environment variables.
+    /// Like [`Lab::run`], but first calls `change` on the command, for example to set environment variables.
     pub(crate) fn run_with(&self, arguments: &[&str], change: impl FnOnce(&mut Command)) -> ProgramOutput {
         let lab = self.directory.path().to_str().expect("the path is not UTF-8");
         let mut command = Command::new(&self.program);

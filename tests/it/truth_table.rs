@@ -233,8 +233,8 @@ impl TestHost {
     }
 
     /// Simulates a run that is killed after refreshing the target but before recording the refresh. The simulation
-    /// copies the journal at the event that matches `refreshes`. It kills the run at the first event that matches
-    /// `ends`, and then replaces the journal with the copy.
+    /// copies the journal at the event for which the predicate `refreshes` is true. It kills the run at the first event
+    /// for which the predicate `ends` is true, and then replaces the journal with the copy.
     fn run_killed_after_refresh(&self, refreshes: impl Fn(&Event) -> bool, ends: impl Fn(&Event) -> bool) -> String {
         let journal = self.state.path().join("journal");
         let mut content = None;

@@ -19,7 +19,7 @@ pub(crate) struct Host(TempDir);
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub(crate) call: &'static str,
-    /// Ordinal of this call among the run's system calls with the same name, such as 3 for the third `write`.
+    /// Position of this call among the run's system calls with the same name, such as 3 for the third `write`.
     pub(crate) nth: usize,
     /// True if the call writes a daemon's state file, which is how a restart is simulated.
     pub(crate) is_restart: bool,

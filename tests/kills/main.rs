@@ -131,8 +131,8 @@ fn sum_in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + S
 const STRIDE: usize = 32;
 
 /// Kills two runs in a row. The first run applies the second edition, and is killed at each step of its restart phase.
-/// The second run returns to the first edition. It is killed at every `STRIDE`th step, with an offset that rotates so
-/// that all steps are covered.
+/// The second run returns to the first edition. It is killed at intervals of `STRIDE` steps, with an offset that
+/// rotates so that all steps are covered.
 fn kill_change_and_its_revert(first: &Host) -> Totals {
     let expected = first.copy();
     let steps = expected.trace_steps(Edition::Second);

@@ -168,7 +168,7 @@ fn explicit_settings_override_the_file() {
 }
 
 #[test]
-fn paths_start_in_the_home_directory() {
+fn paths_are_resolved_from_the_home_directory() {
     let home = Home::new("Include one ~/.ssh/two");
     home.write("one", "Host a\nIdentityFile ~/.ssh/%h\nIdentityAgent $VAULT");
     home.write("two", "Host a\nIdentityFile %d/.ssh/%r");

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-/// Returns the number of rounds of a random test: `full`, or a fifth of it if `MESOS_IAC_TESTBED_SHORT` is set.
+/// Returns the number of rounds for a randomized test: `full`, or a fifth of that if `MESOS_IAC_TESTBED_SHORT` is set.
 pub(crate) fn rounds(full: usize) -> usize {
     match std::env::var_os("MESOS_IAC_TESTBED_SHORT") {
         Some(_) => full.div_ceil(5),
@@ -159,7 +159,7 @@ impl Bed {
     }
 
     /// Disrupts a host with a subcommand of `testbed.sh`, such as `cut`. Dropping the returned guard runs the
-    /// subcommand `repair`.
+    /// subcommand passed as `repair`.
     #[track_caller]
     pub(crate) fn disrupt<'b>(&'b self, disrupt: &str, repair: &'b str, host: &'b str) -> Disruption<'b> {
         self.testbed(&[disrupt, host]);

@@ -3,7 +3,9 @@
 
 use crate::bed::{Bed, eventually};
 use crate::fake_marathon::FakeMarathon;
-use crate::mesos_updates::{assert_cluster_rolls, assert_failures_stop_updates, assert_turns, elect_first};
+use crate::mesos_updates::{
+    assert_failures_stop_updates, assert_rolling_update_of_cluster, assert_turns, make_first_host_leader,
+};
 use crate::packages::PackageRepository;
 use crate::stage::{ELECTION_TIMEOUT, Stage};
 use crate::suite::Suite;
@@ -114,8 +116,8 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     let mut stage = Stage::new(suite, "testbed_storage_profiles_before", &STORAGE_HOSTS);
     let masters = [STORAGE_HOSTS[0], STORAGE_HOSTS[1], STORAGE_HOSTS[2]];
     let (_, changed) = stage.converge();
-    elect_first(&stage, &masters, "mesos-master", 5050);
-    elect_first(&stage, &[masters[1], masters[0], masters[2]], "marathon", 8080);
+    make_first_host_leader(&stage, &masters, "mesos-master", 5050);
+    make_first_host_leader(&stage, &[masters[1], masters[0], masters[2]], "marathon", 8080);
     // Switch to the definition with the newer release. `apply` must upgrade the packages as planned, and restart their
     // services.
     stage.switch_to("storage_profiles");
@@ -212,7 +214,7 @@ impl Drop for MarathonApi {
     }
 }
 
-pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
+pub(crate) fn ansible_mesos_is_updated_and_deploys_an_app(suite: &Suite) -> String {
     let stage = Stage::new(suite, "ansible_mesos", &ANSIBLE_HOSTS);
     let masters = [ANSIBLE_HOSTS[0], ANSIBLE_HOSTS[1], ANSIBLE_HOSTS[2]];
     for slave in &ANSIBLE_HOSTS[3..] {
@@ -259,7 +261,7 @@ pub(crate) fn ansible_mesos_rolls_and_deploys_an_app(suite: &Suite) -> String {
 
     let agents = [ANSIBLE_HOSTS[3], ANSIBLE_HOSTS[4]];
     let began = Instant::now();
-    assert_cluster_rolls(&stage, masters, agents);
+    assert_rolling_update_of_cluster(&stage, masters, agents);
     assert_failures_stop_updates(&stage, masters, agents);
     let rolled = began.elapsed();
 

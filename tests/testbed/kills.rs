@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// Number of runs to kill. `CUTS` is the number of runs to disconnect.
+/// Number of runs to kill.
 const KILLS: usize = 100;
+/// Number of runs to disconnect.
 const CUTS: usize = 20;
 
 /// Script that checks a host after a completed run. It prints one line for each problem.

@@ -120,7 +120,7 @@ const STAGE_TESTS: &[Test] = tests![
     examples:
         storage_profiles_survive_upgrade_and_failover,
         zookeeper_accepts_every_setting,
-        ansible_mesos_rolls_and_deploys_an_app,
+        ansible_mesos_is_updated_and_deploys_an_app,
         cloud_native_stack_separates_tenants,
         photon_agents_start_without_packages,
         stacki_appliances_converge,

@@ -21,7 +21,7 @@ fn http_get(stage: &Stage<'_>, host: &str, port: u16, path: &str) -> String {
 }
 
 /// Makes the first host the leader by restarting the simulated daemon on all other hosts.
-pub(crate) fn elect_first(stage: &Stage<'_>, hosts: &[&str], unit: &str, port: u16) {
+pub(crate) fn make_first_host_leader(stage: &Stage<'_>, hosts: &[&str], unit: &str, port: u16) {
     for host in hosts {
         if *host != hosts[0] {
             stage.run_on(host, &format!("systemctl restart {unit}"));
@@ -57,7 +57,7 @@ fn take_agent_events(stage: &Stage<'_>, host: &str) -> String {
 
 /// Checks a rolling update that changes ZooKeeper, the masters and the agents in one run. The run also upgrades the
 /// second agent from Mesos 1.8.
-pub(crate) fn assert_cluster_rolls(stage: &Stage<'_>, masters: [&'static str; 3], agents: [&str; 2]) {
+pub(crate) fn assert_rolling_update_of_cluster(stage: &Stage<'_>, masters: [&'static str; 3], agents: [&str; 2]) {
     stage.run_on(agents[1], "dpkg -i /srv/apt/mesos_1.8.1-1_*.deb");
     eventually("the start of the old agent", ELECTION_TIMEOUT, || {
         stage
@@ -65,7 +65,7 @@ pub(crate) fn assert_cluster_rolls(stage: &Stage<'_>, masters: [&'static str; 3]
             .contains("1.8.1")
     });
     add_stray_flag(stage, agents[0], "mesos-slave");
-    elect_first(stage, &masters, "mesos-master", 5050);
+    make_first_host_leader(stage, &masters, "mesos-master", 5050);
     for host in masters {
         add_stray_flag(stage, host, "mesos-master");
         stage.run_on(

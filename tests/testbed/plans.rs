@@ -80,7 +80,7 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
     totals.into_inner().unwrap().to_string()
 }
 
-/// Returns three commands that simulate manual changes. They run before the catalog with this seed is planned.
+/// Returns three commands that simulate manual changes. The test runs them before it plans this seed's catalog.
 fn select_drifts(seed: u32) -> impl Iterator<Item = &'static str> {
     let at = move |step: u32| (seed.wrapping_mul(2_654_435_761) >> (step * 7 + 3)) as usize % DRIFTS.len();
     (0..3).map(move |step| DRIFTS[at(step)])

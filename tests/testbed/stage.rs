@@ -69,7 +69,7 @@ impl<'s> Stage<'s> {
         self.suite.bed.run_on(self.test_host(host), script)
     }
 
-    /// Runs `apply` twice; the second run must change nothing. Returns the first report and its number of changes.
+    /// Runs `apply` twice; the second run must change nothing. Returns the first run's report and change count.
     pub(crate) fn converge(&self) -> (Report, u64) {
         let first = self.program.report(&["apply", "--detailed-exitcode"], 2);
         assert_eq!(first.hosts().len(), self.hosts.len());

@@ -34,7 +34,7 @@ cp RPMS/noarch/*.rpm /srv/yum
 createrepo_c --quiet /srv/yum
 gpg --armor --export"#;
 
-/// Returns a `dnf` command that uses only the repository `own`, prints its errors, and always succeeds.
+/// Returns a `dnf` command that uses only the repository named `own`, prints its errors, and always succeeds.
 fn dnf_command(words: &str) -> String {
     format!("LC_ALL=C dnf --assumeyes --releasever 1 --repo own {words} 2>&1 || true")
 }

@@ -54,8 +54,8 @@ fn agent_with_docker(timeout: &str) -> ByHand {
         .file("/etc/mesos-slave/executor_registration_timeout", format!("{timeout}\n"))
 }
 
-/// Returns a role with a hand-written systemd unit for the agent, as on Photon OS. `before` and `after` are additional
-/// lines around `ExecStart`.
+/// Returns a role with a hand-written systemd unit for the agent, as on Photon OS. The arguments are additional lines
+/// to insert before and after `ExecStart`.
 fn agent_unit(before: &str, after: &str) -> ByHand {
     let text = format!(
         "[Unit]\nAfter=network.target docker.service\n\n[Service]\n{before}ExecStart=/usr/sbin/mesos-slave \

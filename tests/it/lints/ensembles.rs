@@ -7,7 +7,7 @@ use mesos_iac::roles::lints;
 const VALID_CONFIG: &str = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/var/lib/zookeeper\nclientPort=2181\n\
                     autopurge.snapRetainCount=3\nautopurge.purgeInterval=24\nadmin.enableServer=false\n";
 
-/// Returns a role for the ZooKeeper server with this ID. `more` is appended to the server's `zoo.cfg`.
+/// Returns a role for the ZooKeeper server with this ID. Appends the text `more` to the server's `zoo.cfg`.
 fn server(id: &str, more: &str) -> ByHand {
     by_hand()
         .file("/etc/zookeeper/conf/zoo.cfg", format!("{VALID_CONFIG}{more}"))

@@ -453,7 +453,7 @@ fn duplicate_address_is_reported_once() {
 }
 
 #[test]
-fn even_master_count_warning_locates_the_hosts() {
+fn even_master_count_warning_names_source_line() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
     let (masters, at) = (hosts("m[1-2]"), line!());
     let masters = masters

@@ -2,7 +2,7 @@
 //!
 //! - `files`: only `file` resources, which is the baseline;
 //! - `mix`: all of [`MIX`], as on a large host with applications and their databases;
-//! - `local`: 1,001 resources of [`LOCAL`], whose checks ask no server;
+//! - `local`: 1,001 resources of [`LOCAL`], which are checked without querying a server;
 //! - the name of a group: several copies of that group's resources. If the first run of a group is too slow, fewer
 //!   copies are used, and `file` resources make up the rest.
 //!
@@ -27,8 +27,8 @@ macro_rules! series {
     };
 }
 
-/// The groups that make up the workload `mix`. The number in each row applies only if the group is benchmarked alone.
-/// It then multiplies the resource count of each series, unless that count is 1.
+/// The groups that make up the workload `mix`. The number in each row is a multiplier that applies only if the group is
+/// benchmarked alone. Series with a single resource are not multiplied.
 const MIX: &[Group] = &[
     ("edits", 4, EDITS),
     ("accounts", 5, ACCOUNTS),

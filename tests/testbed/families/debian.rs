@@ -85,7 +85,7 @@ fn conflict_with_deb822_source_fails_in_plan(host: &Host<'_>) {
 }
 
 fn rejected_signature_is_explained(host: &Host<'_>) {
-    const SIGN: &str = "export GNUPGHOME=$PWD
+    const SIGN_REPOSITORY: &str = "export GNUPGHOME=$PWD
         trap 'gpgconf --kill all' EXIT
         for name in right wrong; do
             gpg --batch --passphrase '' --quick-generate-key $name ed25519 sign never
@@ -96,7 +96,7 @@ fn rejected_signature_is_explained(host: &Host<'_>) {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("Release"), host.sh("cat /srv/apt/Release")).unwrap();
     let signed = Command::new("sh")
-        .args(["-ec", SIGN])
+        .args(["-ec", SIGN_REPOSITORY])
         .current_dir(&directory)
         .output()
         .unwrap();

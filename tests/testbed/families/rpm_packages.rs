@@ -37,7 +37,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("edited_configuration_is_kept", edited_configuration_is_kept),
     (
         "upgrade_restarts_nothing_and_removal_stops",
-        upgrade_keeps_and_removal_stops_service,
+        service_survives_upgrade_and_stops_on_removal,
     ),
     ("failed_scripts_are_reported", failed_scripts_are_reported),
     ("full_disk_is_explained", full_disk_is_explained),
@@ -253,7 +253,7 @@ fn edited_configuration_is_kept(host: &Host<'_>) {
     }
 }
 
-fn upgrade_keeps_and_removal_stops_service(host: &Host<'_>) {
+fn service_survives_upgrade_and_stops_on_removal(host: &Host<'_>) {
     assert_upgrade_does_not_restart(host);
     host.sh("grep 'post 2 offline=1' /run/scriptlets");
     host.converge("httpd-like=absent");
@@ -348,8 +348,8 @@ fn build_empty_package(host: &Host<'_>, name: &str, version: &str, preamble: &st
     ));
 }
 
-/// Signs a new package with the key `signer`, and adds it to the repository `own`. Definitions trust only the key
-/// `vendor`.
+/// Signs a new package with the key passed as `signer`, and adds the package to the repository named `own`. Definitions
+/// trust only the key named `vendor`.
 fn publish_signed_package(host: &Host<'_>, name: &str, signer: &str) {
     build_empty_package(host, name, "1", "");
     host.sh(&format!(

@@ -18,8 +18,9 @@ pub(crate) const TESTS: &[Test] = &[
     ),
 ];
 
-/// Number of random catalogs to apply with each package manager. `KILLS` is the number of runs to kill.
+/// Number of random catalogs to apply with each package manager.
 const CATALOGS: usize = 10;
+/// Number of runs to kill.
 const KILLS: usize = 25;
 
 /// Resources to choose from. A random catalog contains one entry from each row.
@@ -90,8 +91,8 @@ const STEPS: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data
 const PRINT_STATE: &str = "rpm -qa 'victim*' | sort; rpm -V --nomtime victim victim-data; grep -r '' /var/lib/victim /etc/victim.conf | sort
     find /usr/share/victim* /etc/victim* /var/tmp/rpm-tmp* /var/lib/mesos-iac/rpm* | sort | sed 's/0-..$/0/' | uniq -c; pgrep -l 'dnf|zypper|rpm'; true";
 
-/// Commands that kill the whole run, only the package tools, or only the agent. They rely on `processes` listing the
-/// agent first, as the oldest process of the run.
+/// Commands that kill the whole run, only the package tools, or only the agent. The shell function `processes`
+/// must list the agent first, as the oldest process of the run.
 const KILL_ALL: &str = "kill -9 $(processes)";
 const KILL_TOOL: &str = "kill -9 $(processes | sed 1d)";
 const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";
@@ -108,7 +109,7 @@ fn expected_states(host: &Host<'_>) -> [String; 3] {
     })
 }
 
-/// Starts a run, and kills it once the script `wait` returns. Returns whether the kill interrupted the package
+/// Starts a run, and kills it once the script passed as `wait` exits. Returns whether the kill interrupted the package
 /// transaction.
 fn apply_and_kill(host: &Host<'_>, resources: &str, wait: &str, kill: &str) -> bool {
     host.sh("rm -f /run/victim-busy");

@@ -16,7 +16,7 @@ pub(crate) const AREAS: &[Area] = &[
     Area::new(
         "access-sql",
         &["access-3"],
-        &[("schemas_and_variables", schemas_and_variables)],
+        &[("schema_and_variable_life_cycles", schema_and_variable_life_cycles)],
     )
     .on_request(),
 ];
@@ -141,7 +141,7 @@ fn tls(host: &Host<'_>) {
     assert_eq!(host.sh(stored), "/srv/tls/ca.key\n");
 }
 
-fn schemas_and_variables(host: &Host<'_>) {
+fn schema_and_variable_life_cycles(host: &Host<'_>) {
     host.apply("servers");
     let forget = "forget package[postgresql] package[mariadb-server] service[postgresql] service[mariadb]";
     host.program("empty").run(&forget.split(' ').collect::<Vec<_>>(), 0);

@@ -11,14 +11,20 @@ pub(crate) const AREAS: &[Area] = &[
 ];
 
 const TESTS: &[Test] = &[
-    ("access_of_existing_user", access_of_existing_user),
-    ("new_user_with_password_and_keys", new_user_with_password_and_keys),
-    ("link_of_user_is_not_followed", link_of_user_is_not_followed),
+    ("existing_user_access_life_cycle", existing_user_access_life_cycle),
+    (
+        "new_user_with_password_and_keys_life_cycle",
+        new_user_with_password_and_keys_life_cycle,
+    ),
+    (
+        "symlink_owned_by_user_is_not_followed",
+        symlink_owned_by_user_is_not_followed,
+    ),
     ("invalid_sudo_rule_is_not_installed", invalid_sudo_rule_is_not_installed),
     ("removed_login_key_is_restored", removed_login_key_is_restored),
 ];
 
-fn access_of_existing_user(host: &Host<'_>) {
+fn existing_user_access_life_cycle(host: &Host<'_>) {
     host.sh("groupadd legacy && useradd -m -G users,legacy anna");
     LifeCycle {
         case: "access",
@@ -39,7 +45,7 @@ fn access_of_existing_user(host: &Host<'_>) {
     .verify(host);
 }
 
-fn new_user_with_password_and_keys(host: &Host<'_>) {
+fn new_user_with_password_and_keys_life_cycle(host: &Host<'_>) {
     host.sh("useradd carl && echo carl:example | chpasswd");
     LifeCycle {
         case: "new-user",
@@ -54,7 +60,7 @@ fn new_user_with_password_and_keys(host: &Host<'_>) {
     .verify_except(host, &["group-member"]);
 }
 
-fn link_of_user_is_not_followed(host: &Host<'_>) {
+fn symlink_owned_by_user_is_not_followed(host: &Host<'_>) {
     host.sh("useradd -m dora && mkdir /srv/other && echo unchanged >/srv/other/authorized_keys");
     for link in [
         "ln -s /srv/other .ssh",

@@ -16,11 +16,23 @@ pub(crate) const AREAS: &[Area] = &[
             ("docker_life_cycle", docker_life_cycle),
             ("compose_life_cycle", compose_life_cycle),
             ("recreates_only_after_changes", docker_recreates_only_after_changes),
-            ("ends_interrupted_replacements", ends_interrupted_replacements),
-            ("follows_only_links_of_root", follows_only_links_of_root),
-            ("pulls_with_login", pulls_with_login),
+            (
+                "interrupted_replacement_is_cleaned_up",
+                interrupted_replacement_is_cleaned_up,
+            ),
+            (
+                "only_symlinks_owned_by_root_are_followed",
+                only_symlinks_owned_by_root_are_followed,
+            ),
+            (
+                "image_is_pulled_with_registry_login",
+                image_is_pulled_with_registry_login,
+            ),
             ("options_reach_the_container", options_reach_the_container),
-            ("sidecar_follows_its_parent", sidecar_follows_its_parent),
+            (
+                "sidecar_rejoins_namespace_of_its_parent",
+                sidecar_rejoins_namespace_of_its_parent,
+            ),
             ("pruning_keeps_a_network_in_use", pruning_keeps_a_network_in_use),
             ("waits_until_healthy", waits_until_healthy),
             ("pending_restart_ends_a_stuck_start", pending_restart_ends_a_stuck_start),
@@ -166,7 +178,7 @@ fn docker_recreates_only_after_changes(host: &Host<'_>) {
     host.apply("docker-subnet");
 }
 
-fn ends_interrupted_replacements(host: &Host<'_>) {
+fn interrupted_replacement_is_cleaned_up(host: &Host<'_>) {
     install_docker(host, "");
     build_image(host, "docker");
     host.program("docker").run(&["apply"], 0);
@@ -223,7 +235,7 @@ fn options_reach_the_container(host: &Host<'_>) {
     host.sh("docker rm -f tool data limited");
 }
 
-fn sidecar_follows_its_parent(host: &Host<'_>) {
+fn sidecar_rejoins_namespace_of_its_parent(host: &Host<'_>) {
     prepare_state_directory(host);
     host.apply("docker-sidecar");
     host.sh("docker inspect sidecar | grep 'MaximumRetryCount.: 3' && docker rm -f main");
@@ -307,7 +319,7 @@ fn one_shot_runs_until_it_succeeds(host: &Host<'_>) {
     host.sh("! docker inspect migrate");
 }
 
-fn follows_only_links_of_root(host: &Host<'_>) {
+fn only_symlinks_owned_by_root_are_followed(host: &Host<'_>) {
     install_docker(host, "");
     host.sh("mkdir /srv/links && ln -s /run/docker.sock /srv/links/ && chown -h nosudo /srv/links /srv/links/*");
     host.assert_apply_fails("docker-link", "only links of root are followed");
@@ -347,7 +359,7 @@ while (my $client = $server->accept) {
 END
 "#;
 
-fn pulls_with_login(host: &Host<'_>) {
+fn image_is_pulled_with_registry_login(host: &Host<'_>) {
     install_docker(host, "");
     host.sh(&format!(
         "{REGISTRY}publish one; systemd-run -q perl /srv/registry/server.pl"

@@ -9,7 +9,10 @@ pub(crate) const AREAS: &[Area] = &[Area::new(
     &["databases-1"],
     &[
         ("postgres_life_cycle", postgres_life_cycle),
-        ("postgres_keeps_data_and_md5", postgres_keeps_data_and_md5),
+        (
+            "postgres_keeps_data_and_md5_passwords",
+            postgres_keeps_data_and_md5_passwords,
+        ),
         ("mariadb_life_cycle", mariadb_life_cycle),
         ("mariadb_keeps_data_and_logins", mariadb_keeps_data_and_logins),
         ("port_and_option_file_select_login", port_and_option_file_select_login),
@@ -88,7 +91,7 @@ fn postgres_life_cycle(host: &Host<'_>) {
     assert_password_is_not_stored(&host, "/var/log/postgresql/*.log", "PASSWORD E.SCRAM-SHA-256");
 }
 
-fn postgres_keeps_data_and_md5(host: &Host<'_>) {
+fn postgres_keeps_data_and_md5_passwords(host: &Host<'_>) {
     let host = ensure_servers_are_installed(host);
     host.apply("postgres-data");
     host.sh(&script(

@@ -14,7 +14,10 @@ pub(crate) const AREAS: &[Area] = &[
 
 const NFTABLES_TESTS: &[Test] = &[
     ("life_cycle", nftables_life_cycle),
-    ("table_survives_mistakes_and_boot", table_survives_mistakes_and_boot),
+    (
+        "nftables_table_survives_bad_runs_and_reboot",
+        nftables_table_survives_bad_runs_and_reboot,
+    ),
 ];
 
 const UFW: &[Test] = &[
@@ -27,7 +30,10 @@ const FIREWALLD_TESTS: &[Test] = &[
     ("life_cycle_while_running", firewalld_life_cycle_while_running),
     ("default_zone_life_cycle", default_zone_life_cycle),
     ("lockouts_are_reverted", firewalld_lockouts_are_reverted),
-    ("default_zone_follows_its_rules", default_zone_follows_its_rules),
+    (
+        "default_zone_is_set_only_after_its_rules",
+        default_zone_is_set_only_after_its_rules,
+    ),
 ];
 
 /// Packages to install for firewalld. firewalld needs the file `/etc/protocols` from `netbase`, but declares no
@@ -40,8 +46,8 @@ fn install(host: &Host<'_>, package: &str) {
     ));
 }
 
-/// Applies a definition that blocks new SSH connections, and asserts that the host reverts the run. The script `state`
-/// must print the same text after the revert as before the run.
+/// Applies a definition that blocks new SSH connections, and asserts that the host reverts the run. The script passed
+/// as `state` must print the same text after the revert as before the run.
 #[track_caller]
 pub(crate) fn assert_lockout_is_reverted(host: &Host<'_>, case: &str, state: &str) {
     let before = host.sh(state);
@@ -75,7 +81,7 @@ fn nftables_life_cycle(host: &Host<'_>) {
     .verify(host);
 }
 
-fn table_survives_mistakes_and_boot(host: &Host<'_>) {
+fn nftables_table_survives_bad_runs_and_reboot(host: &Host<'_>) {
     install(host, "nftables");
     host.apply("nftables");
     host.assert_apply_fails("nftables-invalid", "99999");
@@ -196,7 +202,7 @@ fn firewalld_lockouts_are_reverted(host: &Host<'_>) {
     }
 }
 
-fn default_zone_follows_its_rules(host: &Host<'_>) {
+fn default_zone_is_set_only_after_its_rules(host: &Host<'_>) {
     install(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld");
     host.assert_apply_fails("firewalld-default-mistyped", "shs");

@@ -17,13 +17,16 @@ pub(crate) const AREAS: &[Area] = &[
     Area::new(
         "git_pip_npm-pip",
         &["code-2"],
-        &[("installs_into_virtualenv", installs_into_virtualenv)],
+        &[(
+            "pip_package_is_installed_into_virtualenv",
+            pip_package_is_installed_into_virtualenv,
+        )],
     ),
     // This area runs only on request, because Debian's npm consists of several hundred packages.
     Area::new(
         "git_pip_npm-npm",
         &["code-3"],
-        &[("installs_globally_and_locally", installs_with_npm)],
+        &[("installs_globally_and_locally", npm_package_is_installed)],
     )
     .on_request(),
 ];
@@ -160,7 +163,7 @@ for version in "1.0", "2.0":
         wheel.writestr(info + "RECORD", "".join(name + ",,\n" for name in wheel.namelist() + [info + "RECORD"]))
 END"#;
 
-fn installs_into_virtualenv(host: &Host<'_>) {
+fn pip_package_is_installed_into_virtualenv(host: &Host<'_>) {
     host.sh(&format!("{INSTALL} python3-venv && {BUILD_WHEELS}"));
     LifeCycle {
         case: "pip",
@@ -199,7 +202,7 @@ require("http").createServer((request, response) => response.end(
 END
 systemd-run -q node /srv/registry.js"#;
 
-fn installs_with_npm(host: &Host<'_>) {
+fn npm_package_is_installed(host: &Host<'_>) {
     host.sh(&format!("{INSTALL} npm"));
     host.sh(BUILD_TARBALLS);
     LifeCycle {

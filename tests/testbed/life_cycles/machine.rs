@@ -34,7 +34,10 @@ pub(crate) const AREAS: &[Area] = &[
 
 const TESTS: &[Test] = &[
     ("mount", mount_life_cycle),
-    ("mount_follows_options_and_source", mount_follows_options_and_source),
+    (
+        "mount_is_updated_to_new_options_and_source",
+        mount_is_updated_to_new_options_and_source,
+    ),
     ("hostname_and_timezone", hostname_and_timezone_life_cycles),
     ("tmpfiles", tmpfiles_life_cycle),
     ("filesystem_in_image_file", filesystem_life_cycle),
@@ -57,7 +60,7 @@ fn mount_life_cycle(host: &Host<'_>) {
     .verify_except(host, &["directory"]);
 }
 
-fn mount_follows_options_and_source(host: &Host<'_>) {
+fn mount_is_updated_to_new_options_and_source(host: &Host<'_>) {
     host.apply("mount-before");
     host.sh("touch '/srv/my scratch/kept'");
     host.apply("mount-after");

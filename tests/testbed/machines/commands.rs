@@ -70,7 +70,7 @@ fn machines_are_added_and_removed_by_name() {
 }
 
 #[test]
-fn failed_tool_reveals_no_seed_and_can_be_undone() {
+fn failed_launch_hides_seeds_and_can_be_undone() {
     let project = Project::new();
     let fake_terraform = b"#!/bin/sh\n[ $1 != apply ] || { cat hosts/*/user-data; exit 1; }\necho {}\n";
     write_program(&project.path("bin/terraform"), fake_terraform);
@@ -84,7 +84,7 @@ fn failed_tool_reveals_no_seed_and_can_be_undone() {
 }
 
 #[test]
-fn lab_machines_need_the_option_before_launch() {
+fn unlaunched_machines_require_the_lab_option() {
     let project = Project::new();
     project.write("real.toml", "[host.node-1]\naddress = '127.0.0.1'\n");
     for command in ["apply", "facts", "run -- true"] {

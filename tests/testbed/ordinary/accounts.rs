@@ -3,12 +3,15 @@ use crate::host::Host;
 
 pub(crate) const TESTS: &[Test] = &[
     ("accepts_names_that_debian_accepts", accepts_names_that_debian_accepts),
-    ("compares_owners_by_number", compares_owners_by_number),
+    ("owners_are_compared_by_numeric_id", owners_are_compared_by_numeric_id),
     ("creates_home_of_existing_user", creates_home_of_existing_user),
     ("plan_reports_ids_in_use", plan_reports_ids_in_use),
     ("new_user_gets_uid_of_removed_one", new_user_gets_uid_of_removed_one),
     ("cron_runs_commands_as_written", cron_runs_commands_as_written),
-    ("sysctl_values_stay_unchanged", sysctl_values_stay_unchanged),
+    (
+        "normalized_sysctl_values_are_not_drift",
+        normalized_sysctl_values_are_not_drift,
+    ),
     (
         "command_reruns_after_service_restart",
         command_reruns_after_service_restart,
@@ -23,7 +26,7 @@ fn accepts_names_that_debian_accepts(host: &Host<'_>) {
     assert!(host.succeeds("test -f /home/first.last/.profile"));
 }
 
-fn compares_owners_by_number(host: &Host<'_>) {
+fn owners_are_compared_by_numeric_id(host: &Host<'_>) {
     host.sh("useradd --non-unique --uid 0 --gid 0 toor && groupadd --non-unique --gid 0 wheel");
     host.apply("aliases");
     assert_eq!(host.sh("stat -c %u:%g /srv/alias /srv/aliases"), "0:0\n0:0\n");
@@ -72,7 +75,7 @@ fn cron_runs_commands_as_written(host: &Host<'_>) {
     assert!(!host.succeeds("journalctl --unit cron | grep 'bad '"));
 }
 
-fn sysctl_values_stay_unchanged(host: &Host<'_>) {
+fn normalized_sysctl_values_are_not_drift(host: &Host<'_>) {
     host.sh("mount -o remount,rw /proc/sys");
     host.apply("sysctl");
     assert_eq!(

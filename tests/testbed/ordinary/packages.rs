@@ -119,7 +119,7 @@ pub(crate) fn ambiguous_package_error_lists_providers(host: &Host<'_>) {
 
 pub(crate) fn apply_waits_for_apt_archive_lock(host: &Host<'_>) {
     // Take the lock with Perl, because apt uses `fcntl` locks and the `flock` command does not.
-    const LOCK: &str = r#"mkdir -p /var/cache/apt/archives/partial
+    const HOLD_APT_LOCK: &str = r#"mkdir -p /var/cache/apt/archives/partial
 (perl -e 'use Fcntl; my $all = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0);
 open(my $lock, ">", "/var/cache/apt/archives/lock") or die;
 fcntl($lock, F_SETLK, $all) or die;
@@ -137,7 +137,7 @@ exit $status"#;
     host.bed
         .write_file(host.name, "/usr/bin/apt-get", "0755", COUNTING_APT_GET.as_bytes());
     let results = ["locked", "removed_while_locked"].map(|case| {
-        host.sh(&format!(": >/run/refusals; {LOCK}"));
+        host.sh(&format!(": >/run/refusals; {HOLD_APT_LOCK}"));
         let ran = host.program(case).start(&["apply", "--detailed-exitcode"]).wait();
         (
             ran,

@@ -8,9 +8,15 @@ pub(crate) const TESTS: &[Test] = &[
         own_unit_file_replaces_packaged_one,
     ),
     ("timer_starts_changed_job", timer_starts_changed_job),
-    ("required_unit_starts_as_changed", required_unit_starts_as_changed),
+    (
+        "required_unit_starts_with_its_new_unit_file",
+        required_unit_starts_with_its_new_unit_file,
+    ),
     ("changed_wanted_by_moves_links", changed_wanted_by_moves_links),
-    ("enabled_needs_install_section", enabled_needs_install_section),
+    (
+        "enabling_requires_an_install_section",
+        enabling_requires_an_install_section,
+    ),
     ("linked_unit_is_enabled", linked_unit_is_enabled),
     ("crashing_service_fails_apply", crashing_service_fails_apply),
     ("longer_watch_finds_late_crash", longer_watch_finds_late_crash),
@@ -19,8 +25,11 @@ pub(crate) const TESTS: &[Test] = &[
         failed_restart_names_its_real_cause,
     ),
     ("new_service_needs_one_reload", new_service_needs_one_reload),
-    ("ended_service_fails_apply", ended_service_fails_apply),
-    ("alias_stops_its_unit", alias_stops_its_unit),
+    (
+        "apply_fails_if_service_exits_after_start",
+        apply_fails_if_service_exits_after_start,
+    ),
+    ("unit_can_be_stopped_by_its_alias", unit_can_be_stopped_by_its_alias),
     ("stopped_service_stays_stopped", stopped_service_stays_stopped),
     ("timer_of_disabled_service_stops", timer_of_disabled_service_stops),
     ("changed_port_moves_socket", changed_port_moves_socket),
@@ -29,7 +38,10 @@ pub(crate) const TESTS: &[Test] = &[
     ("masked_unit_fails_plan", masked_unit_fails_plan),
     ("own_unit_file_cannot_be_masked", own_unit_file_cannot_be_masked),
     ("impossible_reload_fails_plan", impossible_reload_fails_plan),
-    ("invalid_calendar_is_named", invalid_calendar_is_named),
+    (
+        "error_quotes_the_invalid_calendar_event",
+        error_quotes_the_invalid_calendar_event,
+    ),
     ("units_are_as_declared_after_reboot", units_are_as_declared_after_reboot),
 ];
 
@@ -73,7 +85,7 @@ fn timer_starts_changed_job(host: &Host<'_>) {
     host.sh("systemctl start job && test -e /run/job-2 && test ! -e /run/job-1");
 }
 
-fn required_unit_starts_as_changed(host: &Host<'_>) {
+fn required_unit_starts_with_its_new_unit_file(host: &Host<'_>) {
     host.apply("helper-1");
     host.apply("helper-2");
     host.sh("test -e /run/helper-2");
@@ -96,7 +108,7 @@ fn changed_wanted_by_moves_links(host: &Host<'_>) {
     assert_eq!(links(), "a.target.wants/moving.service ");
 }
 
-fn enabled_needs_install_section(host: &Host<'_>) {
+fn enabling_requires_an_install_section(host: &Host<'_>) {
     install_packaged_unit(host, "static.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
     host.assert_plan_fails("static", "has no [Install] section");
     // A unit without `[Install]` counts as enabled if a boot target already depends on it.
@@ -150,14 +162,14 @@ fn new_service_needs_one_reload(host: &Host<'_>) {
     assert_eq!(reloads.lines().count(), 1);
 }
 
-fn ended_service_fails_apply(host: &Host<'_>) {
+fn apply_fails_if_service_exits_after_start(host: &Host<'_>) {
     host.assert_apply_fails("ends", "ended right after its start");
     host.apply("lasts");
     host.assert_apply_fails("ends", "cannot restart ends.service: it ended right after its start");
     host.apply("lasts");
 }
 
-fn alias_stops_its_unit(host: &Host<'_>) {
+fn unit_can_be_stopped_by_its_alias(host: &Host<'_>) {
     let text =
         "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\nAlias=nickname.service\\n";
     install_packaged_unit(host, "formal.service", text);
@@ -263,7 +275,7 @@ fn impossible_reload_fails_plan(host: &Host<'_>) {
     host.apply("reload-as-restart");
 }
 
-fn invalid_calendar_is_named(host: &Host<'_>) {
+fn error_quotes_the_invalid_calendar_event(host: &Host<'_>) {
     host.assert_apply_fails("calendar", "every monday");
 }
 

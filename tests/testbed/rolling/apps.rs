@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 pub(crate) const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 pub(crate) const TESTS: &[Test] = &[
-    ("release_fails_no_request", release_fails_no_request),
+    ("no_request_fails_during_a_release", no_request_fails_during_a_release),
     ("broken_release_stops_at_first_host", broken_release_stops_at_first_host),
     ("drain_survives_reload_and_restart", drain_survives_reload_and_restart),
     (
@@ -166,7 +166,7 @@ fn finish_request(stream: TcpStream) {
     assert_eq!(response.split(' ').nth(1), Some("200"), "{response}");
 }
 
-fn release_fails_no_request(balancer: &Host<'_>) {
+fn no_request_fails_during_a_release(balancer: &Host<'_>) {
     let site = Site::new(balancer);
     site.run_under_load(2, || {
         // The balancer must drain the app, although `--limit` excludes the balancer.

@@ -22,7 +22,7 @@ pub(crate) fn example<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Pro
 }
 
 /// Installs a dummy package that claims to provide the packages in `provided`, so that apt does not install them as
-/// dependencies. They are slow to install, and the tests do not need them.
+/// dependencies. The real packages are slow to install, and the tests do not need them.
 pub(crate) fn fake_dependencies(host: &Host<'_>, provided: &str) {
     let directory = host.bed.path(host.name);
     crate::deb::build(

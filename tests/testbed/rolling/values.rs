@@ -17,7 +17,7 @@ pub(crate) const TESTS: &[Test] = &[
 ];
 
 /// Removes the state that the previous example has stored on the hosts, and returns all hosts of the area.
-fn unmanaged_hosts<'b>(host: &Host<'b>) -> Vec<Host<'b>> {
+fn clear_state_of_all_hosts<'b>(host: &Host<'b>) -> Vec<Host<'b>> {
     for host in host.all() {
         host.sh("rm -rf /var/lib/mesos-iac");
     }
@@ -31,7 +31,7 @@ fn query(host: &Host<'_>, sql: &str) -> String {
 }
 
 fn agents_join_fake_k3s_with_its_token(server: &Host<'_>) {
-    let hosts = unmanaged_hosts(server);
+    let hosts = clear_state_of_all_hosts(server);
     for host in &hosts {
         host.bed
             .write_file(host.name, "/usr/local/bin/k3s", "755", include_bytes!("fake-k3s.pl"));
@@ -55,7 +55,7 @@ fn agents_join_fake_k3s_with_its_token(server: &Host<'_>) {
 }
 
 fn nginx_has_one_worker_per_core(host: &Host<'_>) {
-    let hosts = unmanaged_hosts(host);
+    let hosts = clear_state_of_all_hosts(host);
     // Make the second host appear to have one core by setting the CPU affinity of its SSH server, which logins inherit.
     let set_cores = |list: &str| hosts[1].sh(&format!("taskset -pc {list} $(systemctl show -P MainPID ssh)"));
     let all_cores = host.sh("awk '/^Cpus_allowed_list/ { printf \"%s\", $2 }' /proc/self/status");
@@ -77,7 +77,7 @@ fn nginx_has_one_worker_per_core(host: &Host<'_>) {
 }
 
 fn row_reaches_postgresql_replica(primary: &Host<'_>) {
-    let replica = &unmanaged_hosts(primary)[1];
+    let replica = &clear_state_of_all_hosts(primary)[1];
     for host in [primary, replica] {
         fake_dependencies(host, "libllvm14, locales-all");
     }
@@ -97,7 +97,7 @@ fn row_reaches_postgresql_replica(primary: &Host<'_>) {
 }
 
 fn migration_runs_once_before_apps(database: &Host<'_>) {
-    let apps = &unmanaged_hosts(database)[1..];
+    let apps = &clear_state_of_all_hosts(database)[1..];
     enter_network(database);
     let expect_release = |release| {
         for app in apps {

@@ -16,7 +16,7 @@ fn rules_accepting(ports: &str) -> String {
     )
 }
 
-fn firewalld_rules(cx: &mut Cx<'_>) {
+fn declare_firewalld_rules(cx: &mut Cx<'_>) {
     cx.add(firewalld_rule().port("8080/tcp"));
     cx.add(firewalld_rule().port("8081/tcp"));
     cx.add(firewalld_rule().service("https"));
@@ -63,7 +63,7 @@ pub(super) const CASES: &[Case] = &[
         Ok(())
     }),
     ("firewalld", |cx| {
-        firewalld_rules(cx);
+        declare_firewalld_rules(cx);
         Ok(())
     }),
     ("firewalld-lockout", |cx| {
