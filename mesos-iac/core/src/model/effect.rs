@@ -17,7 +17,7 @@ pub enum Effect {
     Package(String),
     /// All declared packages. A resource can read or provide this effect, but cannot own it.
     Packages,
-    /// The debconf answers of a package, by its name.
+    /// The debconf answers of the named package.
     Debconf(String),
     /// A unit, by its full name (`zookeeper.service`).
     Unit(String),
@@ -35,7 +35,8 @@ pub enum Effect {
     Repository(String),
     /// All package repositories. A resource can read this effect, but cannot own it.
     Repositories,
-    /// A named part of a file, such as a line. Resources that read the file come after the owners of its parts.
+    /// A named part of a file, such as a line. Resources that read the file are applied after the resources that own
+    /// parts of the file.
     FilePart(AbsPath, String),
     /// An object that a program manages, by type and name, such as a container.
     Object(String, String),

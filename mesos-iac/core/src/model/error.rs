@@ -56,8 +56,8 @@ pub enum Error {
 
 /// An error caused by another error that is reported elsewhere.
 ///
-/// This error is never shown. It has no public constructor, because a definition could otherwise use it to fail
-/// silently.
+/// This error is never shown. The type has no public constructor, because a definition could otherwise use this error
+/// to fail silently.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{0}")]
 pub struct Consequence(pub(super) Box<Error>);

@@ -60,7 +60,8 @@ pub(crate) struct RunExtras {
     /// Set if the host is not selected, and takes part in the run only because selected hosts need it. Its catalog
     /// contains only observations, and its stored state is never written.
     pub(crate) is_supporting: bool,
-    /// Set if this supporting host must start with a plan phase, because the selected hosts start with one.
+    /// Set if `is_supporting` is set and the selected hosts start with a plan phase. This host must then start with a
+    /// plan phase too.
     pub(crate) plans_first: bool,
     /// Set if the catalog contains a reboot.
     pub(crate) may_reboot: bool,
@@ -285,8 +286,8 @@ impl Exchange {
         drop(self.block_until(|state| !state.is_yielding));
     }
 
-    /// Asks the controller to open a new connection to this host, and blocks until it answers. Returns an error message
-    /// if the connection failed.
+    /// Asks the controller to open a new connection to this host, and blocks until the controller answers. Returns an
+    /// error message if the connection failed.
     pub(crate) fn test_connection(&self) -> Result<(), String> {
         self.send(HostMessage::TestConnection);
         let tested = self.block_until(|state| state.connection_test.is_some());

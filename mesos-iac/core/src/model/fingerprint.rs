@@ -12,7 +12,8 @@ pub(crate) const BASE64_ANY_PADDING: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// The SHA-256 fingerprint of an SSH host key. It is written like in OpenSSH: `SHA256:` and unpadded base64.
+/// The SHA-256 fingerprint of an SSH host key. The text format is that of OpenSSH: `SHA256:` followed by unpadded
+/// base64.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Fingerprint([u8; 32]);
 

@@ -204,7 +204,8 @@ fn spelling_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static str> {
 }
 
 /// Returns a hint for an invalid attribute value. The hint suggests another spelling if one would be valid. Otherwise,
-/// it shows the attribute's default if that is short, or else the attribute's documentation.
+/// the hint shows the attribute's default value. If the default is missing or long, the hint shows the attribute's
+/// documentation.
 fn value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
     if let RawValue::Data(json) = invalid
         && let Some(hint) = spelling_hint(spec, json)

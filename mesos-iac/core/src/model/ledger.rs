@@ -389,8 +389,8 @@ pub struct Orphan {
     pub inverse: Option<Inverse>,
 }
 
-/// A serialised resource that removes another resource. It stays serialised, because the program that reads the ledger
-/// may not know its kind.
+/// A serialised resource that removes another resource. The removing resource stays serialised, because its kind may be
+/// unknown to the program that reads the ledger.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Inverse(String);
@@ -406,7 +406,7 @@ impl Inverse {
     /// Deserialises the resource.
     ///
     /// # Errors
-    /// This program lacks the kind or has another version of it.
+    /// The resource kind is unknown to this program, or has a different version in this program.
     pub fn resource(&self) -> Result<Box<dyn Resource>, String> {
         serde_json::from_str(&self.0).map_err(|error| {
             format!("the mesos-iac agent does not support this resource kind, or not this version of it: {error}")

@@ -120,8 +120,8 @@ impl PackageOptions {
         groups.into_iter().filter(|group| !group.is_empty()).collect()
     }
 
-    /// Returns the `recommends` option for a transaction that installs `packages`. Uses the option of the last package,
-    /// because in a dry run the list starts with packages that belong to earlier transactions.
+    /// Returns the `recommends` option for a transaction that installs `packages`. Uses the option of the last package
+    /// in `packages`. In a dry run, the first packages in the list belong to earlier transactions.
     pub(crate) fn recommends_option_for(&self, packages: &[PackageRequest]) -> Option<bool> {
         self.recommends.get(&packages.last()?.name).copied()
     }

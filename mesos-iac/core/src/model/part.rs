@@ -50,7 +50,7 @@ impl Part {
         self.is_whole() || resources.iter().any(|id| self.may_refresh(id))
     }
 
-    /// Returns whether the run performs a refresh of `target` that was triggered by `causes`.
+    /// Returns whether the run refreshes `target`. `causes` lists the resources that triggered the refresh.
     pub(crate) fn refreshes<'i>(&self, target: &ResourceId, causes: impl IntoIterator<Item = &'i ResourceId>) -> bool {
         self.contains(target) || (self.may_refresh(target) && causes.into_iter().any(|id| self.may_refresh(id)))
     }

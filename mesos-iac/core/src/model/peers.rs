@@ -58,7 +58,8 @@ impl<'w> World<'w> {
         self.endpoints.iter().filter_map(of_type).collect()
     }
 
-    /// Returns the hosts that have the role `R` and are visible to the host `from`.
+    /// Returns the hosts that have the role `R`. `from` is the host that does the lookup, and only hosts that are
+    /// visible to that host are returned.
     pub(super) fn hosts_with<R: Role>(&self, from: HostView<'w>) -> Vec<HostView<'w>> {
         self.record_lookup(from.index(), &self.lacking_roles);
         (0..self.roles.len())
@@ -72,7 +73,8 @@ impl<'w> World<'w> {
         roles.iter().any(|role| (&*role.role as &dyn Any).is::<R>())
     }
 
-    /// Returns whether `expose` failed for any instance of the role `R` that `is_meant` accepts.
+    /// Returns whether `expose` failed for any instance of the role `R` for which the predicate `is_meant` returns
+    /// `true`.
     pub(super) fn has_failed_expose<R: Role>(&self, is_meant: impl Fn(&R) -> bool) -> bool {
         let mut failed_exposes = self.failed_exposes.iter();
         failed_exposes.any(|instance| {

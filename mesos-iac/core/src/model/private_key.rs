@@ -89,7 +89,7 @@ impl<'t> PemBlock<'t> {
 /// Returns the secret part of a key in one of the formats PKCS #8, PKCS #1 and SEC 1.
 fn der_key_secret_range(key: &[u8], within: Range<usize>) -> Option<Range<usize>> {
     const INTEGER: u8 = 2;
-    const OCTETS: u8 = 4;
+    const OCTET_STRING: u8 = 4;
     const SEQUENCE: u8 = 0x30;
     let (SEQUENCE, fields) = parse_der_value(key, within.start)? else {
         return None;
@@ -104,16 +104,16 @@ fn der_key_secret_range(key: &[u8], within: Range<usize>) -> Option<Range<usize>
     let tags: Vec<u8> = values.iter().map(|(tag, _)| *tag).collect();
     match tags.as_slice() {
         // PKCS #8 layout: version, algorithm, nested private key.
-        [INTEGER, SEQUENCE, OCTETS, ..] => {
+        [INTEGER, SEQUENCE, OCTET_STRING, ..] => {
             let inner = values[2].1.clone();
             match parse_der_value(key, inner.start) {
-                Some((OCTETS, content)) => Some(content),
+                Some((OCTET_STRING, content)) => Some(content),
                 _ => der_key_secret_range(key, inner.clone()).or(Some(inner)),
             }
         }
         // Encrypted PKCS #8 starts with the algorithm, and SEC 1 starts with the version. In both layouts, the secret
         // comes second.
-        [SEQUENCE | INTEGER, OCTETS, ..] => Some(values[1].1.clone()),
+        [SEQUENCE | INTEGER, OCTET_STRING, ..] => Some(values[1].1.clone()),
         // RSA layout: version, modulus and public exponent, followed by the secret numbers.
         [INTEGER, INTEGER, INTEGER, INTEGER, ..] => Some(values[3].1.start..fields.end),
         _ => None,

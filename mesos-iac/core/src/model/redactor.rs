@@ -42,7 +42,8 @@ impl Redactor {
     }
 }
 
-/// The minimum length in bytes of a fragment of a secret that is redacted. Fragments occur when output is truncated.
+/// The minimum length in bytes that a fragment of a secret must have to be redacted. Fragments occur when output is
+/// truncated.
 const MIN_FRAGMENT_BYTES: usize = 8;
 
 /// The minimum length in bytes that a line of a secret must have to be redacted on its own. Shorter lines are often

@@ -227,8 +227,9 @@ pub trait ReadSystem: Send + Sync {
     /// The path can't be read or is not a directory.
     fn list(&self, path: &AbsPath) -> Result<Option<Vec<String>>>;
 
-    /// Counts a directory and its content, without following links or entering mount points. If `unlike` is given,
-    /// counts only the files and directories whose attributes differ from `unlike`.
+    /// Counts the entries in a directory tree, including the top directory, without following links or entering mount
+    /// points. If the parameter `unlike` is `Some`, counts only the entries whose attributes differ from the given
+    /// ones.
     ///
     /// # Errors
     /// A directory can't be read, or an entry is unsafe to change.
@@ -550,7 +551,7 @@ pub trait ReadSystem: Send + Sync {
         self.probe_with(&probe, data)
     }
 
-    /// Replaces the values of all secrets of this run in a text by their sources.
+    /// Replaces each of this run's secret values in `text` with the name of the secret's source.
     ///
     /// All output of a run passes through this method. Redact a text before truncating it: a truncated value may no
     /// longer be recognised.
@@ -893,7 +894,7 @@ pub trait System: ReadSystem {
     /// Sends a modifying HTTP request, such as `PUT`, from the host. Redirects are followed.
     ///
     /// # Errors
-    /// Those of [`ReadSystem::http_get`]. The change may have been made nevertheless.
+    /// Those of [`ReadSystem::http_get`]. The server may have made the change despite the error.
     fn http_send(&self, question: &HttpQuestion, change: HttpChange, body: &[u8]) -> Result<HttpAnswer> {
         let _ = body;
         Err(SystemError::Unknowable {

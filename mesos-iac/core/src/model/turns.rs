@@ -61,7 +61,7 @@ pub(crate) enum Health {
 /// A message from the turn scheduler to a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum TurnReply {
-    /// Asks the host to sleep for the pause between batches of this role. The host measures the time, because the
+    /// Asks the host to sleep until the role's pause between batches is over. The host measures the time, because the
     /// scheduler has no clock.
     Sleep(usize),
     /// Asks the host to run the role's health checks and leader check. If `retries` is set, the host repeats failed

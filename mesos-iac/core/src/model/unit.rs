@@ -74,12 +74,12 @@ pub enum UnitAction {
     Restart,
     /// Make the unit read its configuration again.
     Reload,
-    /// Start at boot.
+    /// Make the unit start at boot.
     Enable,
     /// Enable the unit according to its current unit file, and remove the links created for earlier versions of the
     /// file.
     Reenable,
-    /// Don't start at boot.
+    /// Keep the unit from starting at boot.
     Disable,
     /// Prevent any start.
     Mask,

@@ -85,7 +85,7 @@ impl UnitText {
         settings.map(|setting| setting.value.as_str()).collect()
     }
 
-    /// Returns whether the start of the unit depends on a condition.
+    /// Returns whether the unit starts only if a condition is met.
     pub(crate) fn has_condition(&self) -> bool {
         self.0.iter().any(|setting| setting.key.starts_with("Condition"))
     }

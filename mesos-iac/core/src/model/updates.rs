@@ -66,7 +66,7 @@ pub(crate) struct UpdateRules {
     pub(crate) after_turn: Vec<Entry>,
 }
 
-/// A [`HostCheck`](super::HostCheck) that is built for one host and can be sent to it.
+/// A [`HostCheck`](super::HostCheck) that is built for one host, in a form that can be sent to that host.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum HealthTest {
     Probe(Probe),

@@ -56,7 +56,7 @@ impl AccountsInUse {
 
     /// Returns the reason why a tool such as `usermod` would refuse this change of a user or group. Returns `None` if
     /// nothing prevents the change.
-    pub(super) fn obstacle(&self, effects: &Effects, diff: &Diff, system: &dyn ReadSystem) -> Option<String> {
+    pub(super) fn find_obstacle(&self, effects: &Effects, diff: &Diff, system: &dyn ReadSystem) -> Option<String> {
         if !effects.writes.iter().any(is_account) {
             return None;
         }

@@ -97,9 +97,9 @@ impl Plan {
         foreseen
     }
 
-    /// Returns the digests of the observed values that the planned changes depend on. Also includes every secret that
-    /// this host observes, because the host that receives the secret may be unable to detect a change: a new host has
-    /// no key for computing digests yet.
+    /// Returns the digests of the observed values that the planned changes depend on. Also includes the digest of every
+    /// secret that this host observes. The host that receives such a secret may be new, and a new host has no digest
+    /// key with which to detect a change.
     pub(crate) fn bound_values(&self, catalog: &Catalog) -> HashMap<&ResourceId, &str> {
         let relevant = relevant_resources(self, catalog);
         let is_secret = |id: &ResourceId| {
@@ -141,9 +141,9 @@ impl Plan {
     }
 }
 
-/// Returns the changes that the plan `now` contains and the plan `earlier` does not. Ignores changes in `earlier` that
-/// are no longer needed, so that an interrupted run can be repeated. Compares only resources that the planned changes
-/// depend on.
+/// Compares a new plan (`now`) with a saved plan (`earlier`), and returns the changes that only the new plan contains.
+/// Ignores changes in `earlier` that are no longer needed, so that an interrupted run can be repeated. Compares only
+/// resources that the planned changes depend on.
 #[must_use]
 pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> {
     let earlier_of: BTreeMap<&ResourceId, &PlannedResource> = earlier
@@ -214,7 +214,8 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
     differences
 }
 
-/// Returns the changes to undeclared packages, such as dependencies, that are in `now` but not in `earlier`.
+/// Returns the changes to undeclared packages, such as dependencies, that the new plan (`now`) adds to the saved plan
+/// (`earlier`).
 fn undeclared_package_differences(earlier: &Plan, now: &Plan) -> Vec<Difference> {
     // If the saved plan could not predict a package transaction, accept any package changes.
     if earlier

@@ -39,7 +39,7 @@ pub(crate) fn evaluate_refreshes(
             continue;
         };
         if ledger.damage.owing.contains(target) {
-            result.records.extend(all_refreshes(entry, boot));
+            result.records.extend(records_for_all_refreshes(entry, boot));
             continue;
         }
         let has_booted = matches!((&owed.boot, boot), (Some(then), Some(now)) if then != now);
@@ -67,7 +67,7 @@ pub(crate) fn evaluate_refreshes(
 }
 
 /// Returns the journal records for every refresh that the entry subscribes to, as if all its triggers had changed.
-fn all_refreshes<'e>(entry: &'e Entry, boot: Option<&'e str>) -> impl Iterator<Item = LedgerRecord> + 'e {
+fn records_for_all_refreshes<'e>(entry: &'e Entry, boot: Option<&'e str>) -> impl Iterator<Item = LedgerRecord> + 'e {
     entry.refresh_on.iter().map(move |subscription| LedgerRecord::Owed {
         target: entry.id.clone(),
         action: subscription.action,

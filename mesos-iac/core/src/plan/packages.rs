@@ -127,7 +127,7 @@ fn group_into_transactions<'c>(
         let passed = |edge: &Edge| after.get(&edge.on).copied().unwrap_or_default();
         let number = entry.after.iter().map(passed).max().unwrap_or_default();
         let work = if may_be_package(entry) && !left_out.contains(&entry.id) {
-            pending_change(entry, system)
+            find_needed_change(entry, system)
         } else {
             None
         };
@@ -153,8 +153,8 @@ fn may_be_package(entry: &Entry) -> bool {
     )
 }
 
-/// Returns the pending change of a package, if any. Ignores a failed check, which is reported elsewhere.
-fn pending_change(entry: &Entry, system: &dyn ReadSystem) -> Option<Work> {
+/// Returns the change that a package needs, if any. Ignores a failed check, which is reported elsewhere.
+fn find_needed_change(entry: &Entry, system: &dyn ReadSystem) -> Option<Work> {
     let behavior = entry.resource.behavior();
     match call_kind("check", || behavior.check(system)) {
         Ok(Check::Change(diff)) => Some(behavior.work(&diff)),

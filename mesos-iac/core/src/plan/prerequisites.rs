@@ -40,8 +40,8 @@ impl<'c> Directories<'c> {
         }
     }
 
-    /// Returns a dependency of `entry` after which any path may exist. That dependency is an entry with unknown
-    /// effects, such as a command or a package, or it depends on such an entry.
+    /// Returns a dependency of `entry` that may create arbitrary paths, such as a command or a package. The dependency
+    /// may be indirect.
     pub(super) fn find_unpredictable_dependency(&self, entry: &Entry) -> Option<&'c ResourceId> {
         entry.after.iter().find_map(|edge| self.open.get(&edge.on).copied())
     }

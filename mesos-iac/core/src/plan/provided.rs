@@ -4,7 +4,7 @@
 use crate::model::{Diff, Effect, Effects, ReadSystem, Shown, UnitText, unit_template};
 use crate::words::AbsPath;
 
-/// Returns whether the resource with the effects `first` provides something that `then` reads or writes.
+/// Returns whether an earlier resource (`first`) provides something that a later resource (`then`) reads or writes.
 pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
     // A command with `.creates(path)` lists the path in `provides`, and is skipped if the path exists. So the command
     // is affected if `first` creates that path, and the path counts as needed. An empty `writes` identifies a command.
@@ -18,9 +18,9 @@ pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
     })
 }
 
-/// Returns whether `first` creates a missing unit file for `then`. Until that file exists, the unit state that systemd
-/// reports is unreliable.
-pub(super) fn makes_unit(first: &Effects, then: &Effects, system: &dyn ReadSystem) -> bool {
+/// Returns whether an earlier resource (`first`) creates a missing unit file for a later resource (`then`). Until that
+/// file exists, the unit state that systemd reports is unreliable.
+pub(super) fn creates_unit_file(first: &Effects, then: &Effects, system: &dyn ReadSystem) -> bool {
     then.writes.iter().any(|effect| match effect {
         Effect::Unit(unit) => first
             .writes
@@ -39,8 +39,8 @@ pub(super) fn defines(effect: &Effect, name: &str) -> bool {
         || path.as_str().strip_prefix("/etc/init.d/") == name.strip_suffix(".service") && name.ends_with(".service")
 }
 
-/// Returns whether a change edits the `[Install]` section of the unit that `then` manages. `first` describes the
-/// changed resource, and `diff` is its change. Such an edit affects how the unit is enabled.
+/// Returns whether the change (`diff`) of an earlier resource (`first`) edits the `[Install]` section of a unit that a
+/// later resource (`then`) manages. Such an edit affects how the unit is enabled.
 pub(super) fn changes_install_section(first: &Effects, diff: &Diff, then: &Effects) -> bool {
     let section = |shown: &Shown| match shown {
         Shown::Text(text) => UnitText::parse(text).into_section("Install"),
@@ -54,7 +54,8 @@ pub(super) fn changes_install_section(first: &Effects, diff: &Diff, then: &Effec
             .is_some_and(|change| section(&change.from) != section(&change.to))
 }
 
-/// Returns whether a resource reads `written`, either directly or as part of a directory tree.
+/// Returns whether a resource reads an object that another resource writes (`written`), either directly or as part of a
+/// directory tree.
 pub(super) fn reads(effects: &Effects, written: &Effect) -> bool {
     effects.reads.iter().any(|read| match (read, written) {
         (Effect::Tree(directory), Effect::Path(path) | Effect::FilePart(path, _)) => path.is_within(directory),
@@ -91,7 +92,7 @@ pub(super) fn reads_directory_entries(effects: &Effects) -> bool {
     effects.reads.iter().any(|effect| matches!(effect, Effect::Entries(_)))
 }
 
-/// Returns whether `first` writes into the tree at `inspected`, or provides a part of it.
+/// Returns whether an earlier resource (`first`) writes or provides any part of the tree at the path `inspected`.
 pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
     let is_inside =
         |effect: &Effect| matches!(effect, Effect::Path(path) | Effect::FilePart(path, _) if path.is_within(inspected));
@@ -99,8 +100,9 @@ pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
     first.writes.iter().chain(&first.provides).any(is_inside) || first.provides.iter().any(is_above)
 }
 
-/// Returns whether `first` replaces an object that `then` reads, or a directory in which `then` manages files. Mounting
-/// a file system on a directory counts as replacing the directory.
+/// Returns whether an earlier resource (`first`) replaces an object that a later resource (`then`) reads, or a
+/// directory in which the later resource manages files. Mounting a file system on a directory counts as replacing the
+/// directory.
 pub(super) fn replaces(first: &Effects, then: &Effects) -> bool {
     let is_mounted = |provided: &Effect| matches!(provided, Effect::Path(path) if first.writes.contains(&Effect::Mount(path.clone())));
     let is_replaced = |provided: &&Effect| first.writes.contains(provided) || is_mounted(provided);

@@ -56,7 +56,7 @@ impl<'c> Predictions<'c> {
         self.fates.get(id).is_some_and(|(fate, _)| *fate == Fate::Same)
     }
 
-    /// Returns the dependencies of an entry whose predicted result is one of `fates`.
+    /// Returns each dependency of `entry` that has one of the predicted results in `fates`.
     pub(super) fn after<'o>(
         &'o self,
         entry: &'o Entry,

@@ -4,8 +4,8 @@ use super::types::{Because, Doubt, Planned};
 use crate::model::{Check, Diff, Entry, Result, Step};
 use crate::words::{HumanDuration, ResourceId};
 
-/// Plans a wait, or a command that never counts as a change. `changing` is a dependency that may change first. Returns
-/// `None` if the entry must be planned like an ordinary resource.
+/// Plans a wait step, or a command that never counts as a change. `changing` is the ID of a dependency that may change
+/// first. Returns `None` if the entry must be planned like an ordinary resource.
 pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option<&ResourceId>) -> Option<Planned> {
     let because = match (entry.resource.behavior().step()?, checked, changing) {
         (Step::EveryApply { is_change: false }, ..) => return Some(Planned::NoChange),

@@ -63,8 +63,8 @@ fn is_link(path: &AbsPath, system: &dyn ReadSystem) -> bool {
     matches!(system.entry(path), Ok(Some(entry)) if matches!(entry.kind, PathKind::Symlink(_)))
 }
 
-/// Returns whether `entry` is a file that declares the SSH keys that `removal` removes. A file with
-/// `.only_if_missing()` would never restore them.
+/// Returns whether `entry` is a file whose declared content includes the SSH keys that `removal` removes. A file with
+/// `.only_if_missing()` would never restore the removed keys.
 fn declares_key(entry: &Entry, removal: &dyn Resource, system: &dyn ReadSystem) -> bool {
     let any: &dyn Any = removal;
     let (Some(keys), Some(file)) = (any.downcast_ref::<AuthorizedKeys>(), entry.as_kind::<File>()) else {
@@ -128,7 +128,7 @@ fn leads_to(path: &AbsPath, target: &AbsPath, system: &dyn ReadSystem) -> bool {
 /// Returns whether `path` is `top` or lies below it, either as written or after resolving links.
 fn is_within(path: &AbsPath, top: &AbsPath, system: &dyn ReadSystem) -> bool {
     path.is_within(top)
-        || path_through(top, path, system).is_some()
+        || rewrite_path_below(top, path, system).is_some()
         || matches!((system.resolve(path), system.resolve(top)), (Ok(path), Ok(top)) if path.is_within(&top))
 }
 
@@ -151,15 +151,16 @@ fn tree_contains(entry: &Entry, path: &AbsPath, system: &dyn ReadSystem) -> bool
         copy.is_some_and(|copy| copy.contains(path, system)) || directory.is_some_and(|tree| tree.contains(path))
     };
     let contains_through_link = |effect: &Effect| match effect {
-        Effect::Path(top) => path_through(top, path, system).is_some_and(|path| contains(&path)),
+        Effect::Path(top) => rewrite_path_below(top, path, system).is_some_and(|path| contains(&path)),
         _ => false,
     };
     let writes = entry.resource.behavior().effects().writes;
     contains(path) || writes.iter().any(contains_through_link)
 }
 
-/// Returns another path of the same entry that starts with `top`, or `None` if the entry is not below `top`.
-fn path_through(top: &AbsPath, path: &AbsPath, system: &dyn ReadSystem) -> Option<AbsPath> {
+/// Rewrites `path` as an equivalent path that starts with `top`. Returns `None` if `path` is not below `top` after
+/// symbolic links are resolved.
+fn rewrite_path_below(top: &AbsPath, path: &AbsPath, system: &dyn ReadSystem) -> Option<AbsPath> {
     let real_top = system.resolve(top).ok()?;
     let real_path = system.resolve(&path.parent()?).ok()?.join(path.file_name()).ok()?;
     let name = real_path.as_path().strip_prefix(real_top.as_path()).ok()?;

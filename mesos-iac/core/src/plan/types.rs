@@ -17,7 +17,8 @@ pub struct Plan {
     pub refreshes: Vec<PlannedRefresh>,
     /// Managed resources that were removed from the definition, in the order in which `--prune` would remove them.
     pub orphans: Vec<PlannedOrphan>,
-    /// Number of writes to the ledger of the host. A run with this plan is rejected if the number has decreased.
+    /// Number of times that the host's ledger had been written when the plan was made. A run with this plan is rejected
+    /// if the ledger now has a lower number.
     pub generation: u64,
     /// Digest of the catalog that was applied last.
     pub applied: Option<String>,

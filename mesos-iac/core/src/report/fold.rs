@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 /// other hosts.
 const MAX_DELAY: Duration = Duration::from_secs(15);
 
-/// A line of the report without the name of the host.
+/// A report line, excluding the host name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Line {
     pub(super) label: String,

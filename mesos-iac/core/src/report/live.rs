@@ -139,8 +139,8 @@ impl ActiveHosts {
         }
     }
 
-    /// Returns a copy of `wait`. A host that waits in a rolling update does not know which hosts have their turn, so
-    /// the copy names those hosts if `wait` names none.
+    /// Returns a copy of `wait` with the awaited hosts filled in, if they are missing. A host that waits in a rolling
+    /// update does not know which hosts currently have their turn.
     fn with_awaited_hosts(&self, wait: &Wait) -> Wait {
         let mut wait = wait.clone();
         if let WaitReason::Turn(role) | WaitReason::Update(role) = &wait.reason

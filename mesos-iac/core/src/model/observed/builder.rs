@@ -67,7 +67,7 @@ fn build_invocation<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Re
 }
 
 impl Observation {
-    /// Requires a value of type `T`. Surrounding white space is ignored, except for `String`.
+    /// Makes the host parse the value as `T`. Surrounding white space is ignored, except for `String`.
     pub fn parse<T: ObservedType>(mut self) -> Observation<T> {
         self.options.parse = Some(T::TYPE);
         Observation {
@@ -121,7 +121,8 @@ impl<T> Observation<T> {
         self
     }
 
-    /// Reads the value after these dependencies and their pending restarts, instead of at the default time.
+    /// Reads the value once these dependencies are applied and their pending restarts are done. The given dependencies
+    /// replace the default ones.
     pub fn after(mut self, dependencies: impl Dependencies) -> Self {
         dependencies.add_to(self.options.after.get_or_insert_default());
         self

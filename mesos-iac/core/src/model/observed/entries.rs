@@ -142,8 +142,8 @@ impl Catalog {
         }
     }
 
-    /// Returns the direct and indirect dependencies of an entry in catalog order. Entries for which `is_active` returns
-    /// `false` are omitted, and their dependencies are not followed.
+    /// Returns the direct and indirect dependencies of an entry, sorted in catalog order. Entries for which `is_active`
+    /// returns `false` are omitted, and their dependencies are not followed.
     pub(crate) fn ancestors(&self, entry: &Entry, is_active: impl Fn(&Entry) -> bool) -> Vec<&Entry> {
         let mut open: HashSet<&ResourceId> = entry.after.iter().map(|edge| &edge.on).collect();
         let mut ancestors = Vec::new();

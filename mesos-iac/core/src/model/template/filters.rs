@@ -97,7 +97,7 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
         let call_kind = move |state: &mut State<'_, '_>, arguments: Rest<ValueOrKwargs>| {
             let (guard, arguments) = (guard_slot.guard(), arguments.into_values());
             if !PRESENCE_CHECKS.contains(name)
-                && let Some(secret) = arguments.iter().find_map(|value| guard.secret_in(value))
+                && let Some(secret) = arguments.iter().find_map(|value| guard.find_secret_in(value))
             {
                 return Err(guard.stop(StopReason::Secret(format!("test `{name}` is applied to {secret}"))));
             }
@@ -161,21 +161,21 @@ fn find_inspected_secret(
     }
     if COMPARING_FILTERS.contains(&name)
         && guard.holds_secrets()
-        && let Some(attribute) = attribute_argument(arguments)
+        && let Some(attribute) = find_attribute_argument(arguments)
         && let Some(list) = arguments.first()
     {
         let mut secret = None;
         for part in attribute.split(',') {
             let by = Kwargs::from_iter([("attribute", Value::from(part.trim())), ("default", Value::from(()))]);
             let compared = state.apply_filter("map", &[list.clone(), Value::from(by)])?;
-            secret = secret.or_else(|| guard.secret_in(&compared));
+            secret = secret.or_else(|| guard.find_secret_in(&compared));
         }
         return Ok(secret);
     }
-    Ok(arguments.iter().find_map(|value| guard.secret_in(value)))
+    Ok(arguments.iter().find_map(|value| guard.find_secret_in(value)))
 }
 
-fn attribute_argument(arguments: &[Value]) -> Option<String> {
+fn find_attribute_argument(arguments: &[Value]) -> Option<String> {
     if let Some(attribute) = arguments.get(1).and_then(Value::as_str) {
         return Some(attribute.to_owned());
     }

@@ -1,5 +1,5 @@
 use super::error::StopReason;
-use super::limits::{MAX_TEXT, text_limit_message};
+use super::limits::{MAX_TEXT_BYTES, text_limit_message};
 use crate::model::{Content, FormedSecret};
 use crate::words::SecretSource;
 use minijinja::value::{DynObject, Enumerator, Object, ObjectRepr, ValueKind};
@@ -108,7 +108,7 @@ impl Guard {
         lock(&self.stop).get_or_insert(stop);
     }
 
-    /// Records the reason to stop the rendering, and returns an error that stops it immediately.
+    /// Records the reason for stopping, and returns an error that aborts the rendering immediately.
     pub(super) fn stop(&self, stop: StopReason) -> Error {
         let (StopReason::Secret(reason) | StopReason::Limit(reason)) = &stop;
         let error = Error::new(ErrorKind::InvalidOperation, reason.clone());
@@ -137,7 +137,7 @@ impl Guard {
     /// The limit is exceeded.
     pub(super) fn count_printed_bytes(&self, bytes: usize) -> Result<(), Error> {
         let before = self.printed.fetch_add(bytes, Memory::Relaxed);
-        if before.saturating_add(bytes) > MAX_TEXT {
+        if before.saturating_add(bytes) > MAX_TEXT_BYTES {
             return Err(self.stop(StopReason::Limit(text_limit_message("the template prints"))));
         }
         self.check_growth()
@@ -155,14 +155,14 @@ impl Guard {
                 bytes = bytes.saturating_add(value.as_str().map_or(0, str::len));
             }
         }
-        if bytes > MAX_TEXT {
+        if bytes > MAX_TEXT_BYTES {
             return Err(self.stop(StopReason::Limit(text_limit_message("the template's namespaces hold"))));
         }
         Ok(())
     }
 
-    /// Searches a value for a secret, including its nested lists and maps. Returns a description of the first secret.
-    pub(super) fn secret_in(&self, value: &Value) -> Option<String> {
+    /// Searches a value, including its nested lists and maps, for a secret. Returns a description of the first secret.
+    pub(super) fn find_secret_in(&self, value: &Value) -> Option<String> {
         self.holds_secrets.then(|| self.find_secret(value, MAX_DEPTH)).flatten()
     }
 

@@ -3,19 +3,21 @@
 use minijinja::Value;
 use minijinja::value::{Kwargs, ValueKind};
 
-/// The size limit in bytes for each string in a template and for its total output, including macros and blocks.
-pub(super) const MAX_TEXT: usize = 64 << 20;
+/// The size limit in bytes for each string in a template and for the template's total output, including macros and
+/// blocks.
+pub(super) const MAX_TEXT_BYTES: usize = 64 << 20;
 
 /// The maximum number of items in lists that filters process.
 pub(super) const MAX_ITEMS: usize = 1_000_000;
 
 /// The maximum number of bytes of static text that the loops of a template may print in total. The output of a `set`
 /// block can't be measured while it grows, so [`fuel`] converts this limit to a maximum number of evaluation steps.
-const MAX_REPEATED: usize = 1 << 30;
+const MAX_REPEATED_BYTES: usize = 1 << 30;
 
-/// Returns the error message for exceeding [`MAX_TEXT`]. `action` starts the message, such as `the template prints`.
+/// Returns the error message for exceeding [`MAX_TEXT_BYTES`]. `action` starts the message, such as
+/// `the template prints`.
 pub(super) fn text_limit_message(action: &str) -> String {
-    format!("{action} more than the allowed {} MiB of text", MAX_TEXT >> 20)
+    format!("{action} more than the allowed {} MiB of text", MAX_TEXT_BYTES >> 20)
 }
 
 /// Returns the maximum number of evaluation steps (minijinja's fuel) for these templates. The limit allows files of
@@ -23,7 +25,7 @@ pub(super) fn text_limit_message(action: &str) -> String {
 /// print that text.
 pub(super) fn fuel<'t>(texts: impl Iterator<Item = &'t str>) -> u64 {
     let longest = texts.map(longest_static_text_length).max().unwrap_or_default();
-    let steps = MAX_REPEATED / longest.max(1);
+    let steps = MAX_REPEATED_BYTES / longest.max(1);
     u64::try_from(steps.clamp(1_000_000, 50_000_000)).unwrap_or(u64::MAX)
 }
 
@@ -45,7 +47,7 @@ fn longest_static_text_length(text: &str) -> usize {
 pub(super) fn is_too_large(filter: &str, arguments: &[Value]) -> bool {
     if arguments
         .iter()
-        .any(|value| text_length(value) > MAX_TEXT || count_items(value) > MAX_ITEMS)
+        .any(|value| text_length(value) > MAX_TEXT_BYTES || count_items(value) > MAX_ITEMS)
     {
         return true;
     }
@@ -82,7 +84,7 @@ pub(super) fn is_too_large(filter: &str, arguments: &[Value]) -> bool {
         "batch" | "slice" => return number_argument(arguments, 1, "") > MAX_ITEMS,
         _ => return false,
     };
-    estimate > MAX_TEXT
+    estimate > MAX_TEXT_BYTES
 }
 
 /// Estimates the length of a formatted string as the sum of all widths, precisions and argument lengths.

@@ -1,7 +1,7 @@
 use super::environment::with_environment;
 use super::error::{StopReason, convert_render_error};
 use super::guard::{Guard, PrintableSecret};
-use super::limits::{MAX_TEXT, text_length, text_limit_message};
+use super::limits::{MAX_TEXT_BYTES, text_length, text_limit_message};
 use super::stand_ins::{numeric_stand_ins, stand_ins};
 use super::{TemplateError, TemplateSource};
 use crate::model::secret_form::FORMS_FIELD;
@@ -35,7 +35,7 @@ pub(super) fn print(
         }
         _ => {
             if *state.auto_escape() != AutoEscape::None
-                && let Some(secret) = guard.secret_in(value)
+                && let Some(secret) = guard.find_secret_in(value)
             {
                 return Err(guard.stop(StopReason::Secret(format!("{secret} is escaped"))));
             }
@@ -77,7 +77,7 @@ pub(super) fn render(
         let expected = content.with_secrets_as(&stand_in.to_string());
         // The loop replaces the secrets with one test value at a time. Skip a test value that makes the output so long
         // that rendering could hit the size limit.
-        if expected.len() > MAX_TEXT / 4 {
+        if expected.len() > MAX_TEXT_BYTES / 4 {
             continue;
         }
         let guard = Arc::new(Guard::with_stand_in(stand_in));
@@ -156,7 +156,7 @@ struct OutputBuffer<'a> {
 
 impl io::Write for OutputBuffer<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.bytes.len().saturating_add(bytes.len()) > MAX_TEXT {
+        if self.bytes.len().saturating_add(bytes.len()) > MAX_TEXT_BYTES {
             return Err(io::Error::other(
                 self.guard
                     .stop(StopReason::Limit(text_limit_message("the template prints"))),
