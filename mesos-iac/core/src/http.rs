@@ -8,7 +8,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 /// Maximum size of the status line and headers in bytes.
-const MAX_HEAD: usize = 64 * 1024;
+const MAX_HEAD_BYTES: usize = 64 * 1024;
 
 type Result<T> = std::result::Result<T, String>;
 
@@ -150,7 +150,7 @@ struct Head {
 
 impl Head {
     fn read(connection: &mut Connection<'_>) -> Result<Self> {
-        let mut budget = MAX_HEAD;
+        let mut budget = MAX_HEAD_BYTES;
         let line = connection.read_line(&mut budget)?;
         let mut words = line.split(' ');
         let is_http = words.next().is_some_and(|version| version.starts_with("HTTP/1."));
@@ -238,7 +238,7 @@ impl Connection<'_> {
 
     /// Reads a line, returns it without the line ending, and subtracts its length from `budget`.
     fn read_line(&mut self, budget: &mut usize) -> Result<String> {
-        let too_long = || format!("invalid response: more than {MAX_HEAD} bytes of headers");
+        let too_long = || format!("invalid response: more than {MAX_HEAD_BYTES} bytes of headers");
         let mut searched = 0;
         loop {
             let unread = &self.buffer[self.position..];
@@ -301,7 +301,7 @@ impl Connection<'_> {
 
     fn read_chunks(&mut self, limit: u64, body: &mut Vec<u8>) -> Result<()> {
         loop {
-            let line = self.read_line(&mut MAX_HEAD.clone())?;
+            let line = self.read_line(&mut MAX_HEAD_BYTES.clone())?;
             // Ignore chunk extensions, which follow a semicolon.
             let size = line.split(';').next().unwrap_or_default().trim();
             let size = u64::from_str_radix(size, 16)
@@ -310,14 +310,14 @@ impl Connection<'_> {
                 return Ok(());
             }
             self.read_exact(size, limit, body)?;
-            if !self.read_line(&mut MAX_HEAD.clone())?.is_empty() {
+            if !self.read_line(&mut MAX_HEAD_BYTES.clone())?.is_empty() {
                 return Err("invalid response: a chunk is longer than its size".into());
             }
         }
     }
 }
 
-/// Checks that the body may grow by `more` bytes.
+/// Fails if the length of `body` plus `more` exceeds `limit`.
 fn check_size(body: &[u8], more: u64, limit: u64) -> Result<()> {
     match (body.len() as u64).saturating_add(more) > limit {
         true => Err(format!("response larger than {limit} bytes")),
@@ -330,7 +330,7 @@ mod tests {
     use super::*;
     use std::net::TcpListener;
 
-    /// Starts a server for one request, which `respond` answers.
+    /// Starts a server that accepts one request and calls `respond` to answer it.
     fn serve(respond: impl FnOnce(TcpStream) + Send + 'static) -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
@@ -402,7 +402,7 @@ mod tests {
 
     #[test]
     fn rejects_invalid_and_large_responses() {
-        let long = "x".repeat(MAX_HEAD + 1);
+        let long = "x".repeat(MAX_HEAD_BYTES + 1);
         let large = format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(101));
         for text in [
             long.as_str(),

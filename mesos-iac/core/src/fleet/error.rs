@@ -59,7 +59,7 @@ pub enum HostError {
         /// Reason why the new connection failed.
         why: String,
     },
-    /// The host did not return from a reboot.
+    /// The host did not come back after a reboot.
     #[error("the host is not back from its reboot: {0}")]
     Rebooting(String),
     /// The run was stopped before it reached this host.

@@ -360,7 +360,7 @@ impl<'a> HostRun<'a> {
         }
     }
 
-    /// Reboots the host. Returns a connection to the host, and the encoded request that resumes the run.
+    /// Reboots the host. Returns a new connection to the host, and the encoded request that resumes the run.
     async fn reboot(
         &mut self,
         mut login: Login<'a>,
@@ -530,8 +530,9 @@ enum AgentOutcome {
     Missing(Arch),
 }
 
-/// Writes to the agent's input: first `requests`, and then heartbeats, `files`, `messages` and a stop request as they
-/// become due. Closes the input after forwarding a request from `last_requests`, or when that channel closes.
+/// Writes `requests` to the agent's input. Then sends heartbeats, a stop request and the items from `files` and
+/// `messages` as they become due. Closes the input after forwarding a request from `last_requests`, or when that
+/// channel closes.
 async fn send_requests(
     mut stdin: Pin<Box<dyn AsyncWrite>>,
     requests: Vec<u8>,

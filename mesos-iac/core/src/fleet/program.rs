@@ -8,7 +8,7 @@ use std::io::{self, BufRead as _, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-/// Number of bytes at the start of an executable that contain its headers.
+/// Number of bytes to read from the start of an executable to get its headers.
 const HEADER_BYTES: u64 = 64 * 1024;
 
 /// An executable that hosts can run as their agent.

@@ -17,7 +17,7 @@ const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 /// other output of the login.
 const MARKER: &str = "mesos-iac boot ";
 
-/// Maximum number of bytes to keep of a script's output.
+/// Maximum number of output bytes to keep from a script.
 const MAX_OUTPUT: usize = 128 * 1024;
 
 const FIRST_PAUSE: Duration = Duration::from_millis(250);

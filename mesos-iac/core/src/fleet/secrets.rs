@@ -68,7 +68,7 @@ pub(crate) fn resolve(
             });
             read.map_err(|reason| error(reason.to_string()))?
         }
-        SecretSource::Command(command) => command_output(command).map_err(error)?,
+        SecretSource::Command(command) => read_command_output(command).map_err(error)?,
         SecretSource::Observed(_) => return Err(error("only a host can observe the value".into())),
     };
     let mut value = without_newline(value);
@@ -90,7 +90,7 @@ fn run_with_timeout<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T
     done.recv_timeout(limit).ok()
 }
 
-/// Reads a file. Stops soon after [`MAX_SIZE`], because a file such as `/dev/zero` has no end.
+/// Reads a file. Stops reading just past [`MAX_SIZE`] bytes, because a file such as `/dev/zero` has no end.
 fn read_file(path: &str) -> io::Result<Vec<u8>> {
     read_limited(File::open(path)?)
 }
@@ -103,7 +103,7 @@ fn read_limited(source: impl Read) -> io::Result<Vec<u8>> {
 }
 
 /// Returns the standard output of a command.
-fn command_output(command: &CommandLine) -> Result<Vec<u8>, String> {
+fn read_command_output(command: &CommandLine) -> Result<Vec<u8>, String> {
     let mut child = Command::new(command.program())
         .args(command.arguments())
         .stdin(Stdio::null())

@@ -79,7 +79,8 @@ impl Stop {
         }
     }
 
-    /// Checks that the run has not been stopped, so that another host may start. The error gives the reason for the stop.
+    /// Checks whether another host may start, and fails if the run has been stopped. The error gives the reason for the
+    /// stop.
     pub(super) fn check(&self) -> Result<(), HostError> {
         if self.is_requested() {
             return Err(HostError::Stopped);

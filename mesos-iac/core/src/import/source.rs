@@ -112,8 +112,8 @@ pub(super) fn report(problems: &mut Problems, problem: Problem) {
     problems.push(problem_or_limit_notice(problems, problem));
 }
 
-/// Returns `problem`. If `earlier` has already reached `MAX_PROBLEMS`, instead returns a notice that further problems
-/// are omitted.
+/// Returns `problem`, or a notice that further problems are omitted if the list `earlier` has already reached
+/// `MAX_PROBLEMS` entries.
 fn problem_or_limit_notice(earlier: &Problems, problem: Problem) -> Problem {
     match earlier.len() < MAX_PROBLEMS {
         true => problem,

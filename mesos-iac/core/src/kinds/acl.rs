@@ -1,4 +1,4 @@
-use super::builder::{group_id, owner_name};
+use super::builder::{group_id, validate_owner_name};
 use super::tree::missing;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathChange, PathKind, ReadSystem, Resource,
@@ -132,7 +132,7 @@ impl AclBuilder {
             path,
             is_default,
             class,
-            name: (!name.is_empty()).then(|| owner_name(name)).transpose()?,
+            name: (!name.is_empty()).then(|| validate_owner_name(name)).transpose()?,
             permissions: self.present.then(|| granted.map(|(_, bit)| bit).sum()),
         })
     }

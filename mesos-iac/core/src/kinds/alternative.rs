@@ -57,7 +57,7 @@ pub struct AlternativeBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a generic name, such as `editor` or `java`, points to a path, with `update-alternatives`.
+/// Ensures that a generic name, such as `editor` or `java`, points to a path. Uses `update-alternatives`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

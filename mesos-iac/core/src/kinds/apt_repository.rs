@@ -402,7 +402,7 @@ impl Converge for AptRepository {
         }
         if self.present {
             let text = self.sources.bytes(system)?;
-            apt_sources::check_others(system, self.sources.path(), &String::from_utf8_lossy(&text))?;
+            apt_sources::reject_conflicts(system, self.sources.path(), &String::from_utf8_lossy(&text))?;
         }
         Ok(diff.into())
     }

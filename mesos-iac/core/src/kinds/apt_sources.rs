@@ -19,12 +19,12 @@ struct Source {
     options: BTreeMap<String, String>,
 }
 
-/// Checks that the source file `own` does not conflict with the host's other source files. `text` is the content of
-/// `own`.
+/// Checks that a managed source file does not conflict with the host's other source files. `own` is the path of the
+/// managed file, and `text` is its content.
 ///
 /// # Errors
 /// Another file configures the same repository with a different key or different options.
-pub(super) fn check_others(system: &dyn ReadSystem, own: &AbsPath, text: &str) -> Result<()> {
+pub(super) fn reject_conflicts(system: &dyn ReadSystem, own: &AbsPath, text: &str) -> Result<()> {
     let directory = AbsPath::new(DIRECTORY)?;
     let mut files = vec![(AbsPath::new("/etc/apt/sources.list")?, None)];
     for name in system.list(&directory)?.unwrap_or_default() {
@@ -60,7 +60,7 @@ fn is_read_by_apt(name: &str) -> bool {
     [".list", ".sources"].iter().any(|end| name.ends_with(end)) && name.chars().all(is_valid)
 }
 
-/// Describes the first conflict between an entry in the file `own` and an entry in another file.
+/// Describes the first conflict between an entry in the managed file (at the path `own`) and an entry in another file.
 fn find_conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String> {
     for (index, (file, source)) in sources.iter().enumerate() {
         let earlier = sources[..index].iter();
@@ -256,7 +256,7 @@ mod tests {
             std::fs::write(sources.join(name), other).unwrap();
             let own = AbsPath::new(format!("{DIRECTORY}/own.sources")).unwrap();
             let system = LocalSystem::with_root(directory.path()).unwrap();
-            let error = check_others(&system, &own, OWN).err().map(|error| error.to_string());
+            let error = reject_conflicts(&system, &own, OWN).err().map(|error| error.to_string());
             assert_eq!(error.is_some(), expected.is_some(), "{other}: {error:?}");
             if let (Some(error), Some(expected)) = (error, expected) {
                 assert!(

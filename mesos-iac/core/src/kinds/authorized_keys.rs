@@ -1,4 +1,4 @@
-use super::builder::{DeferredError, account_name, missing_account};
+use super::builder::{DeferredError, account_name, missing_account_error};
 use super::ssh_key::{self, fingerprint, is_entry};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathAttributes, PathChange,
@@ -24,7 +24,7 @@ pub struct AuthorizedKeys {
     scope: Scope,
 }
 
-/// The keys that the key file must contain: exactly the declared keys, at least the declared keys, or none of them.
+/// The requirement on the key file: it must contain exactly the declared keys, at least those keys, or none of them.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(super) enum Scope {
     Exact,
@@ -264,7 +264,7 @@ impl Converge for AuthorizedKeys {
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let file = self
             .key_file_path(system)?
-            .ok_or_else(|| missing_account(system, &self.user))?;
+            .ok_or_else(|| missing_account_error(system, &self.user))?;
         let attributes = self.prepare_key_file(system, &file)?;
         let mut missing = self.desired_keys();
         missing.retain(|key, _| diff.has(key) && self.scope != Scope::Absent);

@@ -50,7 +50,7 @@ pub(super) fn new_account_name(name: &str) -> Result<()> {
 
 /// Returns the error for a missing user. In a sandbox, the error marks the result as unknown instead of failed, because
 /// the user may exist on the real host.
-pub(super) fn missing_account(system: &dyn ReadSystem, user: &str) -> SystemError {
+pub(super) fn missing_account_error(system: &dyn ReadSystem, user: &str) -> SystemError {
     match system.needs_accounts() {
         true => SystemError::Missing {
             what: "user".to_owned(),
@@ -64,7 +64,7 @@ pub(super) fn missing_account(system: &dyn ReadSystem, user: &str) -> SystemErro
 }
 
 /// Validates the owner or group of a path: a name or a numeric ID.
-pub(super) fn owner_name(name: &str) -> Result<String> {
+pub(super) fn validate_owner_name(name: &str) -> Result<String> {
     if parse_numeric_id(name).is_some() {
         return Ok(name.to_owned());
     }
@@ -77,7 +77,7 @@ pub(super) fn validate_owners(attributes: &PathAttributes) -> Result<()> {
         .owner
         .iter()
         .chain(&attributes.group)
-        .try_for_each(|name| owner_name(name).map(drop))
+        .try_for_each(|name| validate_owner_name(name).map(drop))
 }
 
 /// Returns the user or group ID from `declared`, or else parses it from `observed`. Until the observed value has been
@@ -173,13 +173,13 @@ macro_rules! attribute_methods {
 
         /// Sets the owner, by name or numeric ID. Unmanaged by default.
         pub fn owner(mut self, user: &str) -> Self {
-            self.attributes.owner = self.deferred_error.catch(super::builder::owner_name(user));
+            self.attributes.owner = self.deferred_error.catch(super::builder::validate_owner_name(user));
             self
         }
 
         /// Sets the group, by name or numeric ID. Unmanaged by default.
         pub fn group(mut self, group: &str) -> Self {
-            self.attributes.group = self.deferred_error.catch(super::builder::owner_name(group));
+            self.attributes.group = self.deferred_error.catch(super::builder::validate_owner_name(group));
             self
         }
     };
@@ -304,13 +304,13 @@ macro_rules! tree_methods {
     () => {
         /// Sets the owner of all files and directories, by name or numeric ID.
         pub fn owner(mut self, user: &str) -> Self {
-            self.options.owner = self.deferred_error.catch(super::builder::owner_name(user));
+            self.options.owner = self.deferred_error.catch(super::builder::validate_owner_name(user));
             self
         }
 
         /// Sets the group of all files and directories, by name or numeric ID.
         pub fn group(mut self, group: &str) -> Self {
-            self.options.group = self.deferred_error.catch(super::builder::owner_name(group));
+            self.options.group = self.deferred_error.catch(super::builder::validate_owner_name(group));
             self
         }
 

@@ -165,8 +165,8 @@ impl Certificate {
         std::iter::once(&self.source).chain(issuer)
     }
 
-    /// Returns the arguments for `openssl` that verify the certificate. If an issuer is declared, the arguments trust
-    /// only that issuer, even if it is not a root authority. Without an issuer, they trust the self-signed certificate
+    /// Returns the arguments for `openssl` that verify the certificate. If an issuer is declared, `openssl` trusts only
+    /// that issuer, even if it is not a root authority. Without an issuer, `openssl` trusts the self-signed certificate
     /// at `path`.
     fn verify_arguments<'a>(&'a self, path: &'a str) -> [&'a str; 4] {
         match &self.issuer {

@@ -139,8 +139,8 @@ impl ContainerBuilder {
         self.push("tmpfs", mount)
     }
 
-    /// Connects the container to a network, or shares the network of the `host` or of `container:NAME`. These two and
-    /// `none` cannot be combined with other networks.
+    /// Connects the container to a network. The name `host` shares the host's network, and `container:NAME` shares the
+    /// network of another container. These two names and `none` cannot be combined with other networks.
     pub fn network(self, name: impl Into<String>) -> Self {
         self.push("networks", name)
     }
@@ -505,7 +505,7 @@ impl Container {
         let target = format!("/containers/create?name={}", self.name);
         let body = self.settings.creation_request(&environment);
         self.engine.post(system, &target, Some(&body))?;
-        self.remove_if_limit_is_lost(system)?;
+        self.require_memory_limit_or_remove(system)?;
         // Connect the remaining networks separately, because Docker before version 25 creates a container with only one
         // network.
         for network in self.settings.all("networks").iter().skip(1) {
@@ -518,7 +518,7 @@ impl Container {
 
     /// Checks that the engine has applied the memory limit of the new container. If not, removes the container and
     /// fails. Without this check, every run would see the missing limit and recreate the container.
-    fn remove_if_limit_is_lost(&self, system: &dyn System) -> Result<()> {
+    fn require_memory_limit_or_remove(&self, system: &dyn System) -> Result<()> {
         if self.settings.one("memory").is_none() {
             return Ok(());
         }
@@ -550,7 +550,7 @@ impl Container {
         verdict.map_err(|problem| Error::message(format!("the container {} {problem}", self.key)))
     }
 
-    /// Makes an existing container with the declared settings reach its goal.
+    /// Brings an existing container to its goal state. The container must already have the declared settings.
     fn resume(&self, system: &dyn System, current: &Value) -> Result<()> {
         if !is_running(current) && !is_paused(current) {
             // A one-shot container may have finished since the check.
@@ -587,8 +587,8 @@ impl Container {
         self.engine.act(system, &self.old_name(), &rename)
     }
 
-    /// Creates the container, replacing `old` if there is one. The old container keeps running as long as possible. If
-    /// the replacement fails, restores the old container, and starts it again if `was_running` is set.
+    /// Creates the container. If `old` is set, the new container replaces it. The old container keeps running as long
+    /// as possible. If the replacement fails, restores the old container, and starts it again if `was_running` is set.
     fn replace(&self, system: &dyn System, old: Option<&Value>, was_running: bool) -> Result<()> {
         let (image, old_name) = (self.settings.one("image").unwrap_or_default(), self.old_name());
         if self.engine.image_id(system, image)?.is_none() {

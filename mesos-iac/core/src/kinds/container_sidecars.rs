@@ -1,4 +1,4 @@
-//! Sidecars: containers that join a namespace of another container, their parent.
+//! Sidecars: containers that join a namespace of another container, which is called the parent.
 //!
 //! The engine binds a sidecar to the ID of its parent, and the parent gets new namespaces each time it starts. A sidecar
 //! must therefore be recreated and restarted together with its parent.
@@ -33,7 +33,7 @@ pub(super) fn compare_parents(
     Ok(())
 }
 
-/// Returns whether a running sidecar is left in old namespaces, because a parent has started since.
+/// Returns whether a running sidecar still uses outdated namespaces, because a parent started later than the sidecar.
 pub(super) fn has_lost_namespace(
     system: &dyn ReadSystem,
     engine: &Engine,

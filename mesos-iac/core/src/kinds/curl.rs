@@ -19,7 +19,7 @@ const MAX_CHECKED_BYTES: usize = 16 * 1024 * 1024;
 const MAX_CHANGE_BYTES: usize = 64 * 1024;
 
 /// Maximum number of characters that an error message quotes from a response.
-const MAX_QUOTE: usize = 200;
+const MAX_QUOTED_CHARS: usize = 200;
 
 /// A request with its expected response. Holds references to secrets, not their values.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -405,7 +405,7 @@ pub(super) fn reason(output: &Output, system: &dyn ReadSystem) -> String {
 pub(super) fn quote(text: &str, system: &dyn ReadSystem) -> String {
     let text = system.redacted(text.to_owned());
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    match line.char_indices().nth(MAX_QUOTE) {
+    match line.char_indices().nth(MAX_QUOTED_CHARS) {
         _ if line.is_empty() => line,
         Some((end, _)) => format!(": {} …", visible(&line[..end])),
         None => format!(": {}", visible(&line)),

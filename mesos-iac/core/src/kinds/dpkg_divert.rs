@@ -48,8 +48,8 @@ pub struct DpkgDivertBuilder {
 /// # }
 /// ```
 ///
-/// An existing file is moved to `PATH.distrib`, and back when the diversion is removed. No file is ever overwritten.
-/// A resource for the same path is applied after the diversion.
+/// An existing file is moved to `PATH.distrib`, and is moved back when the diversion is removed. No file is ever
+/// overwritten. A resource for the same path is applied after the diversion.
 pub fn dpkg_divert(path: impl Into<String>) -> DpkgDivertBuilder {
     DpkgDivertBuilder {
         path: path.into(),

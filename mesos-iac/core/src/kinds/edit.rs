@@ -4,7 +4,7 @@ use super::block::Block;
 use super::builder::DeferredError;
 use super::copy::CopiedPath;
 use super::edit_text::{Lines, Pattern};
-use super::existing::require_own_target;
+use super::existing::require_lasting_target;
 use super::file::{File, path_digest};
 use super::hosts_entry::HostNames;
 use super::ini_setting::Setting;
@@ -282,7 +282,7 @@ impl Edit {
         };
         let (path, target) = (self.path(), system.resolve(self.path())?);
         if matches!(system.entry(path)?.map(|entry| entry.kind), Some(PathKind::Symlink(_))) {
-            require_own_target(path, &target, "")?;
+            require_lasting_target(path, &target, "")?;
             diff.push("real path", path.as_str(), target.as_str());
         }
         system.require_changeable(&target, PathChange::Write)?;

@@ -204,7 +204,7 @@ impl Matcher {
         }
         let matcher = Self {
             text: text.to_owned(),
-            required: Finder::new(required_bytes(&syntax)).into_owned(),
+            required: Finder::new(longest_required_literal(&syntax)).into_owned(),
             groups: syntax.properties().explicit_captures_len(),
             regex: OnceLock::new(),
         };
@@ -256,11 +256,11 @@ fn invalid_pattern(text: &str, reason: &dyn std::fmt::Display) -> Error {
 
 /// Returns the longest literal that occurs in every match of the pattern. Literals are split at line breaks, so the
 /// result never spans two lines. The result may be empty.
-fn required_bytes(syntax: &Hir) -> &[u8] {
+fn longest_required_literal(syntax: &Hir) -> &[u8] {
     let longest = match syntax.kind() {
         HirKind::Literal(literal) => literal.0.split(is_line_break).max_by_key(|bytes| bytes.len()),
-        HirKind::Concat(parts) => parts.iter().map(required_bytes).max_by_key(|bytes| bytes.len()),
-        HirKind::Capture(group) => Some(required_bytes(&group.sub)),
+        HirKind::Concat(parts) => parts.iter().map(longest_required_literal).max_by_key(|bytes| bytes.len()),
+        HirKind::Capture(group) => Some(longest_required_literal(&group.sub)),
         _ => None,
     };
     longest.unwrap_or_default()

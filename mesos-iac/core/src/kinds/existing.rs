@@ -27,18 +27,17 @@ fn is_in(path: &AbsPath, directories: &[&str]) -> bool {
 
 /// Returns whether a symbolic link at this path is itself a setting, as with systemd aliases, masked units and
 /// `/etc/localtime`. A declared file replaces such a link instead of following it.
-pub(super) fn is_defined_by_name(path: &AbsPath) -> bool {
+pub(super) fn is_link_a_setting(path: &AbsPath) -> bool {
     let is_named = |directory: &AbsPath| SYSTEMD_DIRECTORIES.contains(&directory.as_str());
     let Some(parent) = path.parent() else { return false };
     let is_drop_in = parent.as_str().strip_suffix(".d").is_some() && parent.parent().as_ref().is_some_and(is_named);
     path.as_str() == "/etc/localtime" || is_named(&parent) || is_drop_in
 }
 
-/// Checks the `target` of the link `path`, and fails if changes to the target would not last. This is the case if the
-/// target belongs to a package or the kernel, or is lost at boot. To change such a target, the definition must declare
-/// its path explicitly.
-/// `way_out` is an alternative fix to include in the error message.
-pub(super) fn require_own_target(path: &AbsPath, target: &AbsPath, way_out: &str) -> Result<()> {
+/// Fails if changes to `target`, the target of the link at `path`, would not last. This is the case if the target
+/// belongs to a package or the kernel, or is lost at boot. To change such a target, the definition must declare its
+/// path explicitly. `way_out` is an alternative fix to include in the error message.
+pub(super) fn require_lasting_target(path: &AbsPath, target: &AbsPath, way_out: &str) -> Result<()> {
     let leads_to = |directories: &[&str]| is_in(target, directories) && !is_in(path, directories);
     let reason = if leads_to(&PACKAGE_DIRECTORIES) && !is_in(target, &["/usr/local"]) {
         "belongs to a package"
@@ -67,7 +66,8 @@ pub(super) fn require_replaceable(system: &dyn ReadSystem, path: &AbsPath, curre
     }
 }
 
-/// Creates the missing parent directories of a path. New directories within `private` get mode 0700.
+/// Creates the missing parent directories of a path. New directories get mode 0700 if they are within the directory
+/// passed in `private`.
 pub(super) fn create_parents(path: &AbsPath, private: &AbsPath, system: &dyn System) -> Result<()> {
     let parents: Vec<AbsPath> = path.ancestors().filter(|parent| parent.parent().is_some()).collect();
     for parent in parents.iter().rev() {
@@ -130,7 +130,7 @@ mod tests {
             "/etc/systemd/network/99-default.link",
             "/etc/localtime",
         ] {
-            assert!(is_defined_by_name(&path(named)), "{named}");
+            assert!(is_link_a_setting(&path(named)), "{named}");
         }
         for other in [
             "/etc/resolv.conf",
@@ -138,13 +138,13 @@ mod tests {
             "/etc/systemd/system/a.target.wants/b.service",
             "/",
         ] {
-            assert!(!is_defined_by_name(&path(other)), "{other}");
+            assert!(!is_link_a_setting(&path(other)), "{other}");
         }
     }
 
     #[test]
     fn rejects_links_into_system_directories() {
-        let result = |from: &str, to: &str| require_own_target(&path(from), &path(to), "");
+        let result = |from: &str, to: &str| require_lasting_target(&path(from), &path(to), "");
         for (from, to) in [
             ("/etc/resolv.conf", "/run/systemd/resolve/stub-resolv.conf"),
             ("/etc/app.conf", "/usr/share/app/app.conf"),

@@ -11,7 +11,7 @@ const ATTRIBUTE: &str = "security.capability";
 
 /// The first word of the extended attribute. It selects format revision 2, which has 64 bits per capability set. The
 /// lowest bit of the word holds the effective flag.
-const REVISION: u32 = 0x0200_0000;
+const REVISION_2_HEADER: u32 = 0x0200_0000;
 
 /// The capabilities of Linux, in the order of their bits.
 const NAMES: &str = "chown dac_override dac_read_search fowner fsetid kill setgid setuid setpcap linux_immutable \
@@ -158,7 +158,7 @@ impl FileCapabilities {
     /// Encodes the capabilities as the extended attribute, or returns `None` if there are none. After the header come
     /// the lower 32 bits of the permitted and inheritable sets, and then their upper 32 bits.
     fn encode_attribute(&self) -> Option<Vec<u8>> {
-        let header = (REVISION | u32::from(self.is_effective)).to_le_bytes();
+        let header = (REVISION_2_HEADER | u32::from(self.is_effective)).to_le_bytes();
         let (permitted, inheritable) = (self.permitted.to_le_bytes(), self.inheritable.to_le_bytes());
         let parts = [
             &header[..],

@@ -9,7 +9,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// The command that returns a running firewall to its earlier state. This resource is never declared, and exists only
+/// The command that restores the earlier state of a running firewall. This resource is never declared, and exists only
 /// in the log of `apply --confirm`.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]

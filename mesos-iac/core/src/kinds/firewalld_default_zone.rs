@@ -1,7 +1,7 @@
 use super::firewall::{resolve_all, run};
 use super::firewalld_zone::{
     BUILT_IN, CONFIG, default_zone, is_running, permanent_command, prerequisites, read_zone, reload, rules_effect,
-    zone_effect, zone_name,
+    validate_zone_name, zone_effect,
 };
 use super::settings::{exists, missing};
 use crate::model::{Check, Converge, Declare, Diff, Effects, HostView, ReadSystem, Resource, Result, Revert, System};
@@ -49,7 +49,7 @@ impl Declare for FirewalldDefaultZoneBuilder {
     }
 
     fn build(self, _: &HostView<'_>) -> Result<FirewalldDefaultZone> {
-        zone_name(&self.0.name)?;
+        validate_zone_name(&self.0.name)?;
         Ok(self.0)
     }
 }

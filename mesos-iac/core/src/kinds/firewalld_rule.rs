@@ -1,7 +1,7 @@
 use super::firewall::{format_range, network, one_of, plain_name, port_range, query, read, resolve_all, run};
 use super::firewalld_zone::{
     BUILT_IN, attribute, default_zone, find_elements, is_running, permanent_command, prerequisites, read_zone, reload,
-    rules_effect, zone_effect, zone_name, zone_path,
+    rules_effect, validate_zone_name, zone_effect, zone_path,
 };
 use super::rendered::one_line;
 use crate::model::{
@@ -140,7 +140,7 @@ impl FirewalldRuleBuilder {
                  `.rich_rule(…)` and `.masquerade()`; declare one resource for each",
             ));
         };
-        let (item, zone) = (item.clone()?, self.zone.as_deref().map(zone_name).transpose()?);
+        let (item, zone) = (item.clone()?, self.zone.as_deref().map(validate_zone_name).transpose()?);
         // Require an explicit zone for a source. Otherwise, a change of the default zone would break the rule: the
         // source would still be in the old zone, and firewalld allows a source in only one zone.
         if let Item::Source(source) = &item
@@ -255,8 +255,8 @@ impl Item {
         Ok(call_daemon(system, call)?.trim() == "b true")
     }
 
-    /// Returns whether the daemon lists exactly this port, service or source. All checks of a zone share each list. An
-    /// entry can be active without being listed, for example as a part of a port range.
+    /// Returns whether the daemon lists exactly this port, service or source. Each list is fetched once and shared by
+    /// all checks of the zone. An entry can be active without being listed, for example as a part of a port range.
     fn is_listed(&self, system: &dyn ReadSystem, zone: &str) -> Result<bool> {
         let (method, entry) = match self {
             Self::Port(range, protocol) => ("getPorts", format!(r#""{}" "{protocol}""#, format_range(*range, '-'))),

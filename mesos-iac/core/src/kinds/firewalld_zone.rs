@@ -82,7 +82,7 @@ impl Declare for FirewalldZoneBuilder {
     fn build(self, _: &HostView<'_>) -> Result<FirewalldZone> {
         self.deferred_error.check()?;
         let zone = self.zone;
-        zone_name(&zone.name)?;
+        validate_zone_name(&zone.name)?;
         if !zone.present && zone.target.is_some() {
             return Err(Error::message(format!(
                 "invalid firewalld zone {}: `.absent()` cannot be combined with `.target(…)`",
@@ -93,7 +93,7 @@ impl Declare for FirewalldZoneBuilder {
     }
 }
 
-pub(super) fn zone_name(name: &str) -> Result<String> {
+pub(super) fn validate_zone_name(name: &str) -> Result<String> {
     plain_name("firewalld zone", name, "_-")
 }
 
@@ -159,7 +159,7 @@ pub(super) fn zone_effect(zone: Option<&str>) -> Effect {
     Effect::Object("firewalld zone".to_owned(), zone.unwrap_or("(default)").to_owned())
 }
 
-/// Returns the effect that every rule of a zone provides. A resource reads this effect to be applied after all these
+/// Returns the effect that every rule of a zone provides. A resource that reads this effect is applied after all these
 /// rules.
 pub(super) fn rules_effect(zone: &str) -> Effect {
     Effect::Object("rules of the firewalld zone".to_owned(), zone.to_owned())

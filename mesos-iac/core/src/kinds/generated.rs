@@ -2,7 +2,7 @@
 //! [`File`] resource that has no content.
 
 use super::File;
-use super::existing::require_own_target;
+use super::existing::require_lasting_target;
 use super::file::location;
 use crate::model::{Check, Converge as _, Diff, FileWrite, PathChange, ReadSystem, Result, System};
 
@@ -19,7 +19,7 @@ pub(super) fn compare(file: &File, mut diff: Diff, system: &dyn ReadSystem) -> R
     if needs_content(&diff) {
         let target = system.resolve(file.path())?;
         if location(system, file.path(), false)?.as_ref() != Some(&target) {
-            require_own_target(file.path(), &target, "")?;
+            require_lasting_target(file.path(), &target, "")?;
         }
         system.require_changeable(&target, PathChange::Write)?;
     }

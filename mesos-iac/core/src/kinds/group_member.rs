@@ -1,4 +1,4 @@
-use super::builder::{account_name, missing_account};
+use super::builder::{account_name, missing_account_error};
 use crate::model::{
     AccountChange, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result,
     Shown, System,
@@ -115,7 +115,7 @@ impl Converge for GroupMember {
             return Ok(());
         }
         let account = system.user(&self.user)?;
-        let mut groups = account.ok_or_else(|| missing_account(system, &self.user))?.groups;
+        let mut groups = account.ok_or_else(|| missing_account_error(system, &self.user))?.groups;
         groups.retain(|group| *group != self.group);
         groups.extend(self.present.then(|| self.group.clone()));
         groups.sort();

@@ -49,7 +49,7 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
     let marker = marker_path(&home)?;
     system.write_file(&marker, &FileWrite::new(b""))?;
     system.sync()?;
-    ensure_directory(system, &home, &owned(Some(home_mode(system)?)))?;
+    ensure_directory(system, &home, &owned(Some(read_home_mode(system)?)))?;
     let mut directories = vec![(AbsPath::new(SKELETON)?, home)];
     while let Some((from, to)) = directories.pop() {
         for name in system.list(&from)?.unwrap_or_default() {
@@ -93,7 +93,7 @@ fn ensure_directory(system: &dyn System, path: &AbsPath, attributes: &PathAttrib
 }
 
 /// Returns the mode of new home directories from `/etc/login.defs`. Uses `HOME_MODE` if set, and `UMASK` otherwise.
-fn home_mode(system: &dyn ReadSystem) -> Result<Mode> {
+fn read_home_mode(system: &dyn ReadSystem) -> Result<Mode> {
     let settings = system.read(&AbsPath::new("/etc/login.defs")?)?.unwrap_or_default();
     Ok(parse_home_mode(&String::from_utf8_lossy(&settings)).unwrap_or(Mode::DIRECTORY))
 }

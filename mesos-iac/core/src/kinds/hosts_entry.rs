@@ -170,7 +170,7 @@ impl HostNames {
         Ok(())
     }
 
-    /// Removes the names from the lines in `found`. Deletes each line that has no name left.
+    /// Removes the host name and its aliases from the lines listed in `found`. Deletes each line that has no name left.
     fn remove_at(&self, lines: &mut Lines<'_>, found: &[(usize, IpAddr)]) {
         let mut empty = Vec::new();
         for &(index, _) in found {

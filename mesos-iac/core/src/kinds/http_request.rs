@@ -74,7 +74,7 @@ pub struct HttpRequestBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a server gives the expected response, or that it has received a change.
+/// Ensures that a server gives the expected response, or that a request to change the server has been sent.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -91,8 +91,8 @@ pub struct HttpRequestBuilder {
 /// # }
 /// ```
 ///
-/// A `GET`, `HEAD` or `OPTIONS` request without a guard is a check. Plans send it too, and it never counts as a change.
-/// Other requests are changes, which plans never send. A change needs [`unless`](HttpRequestBuilder::unless),
+/// A `GET`, `HEAD` or `OPTIONS` request without a guard is a check. Plans send checks too, and a check never counts as
+/// a change. Other requests are changes, which plans never send. A change needs [`unless`](HttpRequestBuilder::unless),
 /// [`only_if`](HttpRequestBuilder::only_if), [`refresh_only`](HttpRequestBuilder::refresh_only) or
 /// [`on_every_apply`](HttpRequestBuilder::on_every_apply).
 ///
@@ -226,7 +226,7 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Declares that the request changes nothing despite its method, so that it can be a check or a guard.
+    /// Marks the request as read-only regardless of its HTTP method, so that the request can be a check or a guard.
     pub fn read_only(mut self) -> Self {
         self.purposes.push(Purpose::Check);
         self

@@ -140,7 +140,7 @@ impl Setting {
         let (mut indices, mut after_default, mut end) = (Vec::new(), None, is_inside.then_some(0));
         for (index, line) in lines.iter().map(<[u8]>::trim_ascii_start).enumerate() {
             match line {
-                [b'[', header @ ..] if list_start(lines, index).is_none() => {
+                [b'[', header @ ..] if find_list_start(lines, index).is_none() => {
                     let name = header.split(|byte| *byte == b']').next().unwrap_or_default();
                     is_inside = !self.section.is_empty() && name.trim_ascii() == self.section.as_bytes();
                     end = is_inside.then_some(index + 1).or(end);
@@ -152,7 +152,7 @@ impl Setting {
                         after_default = Some(index + 1);
                     }
                 }
-                _ if self.is_set_with_colon(line) && list_start(lines, index).is_none() => {
+                _ if self.is_set_with_colon(line) && find_list_start(lines, index).is_none() => {
                     return Err(Error::message(format!(
                         "the setting in line {} has the form `key: value`: expected `key = value`; use `line`",
                         index + 1
@@ -194,7 +194,7 @@ impl Setting {
             lines.insert(place, &assignment(self.key.as_bytes()));
             return Ok(());
         };
-        reject_inner_line(lines, first)?;
+        reject_continuation_line(lines, first)?;
         let line = lines.get(first);
         let rest = self.strip_key(line.trim_ascii_start()).unwrap_or_default();
         let current = rest.trim_ascii_start().strip_prefix(b"=").map(<[u8]>::trim_ascii_start);
@@ -249,7 +249,7 @@ fn opens_list(line: &[u8]) -> bool {
 }
 
 /// Returns the index of the setting whose list contains the line at `index`, or `None` if the line is not a list item.
-fn list_start(lines: &Lines<'_>, index: usize) -> Option<usize> {
+fn find_list_start(lines: &Lines<'_>, index: usize) -> Option<usize> {
     let depth = Some(indentation(lines.get(index))).filter(|depth| *depth > 0)?;
     let is_outer = |line: &[u8]| has_content(line) && indentation(line) < depth;
     let outer = (0..index).rfind(|previous| is_outer(lines.get(*previous)))?;
@@ -279,10 +279,11 @@ fn looks_like_setting(line: &[u8]) -> bool {
 }
 
 fn is_header(lines: &Lines<'_>, index: usize) -> bool {
-    lines.get(index).trim_ascii_start().starts_with(b"[") && list_start(lines, index).is_none()
+    lines.get(index).trim_ascii_start().starts_with(b"[") && find_list_start(lines, index).is_none()
 }
 
-/// Skips the indented lines at `start`, because they would continue a key inserted there. Returns the next index.
+/// Returns the index after the indented lines that begin at `start`. If a key were inserted before these lines, they
+/// would become part of its value.
 fn skip_indented_lines(lines: &Lines<'_>, start: usize) -> usize {
     let following = (start..lines.len()).filter(|index| has_content(lines.get(*index)));
     let indented = following.take_while(|index| indentation(lines.get(*index)) > 0 && !is_header(lines, *index));
@@ -294,16 +295,16 @@ fn ends_with_backslash(line: &[u8]) -> bool {
 }
 
 /// Fails if the line at `index` continues another setting.
-fn reject_inner_line(lines: &Lines<'_>, index: usize) -> Result<()> {
+fn reject_continuation_line(lines: &Lines<'_>, index: usize) -> Result<()> {
     reject_backslash_before(lines, index)?;
-    list_start(lines, index).map_or(Ok(()), |start| Err(continuation_error(start)))
+    find_list_start(lines, index).map_or(Ok(()), |start| Err(continuation_error(start)))
 }
 
 /// Fails if a setting at one of the indices continues on the next line, or is itself the continuation of another
 /// setting. Changing or removing only one line of a value would damage that value.
 fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     for &index in indices {
-        reject_inner_line(lines, index)?;
+        reject_continuation_line(lines, index)?;
         let line = lines.get(index);
         // A next line with deeper indentation continues this setting. There are two exceptions: the next line is a
         // header, or it looks like a setting and this setting does not open a list.

@@ -1,4 +1,4 @@
-//! Explains why pruning keeps some resources. They hold data, or their changes cannot be undone.
+//! Explains why pruning keeps some resources. Such resources hold data, or their changes cannot be undone.
 
 use super::{
     Archive, ArchiveFiles, AuthorizedKeys, Container, ContainerVolume, CopiedPath, Debconf, File, Filesystem,

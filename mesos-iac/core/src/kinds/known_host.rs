@@ -1,7 +1,7 @@
 use super::builder::DeferredError;
 use super::edit::constant;
 use super::edit_text::Lines;
-use super::existing::require_own_target;
+use super::existing::require_lasting_target;
 use super::ssh_key::{fingerprint, is_entry, is_key};
 use super::tool::is_word;
 use crate::model::{
@@ -269,7 +269,7 @@ impl Converge for KnownHost {
         if !diff.is_empty() {
             let target = system.resolve(&self.path)?;
             if super::file::location(system, &self.path, false)?.as_ref() != Some(&target) {
-                require_own_target(&self.path, &target, "")?;
+                require_lasting_target(&self.path, &target, "")?;
             }
             system.require_changeable(&target, PathChange::Write)?;
         }

@@ -57,7 +57,8 @@ impl LineBuilder {
         self
     }
 
-    /// Replaces `\1` to `\9` in the content by the groups of the pattern. If no line matches, nothing is added.
+    /// Replaces `\1` to `\9` in the content with the groups that the pattern captures. If no line matches, nothing is
+    /// added.
     pub const fn backrefs(mut self) -> Self {
         self.rule.backrefs = true;
         self

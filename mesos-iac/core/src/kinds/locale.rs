@@ -174,7 +174,7 @@ impl Locale {
 }
 
 /// Returns the file that sets the default locale, with links resolved.
-fn default_file(system: &dyn ReadSystem) -> Result<AbsPath> {
+fn find_default_locale_file(system: &dyn ReadSystem) -> Result<AbsPath> {
     let is_debian = exists(system, "/etc/debian_version")? || system.facts()?.os.family() == Some(Family::Debian);
     Ok(system.resolve(&AbsPath::new(if is_debian {
         DEBIAN_DEFAULT
@@ -196,7 +196,7 @@ impl Converge for Locale {
             )?,
         }
         if self.system_default {
-            let file = default_file(system)?;
+            let file = find_default_locale_file(system)?;
             let text = read_text(system, file.as_str())?;
             let current = variable(&text, "LANG");
             if !current.is_some_and(|current| self.is_named_in(current)) {

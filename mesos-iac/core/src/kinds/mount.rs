@@ -233,7 +233,8 @@ impl Mount {
         has(&self.options, "bind") || has(&self.options, "rbind")
     }
 
-    /// Returns the desired entry of `/etc/fstab`. Takes `dump` and `pass` from the `old` entry unless they are declared.
+    /// Returns the desired entry of `/etc/fstab`. The fields `dump` and `pass` are copied from the existing entry
+    /// (`old`) unless they are declared.
     fn desired_entry(&self, old: Option<&FstabEntry>) -> Option<FstabEntry> {
         (self.listed == Some(true)).then(|| FstabEntry {
             source: self.source.clone(),

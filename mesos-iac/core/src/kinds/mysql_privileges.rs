@@ -7,7 +7,7 @@ use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, 
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// The privileges that can be granted on a database. The first [`TABLE_PRIVILEGES`] items can also be granted on a
+/// The privileges that can be granted on a database. The first [`TABLE_PRIVILEGE_COUNT`] items can also be granted on a
 /// table.
 const PRIVILEGES: [&str; 20] = [
     "SELECT",
@@ -31,7 +31,7 @@ const PRIVILEGES: [&str; 20] = [
     "EVENT",
     "SHOW CREATE ROUTINE",
 ];
-const TABLE_PRIVILEGES: usize = 13;
+const TABLE_PRIVILEGE_COUNT: usize = 13;
 
 /// The privileges of a `MySQL` or `MariaDB` account on a server, database or table; see [`mysql_privileges()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
@@ -100,7 +100,7 @@ impl MysqlPrivileges {
     /// `None` for the global level, where all privileges can be granted.
     fn possible_privileges(&self) -> Option<&'static [&'static str]> {
         match self.table {
-            Some(_) => Some(&PRIVILEGES[..TABLE_PRIVILEGES]),
+            Some(_) => Some(&PRIVILEGES[..TABLE_PRIVILEGE_COUNT]),
             None => (self.database != "*").then_some(&PRIVILEGES),
         }
     }

@@ -18,7 +18,8 @@ pub(super) struct Builder {
     groups: Vec<InventoryGroup>,
     host_indexes: HashMap<String, usize>,
     group_indexes: HashMap<String, usize>,
-    /// Parents of each group. Each map goes from a parent's index to the location that declares the relationship.
+    /// Parents of each group. In each map, the key is a parent's index, and the value is the location that declares the
+    /// relationship.
     parents: Vec<BTreeMap<usize, Location>>,
     priorities: HashMap<usize, i64>,
     values: usize,

@@ -1,4 +1,5 @@
-//! Reads inventory directories, `group_vars` and `host_vars`, and detects the format of each file.
+//! Reads inventory directories and the variable directories `group_vars` and `host_vars`. Detects the format of each
+//! file.
 
 use super::builder::{Builder, PRIORITY_VARIABLE};
 use super::structured::{self, EXPORT_HINT};

@@ -84,8 +84,8 @@ impl Parser<'_> {
         }
     }
 
-    /// Parses the rest of a tuple after its `first` value. If no comma follows, as in `(1)`, returns that value instead
-    /// of a tuple.
+    /// Parses the rest of a tuple. `first` is the element that has already been parsed. If no comma follows, as in
+    /// `(1)`, returns that element instead of a tuple.
     fn parse_tuple(&mut self, first: Data, close: &str) -> Option<Data> {
         if self.accept(close) {
             Some(first)
@@ -96,7 +96,7 @@ impl Parser<'_> {
 
     fn parse_list(&mut self, first: Data, close: &str) -> Option<Data> {
         let mut values = vec![first];
-        while self.has_next(close)? {
+        while self.accept_separator(close)? {
             values.push(self.parse_value()?);
         }
         Some(Data::List(
@@ -114,7 +114,7 @@ impl Parser<'_> {
         let mut entries = Vec::new();
         loop {
             entries.push(Variable::new(scalars::key(&key)?, self.parse_value()?, self.at));
-            if !self.has_next("}")? {
+            if !self.accept_separator("}")? {
                 return Some(Data::Map(deduplicate(entries, |_, _| {})));
             }
             key = self.parse_value().filter(|_| self.accept(":"))?;
@@ -122,7 +122,7 @@ impl Parser<'_> {
     }
 
     /// Consumes the comma or the closing token after an element, and returns whether another element follows.
-    fn has_next(&mut self, close: &str) -> Option<bool> {
+    fn accept_separator(&mut self, close: &str) -> Option<bool> {
         let has_comma = self.accept(",");
         if self.accept(close) {
             Some(false)

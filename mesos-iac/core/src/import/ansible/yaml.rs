@@ -180,7 +180,7 @@ fn resolve_scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
 fn invalid_tag_error(tag: &str, at: &Location) -> Problem {
     // Show the tag's name in the error only if it is a standard YAML tag. An unknown tag may really be an unquoted
     // password that starts with `!`.
-    const STANDARD: [&str; 12] = [
+    const STANDARD_TAGS: [&str; 12] = [
         "binary",
         "bool",
         "float",
@@ -194,7 +194,7 @@ fn invalid_tag_error(tag: &str, at: &Location) -> Problem {
         "str",
         "timestamp",
     ];
-    let name = if tag.strip_prefix("!!").is_some_and(|name| STANDARD.contains(&name)) {
+    let name = if tag.strip_prefix("!!").is_some_and(|name| STANDARD_TAGS.contains(&name)) {
         format!(" `{tag}`")
     } else {
         String::new()

@@ -30,8 +30,8 @@ impl Row {
     }
 }
 
-/// Returns the rows below the header. The header is the first line that contains the column name `key`. `rename`
-/// normalizes column names.
+/// Returns the rows below the header. The header is the first line that contains the column name passed in `key`. The
+/// function `rename` normalizes column names.
 pub(super) fn rows(
     source: &Source,
     key: &str,

@@ -93,7 +93,7 @@ impl TableHost {
                 });
             }
         }
-        cells.extend(interface_cells(&name, interfaces)?);
+        cells.extend(convert_interface_cells(&name, interfaces)?);
         let mut variables = BTreeMap::<String, Variable>::new();
         for cell in cells {
             let first = variables.entry(cell.name.clone()).or_insert_with(|| cell.clone());
@@ -249,7 +249,7 @@ fn describe_addresses(row: &Row) -> Result<Vec<String>, Problem> {
 
 /// Converts the cells in a host's interface rows to variables. See [`TableHost::variables`] for how the variables are
 /// named.
-fn interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<Variable>, Problem> {
+fn convert_interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<Variable>, Problem> {
     let mut defaults = Vec::new();
     for (index, row) in interfaces.iter_mut().enumerate() {
         if let Some(flag) = row.take("default")
