@@ -25,7 +25,7 @@ struct App {
     port_definitions: Option<Vec<Port>>,
     /// Service ports, as Marathon versions before 1.5 report them.
     ports: Option<Vec<i64>>,
-    /// Tasks of the app. Missing if this version of Marathon does not support the query parameter `embed`.
+    /// Tasks of the app. Missing if the server's version of Marathon does not support the query parameter `embed`.
     tasks: Option<Vec<Task>>,
 }
 
@@ -121,7 +121,7 @@ impl Apps {
     }
 
     /// Removes a service port from `tasks` if HAProxy cannot serve the port, or if the app's labels exclude it.
-    pub(super) fn filter(&self, tasks: &mut Tasks, options: &Options) {
+    pub(super) fn remove_unserved_ports(&self, tasks: &mut Tasks, options: &Options) {
         let apps: BTreeMap<String, &App> = self.apps.iter().map(|app| (app.name(), app)).collect();
         let skipped = &mut tasks.skipped;
         tasks.services.retain(|service| {
@@ -260,7 +260,7 @@ mod tests {
     fn list_served_and_skipped_ports(apps: &Json, options: &Options) -> (Vec<String>, Vec<String>) {
         let apps = Apps::parse(&json!({ "apps": apps }).to_string()).unwrap();
         let mut tasks = apps.tasks().unwrap();
-        apps.filter(&mut tasks, options);
+        apps.remove_unserved_ports(&mut tasks, options);
         let services = tasks.services.iter().map(|service| {
             let servers: Vec<String> = service.servers.iter().map(ToString::to_string).collect();
             format!(

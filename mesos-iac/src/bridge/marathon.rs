@@ -17,9 +17,9 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum size of a response in bytes. Ten thousand tasks take about ten megabytes.
-const MAX_RESPONSE: u64 = 64 * 1024 * 1024;
+const MAX_RESPONSE_BYTES: u64 = 64 * 1024 * 1024;
 
-/// Tasks and host names from the response of a Marathon.
+/// Tasks and host names from the response of one Marathon server.
 pub(super) struct Report {
     pub(super) marathon: SocketAddr,
     pub(super) tasks: Tasks,
@@ -36,8 +36,8 @@ struct Login {
 
 /// Queries the Marathon servers in order, and returns the tasks and host names from the first valid response.
 ///
-/// # Errors
-/// [`BridgeError::Credentials`] if a credentials file can't be used, [`BridgeError::NoAnswer`] if no Marathon returns its tasks.
+/// # Errors [`BridgeError::Credentials`] if a credentials file can't be used, [`BridgeError::NoAnswer`] if no Marathon
+/// server returns its tasks.
 pub(super) fn query(config: &BridgeConfig, options: &Options) -> Result<Report, BridgeError> {
     let logins = read_logins(config)?;
     let mut reasons = Vec::new();
@@ -66,7 +66,7 @@ fn query_marathon(
             accept,
             credentials: login.map(|login| &login.name_and_password),
             body: None,
-            max_body: MAX_RESPONSE,
+            max_body: MAX_RESPONSE_BYTES,
         };
         match send(&request, &deadline)? {
             Response { status: 200, body, .. } => {
@@ -92,7 +92,7 @@ fn query_marathon(
     if tasks.lines == 0 && !tasks.skipped.is_empty() {
         return Err("invalid response: expected a list of tasks".to_owned());
     }
-    apps.filter(&mut tasks, options);
+    apps.remove_unserved_ports(&mut tasks, options);
     let (names, skipped) = apps.host_names_for(&config.routing);
     tasks.skipped.extend(skipped);
     Ok((tasks, names))

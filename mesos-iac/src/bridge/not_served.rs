@@ -2,7 +2,7 @@ use mesos_iac_core::internal::visible;
 use std::fmt;
 
 /// Maximum length of an app name. Longer names in a [`NotServed`] report are truncated.
-pub(super) const MAX_NAME: usize = 200;
+pub(super) const MAX_NAME_CHARS: usize = 200;
 
 /// Maximum number of entries that a report lists individually. Without a limit, a Marathon user could create enough
 /// invalid apps to fill the host's memory or its systemd journal.
@@ -35,7 +35,7 @@ impl NotServed {
     pub(super) fn add(&mut self, name: impl fmt::Display, reason: impl fmt::Display) {
         self.number += 1;
         if self.entries.len() < MAX_ENTRIES {
-            let name: String = name.to_string().chars().take(MAX_NAME).collect();
+            let name: String = name.to_string().chars().take(MAX_NAME_CHARS).collect();
             self.entries.push(Skipped {
                 what: visible(&name),
                 why: reason.to_string(),

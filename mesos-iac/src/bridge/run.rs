@@ -14,7 +14,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// Maximum number of characters of a command's output that an error message includes.
-const MAX_OUTPUT: usize = 600;
+const MAX_OUTPUT_CHARS: usize = 600;
 
 /// Result of a successful run of the bridge.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,8 +47,9 @@ impl fmt::Display for Done {
     }
 }
 
-/// Runs the bridge once with the configuration file `config`: queries Marathon, then renders, validates and installs
-/// HAProxy's configuration and reloads HAProxy. If the configuration is unchanged, nothing is written or reloaded.
+/// Runs the bridge once with the configuration file at the path `config`: queries Marathon, then renders, validates and
+/// installs HAProxy's configuration and reloads HAProxy. If the configuration is unchanged, nothing is written or
+/// reloaded.
 ///
 /// An interrupted run leaves either the old or the new configuration in place. The next run completes the remaining
 /// steps.
@@ -117,7 +118,7 @@ fn install(
     Ok(true)
 }
 
-/// Runs the `validate` command on a new file.
+/// Checks a new HAProxy configuration file with the command in `config.validate`.
 fn validate(config: &BridgeConfig, file: &Path) -> Result<(), BridgeError> {
     let file = file.to_string_lossy();
     let words = std::iter::once(config.validate.program())
@@ -146,7 +147,7 @@ fn execute(command: &CommandLine) -> Result<(), (String, String)> {
     let text = [output.stderr, output.stdout].concat();
     let text = String::from_utf8_lossy(&text);
     let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-    let text = visible(&lines.join("; ")).chars().take(MAX_OUTPUT).collect();
+    let text = visible(&lines.join("; ")).chars().take(MAX_OUTPUT_CHARS).collect();
     Err((output.status.to_string(), text))
 }
 

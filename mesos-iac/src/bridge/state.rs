@@ -60,8 +60,8 @@ impl State {
 pub(super) struct Lock(#[expect(dead_code, reason = "it is held, and never read")] FileLock);
 
 impl Lock {
-    /// Creates the state directory if necessary, and locks the file `lock` in that directory. Fails at once if another
-    /// run has the lock.
+    /// Creates the state directory if necessary, and locks the file named `lock` in that directory. Fails at once if
+    /// another run has the lock.
     pub(super) fn take(directory: &AbsPath) -> Result<Self, BridgeError> {
         std::fs::DirBuilder::new()
             .recursive(true)
@@ -91,7 +91,8 @@ pub(super) fn temporary_path(path: &Path) -> PathBuf {
     path.with_file_name(format!(".{name}.new"))
 }
 
-/// Creates a file and syncs it to disk. The caller must hold the lock, because an existing file is removed.
+/// Creates a file and syncs it to disk. The caller must hold the lock, because this function first removes any existing
+/// file at `path`.
 pub(super) fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), BridgeError> {
     // Remove any file that an interrupted run left behind.
     std::fs::remove_file(path).ok();

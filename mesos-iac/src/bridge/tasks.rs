@@ -1,4 +1,4 @@
-use super::not_served::{MAX_NAME, NotServed};
+use super::not_served::{MAX_NAME_CHARS, NotServed};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
@@ -159,7 +159,7 @@ impl Tasks {
 /// Returns whether `name` is a valid app name. App names are copied unescaped into HAProxy's configuration, so this
 /// check also prevents a name from injecting settings.
 fn is_app_name(name: &str) -> bool {
-    name.len() <= MAX_NAME
+    name.len() <= MAX_NAME_CHARS
         && name.starts_with(|c: char| c.is_ascii_alphanumeric())
         && name
             .bytes()
@@ -317,7 +317,7 @@ mod tests {
     #[test]
     fn shortens_long_names_in_reports() {
         let tasks = parse_tasks(&format!("{}\t80\t", "x".repeat(100_000)));
-        assert_eq!(tasks.skipped.told()[0].what.len(), MAX_NAME);
+        assert_eq!(tasks.skipped.told()[0].what.len(), MAX_NAME_CHARS);
     }
 
     #[test]

@@ -1,10 +1,11 @@
-//! Ansible inventories in the formats INI, YAML and JSON. [`read`] reads one, and [`convert`] turns it into a program.
+//! Ansible inventories in the formats INI, YAML and JSON. [`read`] reads an inventory, and [`convert`] turns it into a
+//! program.
 
 pub use mesos_iac_core::import::ansible::*;
 
 use super::code::{Built, built, call, unique};
 use super::passwords::{HIDDEN, is_secret};
-use super::program::{DEFAULT_NAME, Program, build_error, check};
+use super::program::{DEFAULT_NAME, Program, check, find_build_error};
 use super::site::{Site, Type, list_code, with_values};
 use super::{Conversion, Data, Outcome, Variable};
 use crate::model::{Cluster, Hosts, appliance, host};
@@ -291,7 +292,7 @@ impl<'a> Importer<'a> {
             Some(Type::Secret) => {
                 let create = || {
                     self.program
-                        .secret(&setting.name, &format!("the value of {place}"))
+                        .add_secret(&setting.name, &format!("the value of {place}"))
                         .code
                         .to_string()
                 };
@@ -341,7 +342,7 @@ impl<'a> Importer<'a> {
 }
 
 fn find_host_error(host: &Built<Hosts>) -> Option<String> {
-    build_error(Cluster::new(DEFAULT_NAME).hosts(host.value.clone()))
+    find_build_error(Cluster::new(DEFAULT_NAME).hosts(host.value.clone()))
 }
 
 fn apply_connection_setting(host: Built<Hosts>, setting: &Setting<'_>) -> Option<Built<Hosts>> {

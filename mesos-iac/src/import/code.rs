@@ -7,7 +7,7 @@ use crate::roles::Version;
 use std::fmt;
 
 /// Maximum length of an expression that is printed on one line.
-const WIDTH: usize = 88;
+const MAX_LINE_WIDTH: usize = 88;
 
 /// Source code of a method chain: the first expression, followed by its method calls.
 #[derive(Debug, Clone)]
@@ -28,7 +28,7 @@ impl fmt::Display for Chain {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let line = self.0.concat();
         match self.0.split_first() {
-            Some((start, calls)) if line.len() > WIDTH && !calls.is_empty() => {
+            Some((start, calls)) if line.len() > MAX_LINE_WIDTH && !calls.is_empty() => {
                 write!(f, "{start}\n{}", indent(&calls.join("\n")))
             }
             _ => f.write_str(&line),
@@ -38,7 +38,7 @@ impl fmt::Display for Chain {
 
 pub(super) fn call_text(function: &str, arguments: &[String]) -> String {
     let line = arguments.join(", ");
-    match line.contains('\n') || arguments.len() > 1 && line.len() > WIDTH {
+    match line.contains('\n') || arguments.len() > 1 && line.len() > MAX_LINE_WIDTH {
         true => format!("{function}(\n{},\n)", indent(&arguments.join(",\n"))),
         false => format!("{function}({line})"),
     }
@@ -81,7 +81,8 @@ pub(super) fn identifier(text: &str, separator: &str) -> String {
     words.join(separator).to_lowercase()
 }
 
-/// Returns `name` if it is free, and otherwise `name` with the lowest numeric suffix that makes it unique.
+/// Returns `name` unchanged if it is not taken. Otherwise appends the lowest number, starting at 2, that makes the name
+/// unique.
 pub(super) fn unique(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
     let mut candidate = name.to_owned();
     let mut number = 1;

@@ -59,7 +59,7 @@ pub struct Conversion {
     pub items: Vec<SourceItem>,
     /// Placeholders and assumptions that the user must review.
     pub todos: Vec<String>,
-    /// Errors that `check` reports because the files contradict themselves, such as a dependency cycle.
+    /// Errors that the command `check` reports because the imported files are inconsistent, such as a dependency cycle.
     pub errors: Vec<String>,
 }
 
@@ -71,7 +71,7 @@ impl Conversion {
             .filter(|item| matches!(item.outcome, Outcome::LeftOver(_)))
     }
 
-    /// Returns whether every item was converted and the generated program passes `check`.
+    /// Returns whether every item was converted and the command `check` accepts the generated program.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.errors.is_empty() && self.left_over().next().is_none()

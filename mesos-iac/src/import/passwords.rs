@@ -69,8 +69,8 @@ const HARMLESS_VALUES: [&str; 13] = [
     "substack",
 ];
 
-/// Regular expressions that find passwords. The capture group `value` is the password. If a pattern also has a group
-/// `name`, the match counts only if that name indicates a secret.
+/// Regular expressions that find passwords. The capture group `value` is the password. If a pattern also has a capture
+/// group called `name`, the match counts only if the captured name indicates a secret.
 ///
 /// The placeholder `VALUE` expands to a word, which may be quoted. `ARGUMENTS` expands to command arguments, which may
 /// continue on the next line.

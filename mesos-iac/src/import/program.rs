@@ -123,7 +123,7 @@ impl Program {
 
     /// Returns a secret that the generated program reads from a new environment variable, and adds a TODO to set that
     /// variable. `origin` describes where the user can find the value.
-    pub(super) fn secret(&mut self, name: &str, origin: &str) -> Built<Secret> {
+    pub(super) fn add_secret(&mut self, name: &str, origin: &str) -> Built<Secret> {
         let variable = unique(&identifier(name, "_").to_uppercase(), |name| {
             self.secret_variables.contains(name)
         });
@@ -133,7 +133,7 @@ impl Program {
     }
 
     /// Returns the next placeholder address, from reserved ranges that no real host uses.
-    pub(super) fn placeholder_address(&mut self) -> String {
+    pub(super) fn next_placeholder_address(&mut self) -> String {
         self.todo("replace the placeholder addresses, which start at 192.0.2.1");
         self.placeholder_addresses += 1;
         let network = if self.placeholder_addresses < 255 {
@@ -176,7 +176,7 @@ impl Program {
     }
 }
 
-/// Returns the errors that `check` reports for a cluster.
+/// Returns the errors that the command `check` would report for a cluster.
 pub(super) fn check(cluster: ClusterBuilder) -> Problems {
     match cluster.build() {
         Err(error) => error_to_problems(error),
@@ -188,7 +188,7 @@ pub(super) fn check(cluster: ClusterBuilder) -> Problems {
 }
 
 /// Returns the first error of a cluster, without running the lints.
-pub(super) fn build_error(cluster: ClusterBuilder) -> Option<String> {
+pub(super) fn find_build_error(cluster: ClusterBuilder) -> Option<String> {
     let problems = cluster
         .build()
         .map_err(error_to_problems)

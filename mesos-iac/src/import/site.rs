@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 /// Words that Rust or templates reserve.
-const RESERVED: &str = "abstract as async await become box break const continue crate do dyn else enum extern false final fn \
+const RESERVED_WORDS: &str = "abstract as async await become box break const continue crate do dyn else enum extern false final fn \
     for gen if impl in let loop macro match mod move mut override priv pub ref return self static struct super trait true try \
     type typeof unsafe unsized use virtual where while yield \
     and caller cluster cycler debug dict field fields host is joiner namespace none not or range read";
@@ -79,7 +79,7 @@ pub(super) struct Site(BTreeMap<String, (String, Type)>);
 impl Site {
     pub(super) fn declare(&mut self, name: &str, of_type: Type) {
         let mut field = identifier(name, "_");
-        if RESERVED.split(' ').any(|word| word == field) {
+        if RESERVED_WORDS.split(' ').any(|word| word == field) {
             field.push_str("_value");
         }
         let field = unique(&field, |field| self.0.values().any(|(taken, _)| taken == field));

@@ -108,7 +108,7 @@ impl Client<'_> {
     }
 
     pub(super) fn get(&self, path: &str) -> Result<HttpAnswer> {
-        Ok(self.system.http_get(&self.request(path, READ_TIMEOUT))?)
+        Ok(self.system.http_get(&self.build_request(path, READ_TIMEOUT))?)
     }
 
     pub(super) fn get_json(&self, path: &str) -> Result<Json> {
@@ -127,7 +127,7 @@ impl Client<'_> {
     }
 
     pub(super) fn post(&self, system: &dyn System, path: &str, body: &Json) -> Result<()> {
-        let request = self.request(path, WRITE_TIMEOUT);
+        let request = self.build_request(path, WRITE_TIMEOUT);
         let response = system.http_send(&request, HttpChange::Post, body.to_string().as_bytes())?;
         self.require_success(path, &response)
     }
@@ -149,7 +149,7 @@ impl Client<'_> {
         self.get_json("/metrics/snapshot").map(Metrics)
     }
 
-    fn request(&self, path: &str, timeout: Duration) -> HttpQuestion {
+    fn build_request(&self, path: &str, timeout: Duration) -> HttpQuestion {
         HttpQuestion {
             address: self.address,
             target: path.to_owned(),

@@ -34,7 +34,7 @@ impl HttpApi {
         }
     }
 
-    fn request(&self, system: &dyn ReadSystem, target: &str) -> Result<HttpQuestion> {
+    fn build_request(&self, system: &dyn ReadSystem, target: &str) -> Result<HttpQuestion> {
         let reveal = |secret: &Secret| system.reveal(secret.source());
         Ok(HttpQuestion {
             address: self.address,
@@ -45,7 +45,7 @@ impl HttpApi {
     }
 
     pub(super) fn get(&self, system: &dyn ReadSystem, target: &str) -> Result<HttpAnswer> {
-        Ok(system.http_get(&self.request(system, target)?)?)
+        Ok(system.http_get(&self.build_request(system, target)?)?)
     }
 
     pub(super) fn send(
@@ -55,7 +55,7 @@ impl HttpApi {
         target: &str,
         body: &[u8],
     ) -> Result<HttpAnswer> {
-        Ok(system.http_send(&self.request(system, target)?, method, body)?)
+        Ok(system.http_send(&self.build_request(system, target)?, method, body)?)
     }
 }
 

@@ -53,14 +53,14 @@ const UNORDERED_LISTS: [&str; 6] = [
 /// port instead of 0.
 const PORT_FIELDS: [&str; 4] = ["port", "ports", "servicePort", "hostPort"];
 
-/// Adds the differences between the desired and the current object to `diff`. `revealed` is `desired` with each secret
-/// reference replaced by its value.
+/// Adds the differences between the desired and the current object to `diff`. The argument `revealed` is a copy of the
+/// desired object in which each secret reference is replaced by its value.
 pub(super) fn compare(desired: &Json, revealed: &Json, current: &Json, diff: &mut Diff) {
     compare_objects("", desired, revealed, Some(current), diff);
 }
 
-/// Returns the fields in `group` that an update must remove, because `current` has them and `desired` omits them.
-/// Returns nothing if `desired` sets no field of the group.
+/// Returns the fields of a group that an update must remove: those that the current object has and the desired object
+/// omits. Returns nothing if the desired object sets no field of the group.
 pub(super) fn superseded_fields<'a>(
     group: &'static [&'static str],
     desired: &Json,

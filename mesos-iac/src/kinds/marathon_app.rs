@@ -14,9 +14,9 @@ use std::time::{Duration, Instant};
 /// `PUT`) can change these fields, but cannot remove them.
 const RUN_FIELDS: [&str; 4] = ["cmd", "args", "container", "ipAddress"];
 
-/// Status fields that Marathon computes itself. A complete update (`partialUpdate=false`) omits these fields. The
+/// Status fields that Marathon computes itself. A complete update (`partialUpdate=false`) omits these fields. Such an
 /// update must include all other fields, because Marathon resets any field that is missing.
-pub(crate) const MANAGED_FIELDS: [&str; 11] = [
+pub(crate) const STATUS_FIELDS: [&str; 11] = [
     "deployments",
     "lastTaskFailure",
     "readinessCheckResults",
@@ -73,8 +73,8 @@ pub struct MarathonApp {
 }
 
 impl MarathonApp {
-    /// Creates a resource for an app that must match `app`. `id` is the absolute ID, such as `/shop/web`, and `within`
-    /// is the time limit of a deployment.
+    /// Creates a resource for an app that must match `app`. `id` is the absolute ID, such as `/shop/web`. The argument
+    /// `within` is the time limit of a deployment.
     #[must_use]
     pub fn new(id: impl Into<String>, api: HttpApi, app: Json, within: Duration) -> Self {
         Self {
@@ -389,7 +389,7 @@ fn build_complete_update(desired: &Map<String, Json>, current: &Json) -> Json {
         // requests.
         let is_rejected = name == "acceptedResourceRoles" && *value == Json::Array(Vec::new());
         let is_kept = name != RESIDENCY || keeps_residency(&Json::Object(desired.clone()));
-        !value.is_null() && !MANAGED_FIELDS.contains(&name) && !has_own_rule && !is_rejected && is_kept
+        !value.is_null() && !STATUS_FIELDS.contains(&name) && !has_own_rule && !is_rejected && is_kept
     };
     let fields = current.as_object().into_iter().flatten();
     let mut app: Map<String, Json> = fields

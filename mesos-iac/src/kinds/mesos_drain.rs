@@ -1,8 +1,8 @@
 //! Drains the Mesos agent on this host before a rolling update changes the host, and reactivates the agent afterwards.
 //!
-//! Before a run starts a drain, it records the drain in a journal file on the host. If the run is interrupted, a later
-//! run uses the journal to end the drain. Runs end only the drains in the journal, so a drain or maintenance window
-//! that an operator started is left alone.
+//! A run records each drain in a journal file on the host before it starts the drain. If the run is interrupted, a
+//! later run uses the journal to end the drain. A run ends a drain only if the journal lists it, so a drain or
+//! maintenance window that an operator started is left alone.
 
 use super::daemon_api::{Client, DaemonApi, Metrics};
 use crate::model::{Check, Converge, Diff, Error, FileWrite, ReadSystem, Result, Step, System, SystemError};

@@ -118,8 +118,8 @@ pub(super) fn check_plain_path(label: &str, path: &str) -> Result<()> {
     )))
 }
 
-/// Returns an error if the flag `name` sets a port other than `port`. Other roles connect to `port`, so the daemon must
-/// listen there.
+/// Returns an error if the flag called `name` is set to a value other than `port`. Other roles connect to that port, so
+/// the daemon must listen on it.
 pub(super) fn check_port_flag(flags: &[CheckedFlag], name: &str, port: u16) -> Result<()> {
     let differs = |flag: &&CheckedFlag| flag.name() == name && *flag.value() != FlagText::Text(port.to_string());
     match flags.iter().find(differs) {
@@ -140,8 +140,8 @@ pub(super) fn principal_secret_file(path: &str, secret: &Secret<String>) -> File
     file(path).content(Content::secret(secret.source().clone())).mode(0o400)
 }
 
-/// Declares an Upstart job that runs the command `exec`. The job is started now and at every boot, and is restarted
-/// when a resource in `changes` changes.
+/// Declares an Upstart job that runs the command line in `exec`. The job is started now and at every boot, and is
+/// restarted after a change to any resource listed in `changes`.
 pub(super) fn declare_upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: &str, mut changes: Changes) {
     let job = format!("description \"{description}\"\nstart on stopped rc RUNLEVEL=[2345]\nrespawn\nexec {exec}\n");
     changes.add(cx.add(file(format!("/etc/init/{name}.conf")).content(job)));

@@ -18,8 +18,8 @@ pub struct Target {
     pub port: Option<u16>,
     /// Login user. `None` uses the default of the transport: `root`, or the user in `ssh_config`.
     pub user: Option<String>,
-    /// Host keys that the definition pins. If there are any, the host must present one of them. Pins override the
-    /// known-hosts files, but a key that those files revoke is still rejected.
+    /// Host keys that are pinned in the definition. If the list is not empty, the host must present one of these keys.
+    /// Pinned keys override the known-hosts files, but a key that those files revoke is still rejected.
     pub host_keys: Vec<Fingerprint>,
 }
 
@@ -27,7 +27,7 @@ pub struct Target {
 /// home directory, so the command-line interface fills in these settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SshOptions {
-    /// Known-hosts files. `trust` appends to the first one. Missing files count as empty.
+    /// Known-hosts files. The command `trust` appends to the first file. Missing files count as empty.
     pub known_hosts: Vec<PathBuf>,
     /// Private key files, in the order in which they are tried.
     pub identities: Vec<PathBuf>,

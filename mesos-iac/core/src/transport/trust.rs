@@ -10,8 +10,8 @@ use super::host_key::HostKey;
 use super::known_hosts::{KnownHosts, KnownHostsError, entry_name};
 use super::target::Target;
 
-/// Adds `key` to the known-hosts file `file` for the address and port of the target. Returns `false` without writing if
-/// the file already has the key for this target.
+/// Adds `key` for the address and port of `target` to a known-hosts file. Returns `false` without writing if the file
+/// already has the key for this target.
 ///
 /// Creates a missing file with mode 0600 and a missing directory with mode 0700. Never removes a line. If a host's key
 /// has changed, the user has to remove the old key.

@@ -159,8 +159,8 @@ impl HostPattern {
         }
     }
 
-    /// Returns a corrected pattern if the user probably mistook the brackets for a character class. For example,
-    /// suggests `agent-[1,3]` for `agent-[13]`.
+    /// Returns a hint with a corrected pattern if the user probably mistook the brackets for a character class. For
+    /// example, suggests `agent-[1,3]` for `agent-[13]`.
     #[must_use]
     pub fn meant_as_classes<'a>(&self, hosts: impl IntoIterator<Item = &'a HostName>) -> Option<String> {
         let classes = Self::fnmatch(&self.text).ok()?;

@@ -11,9 +11,9 @@ pub(crate) const NOT_IN_LOGINS: &[char] = &[':', '%'];
 /// Checks that an SSH parameter is safe on a command line and in a known-hosts file. `forbidden` lists additional
 /// characters to reject.
 ///
-/// # Errors
-/// Returns the reason if `value` is empty, longer than 255 bytes, starts with `-`, or contains white space, control
-/// characters, characters outside ASCII, shell characters, brackets or forbidden characters.
+/// # Errors Returns the reason for the rejection if `value` is empty, is longer than 255 bytes, starts with `-`, or
+/// contains white space, control characters, characters outside ASCII, shell characters, brackets or forbidden
+/// characters.
 pub(crate) fn check_command_line_word(value: &str, forbidden: &[char]) -> Result<(), &'static str> {
     Err(if value.is_empty() {
         "it is empty"

@@ -129,7 +129,7 @@ impl<'a> ClassifiedFiles<'a> {
     }
 }
 
-/// Looks up a field of `node` that has two alternative names.
+/// Looks up a field of `node` under each of its two alternative `names`, and returns the first match.
 fn field_by_either_name<'n>(node: &'n Node, names: [&str; 2]) -> Option<&'n Node> {
     names.iter().find_map(|name| node.get(name))
 }
@@ -347,7 +347,7 @@ fn add_groups(groups: &[NodeGroup<'_>], software: &Software<'_>, program: &mut P
                 appliance(group.name.as_str())
             );
             host = call!(
-                call!(host, addr(program.placeholder_address())),
+                call!(host, addr(program.next_placeholder_address())),
                 os(built!(Os::centos("7")))
             );
             if roles.iter().any(|role| role.to_json() == "zookeeper")

@@ -40,8 +40,8 @@ pub(super) struct Software<'a> {
     pub(super) roles: BTreeSet<String>,
 }
 
-/// Adds a function called `name` to the generated program, with the code of `built` as its body. Returns `built` with
-/// its code replaced by a call to that function.
+/// Moves the code in `built` into a new function of the generated program. `name` is the name of that function. Returns
+/// the same value, with a call to the function as its code.
 fn extract_function<T>(name: &str, type_name: &str, built: Built<T>, program: &mut Program) -> Built<T> {
     let function = format!("fn {name}() -> {type_name} {{\n{}\n}}", indent(&built.code.to_string()));
     if !program.declarations.contains(&function) {

@@ -70,7 +70,7 @@ struct Entry<'a> {
 
 impl<'a> Entry<'a> {
     /// Returns whether the JSON was exported from a running Marathon, which adds fields such as `tasksRunning`.
-    fn is_running(&self) -> bool {
+    fn is_from_server(&self) -> bool {
         ["version", "tasksRunning"]
             .iter()
             .any(|name| self.node.get(name).is_some())
@@ -175,8 +175,8 @@ fn guess_version(entries: &[Entry<'_>]) -> Version {
 fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program: &mut Program) -> ClusterBuilder {
     let (mut apps, mut ids) = (Vec::new(), Vec::<&str>::new());
     for entry in entries {
-        let is_running = entry.is_running();
-        let app = settings::convert(&entry.id, entry.node, version, is_running);
+        let is_from_server = entry.is_from_server();
+        let app = settings::convert(&entry.id, entry.node, version, is_from_server);
         if let Some(other) = ids
             .iter()
             .find(|id| is_within(id, &entry.id) || is_within(&entry.id, id))
@@ -196,7 +196,7 @@ fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program
                     file: entry.file,
                     node: entry.node,
                     version,
-                    is_running,
+                    is_from_server,
                 },
             ));
         }
@@ -218,7 +218,7 @@ fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program
 fn convert_dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet<&'e str> {
     let mut found = BTreeSet::new();
     for (node, id) in &entry.dependencies {
-        if entry.is_running() && !node.pointer.starts_with(&entry.node.pointer) {
+        if entry.is_from_server() && !node.pointer.starts_with(&entry.node.pointer) {
             node.mark_unconverted(server::GROUP_SETTING_REASON);
         } else if is_within(&entry.id, id) || !imported.iter().any(|other| is_within(other, id)) {
             node.mark_unconverted("the dependency is not among the other imported apps");
@@ -233,7 +233,7 @@ fn convert_dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet
     if let Some(list) = entry
         .node
         .get("dependencies")
-        .filter(|list| entry.is_running() && !list.children.iter().all(is_exact))
+        .filter(|list| entry.is_from_server() && !list.children.iter().all(is_exact))
     {
         list.mark_unconverted("the dependencies are relative or not imported");
     }

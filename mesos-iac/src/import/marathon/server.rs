@@ -14,7 +14,7 @@ use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-const MAX_RESPONSE: u64 = 64 * 1024 * 1024;
+const MAX_RESPONSE_BYTES: u64 = 64 * 1024 * 1024;
 const CHECK_URL_HINT: &str = "check that Marathon runs at this URL and has a leader";
 
 pub(super) const GROUP_SETTING_REASON: &str = "the settings of a running group stay in Marathon and are not managed";
@@ -31,7 +31,7 @@ pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Con
     if credentials.is_some() {
         role = call!(
             role,
-            credentials(program.secret("MARATHON_LOGIN", "NAME:PASSWORD for Marathon"))
+            credentials(program.add_secret("MARATHON_LOGIN", "NAME:PASSWORD for Marathon"))
         );
     }
     let host = call!(call!(built!(host("workstation")), connect("local")), role(role));
@@ -51,7 +51,7 @@ pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Con
     Ok(program.finish(DEFAULT_NAME, &check(cluster)))
 }
 
-/// Reports the settings of a group and its subgroups as not converted. These settings need their own pass, because the
+/// Reports the settings of a group and its subgroups as not converted. These settings are read separately, because the
 /// response of `/v2/apps` does not include them.
 fn report_group(group: &Node, file: &SourceFile, program: &mut Program) {
     let id = group.take::<String>("id").unwrap_or_default();
@@ -138,7 +138,7 @@ impl<'a> Server<'a> {
             accept: "application/json",
             credentials: self.credentials,
             body: None,
-            max_body: MAX_RESPONSE,
+            max_body: MAX_RESPONSE_BYTES,
         };
         let response =
             send(&request, &Deadline::after(TIMEOUT)).map_err(|reason| self.error(path, &reason, CHECK_URL_HINT))?;

@@ -20,7 +20,7 @@ macro_rules! optional {
 
 /// Builds an `App` from its JSON. Converts only the fields that are valid and for which `App` has a builder method.
 /// Dependencies and secrets are converted later.
-pub(super) fn convert(id: &str, node: &Node, version: Version, is_running: bool) -> Built<App> {
+pub(super) fn convert(id: &str, node: &Node, version: Version, is_from_server: bool) -> Built<App> {
     let mut reader = AppReader {
         node,
         version,
@@ -28,7 +28,7 @@ pub(super) fn convert(id: &str, node: &Node, version: Version, is_running: bool)
     };
     reader.read_command_and_container();
     reader.read_scalars();
-    reader.read_ports(is_running);
+    reader.read_ports(is_from_server);
     reader.read_lists();
     reader.app
 }
@@ -130,7 +130,7 @@ impl AppReader<'_> {
         });
     }
 
-    fn read_ports(&mut self, is_running: bool) {
+    fn read_ports(&mut self, is_from_server: bool) {
         let fields: Vec<&Node> = ["portDefinitions", "ports"]
             .iter()
             .filter_map(|name| self.node.get(name))
@@ -138,7 +138,7 @@ impl AppReader<'_> {
         let json = self.app.value.to_json(self.version);
         let has_mappings =
             json["container"]["portMappings"].is_array() || json["container"]["docker"]["portMappings"].is_array();
-        if has_mappings && is_running {
+        if has_mappings && is_from_server {
             // Before version 1.5, Marathon copies the service ports of the port mappings into `portDefinitions` and
             // `ports`. Mark these copies as status that Marathon reports, so that they are not imported as settings.
             fields.iter().for_each(|field| field.mark(&Outcome::Status));
@@ -161,8 +161,9 @@ impl AppReader<'_> {
         });
     }
 
-    /// Marks the legacy list `old` as converted if it only repeats the field `part` of each item in the list `new`. For
-    /// example, `ports` usually repeats each `port` of `portDefinitions`.
+    /// Marks a legacy list as converted if it only repeats one field of each item in a newer list. `old` and `new` are
+    /// the names of the two lists, and `part` is the name of the field. For example, `ports` usually repeats each
+    /// `port` of `portDefinitions`.
     fn mark_legacy_list_converted(&self, old: &str, new: &str, part: &str) {
         let parts = self
             .node

@@ -63,7 +63,7 @@ pub(super) struct ImportedApp<'a> {
     pub(super) node: &'a Node,
     pub(super) version: Version,
     /// `true` if the JSON comes from a running Marathon, which has therefore already accepted all its fields.
-    pub(super) is_running: bool,
+    pub(super) is_from_server: bool,
 }
 
 impl ImportedApp<'_> {
@@ -73,7 +73,7 @@ impl ImportedApp<'_> {
         let variables = node.get("env").and_then(Node::fields).unwrap_or_default();
         for variable in variables.iter().filter(|variable| variable.is_secret) {
             let name = format!("{} {}", self.app.value.id(), variable.name);
-            let secret = program.secret(&name, &self.describe_secret_origin(self.pointer(variable)));
+            let secret = program.add_secret(&name, &self.describe_secret_origin(self.pointer(variable)));
             self.app = call!(self.app, env_secret(variable.name.as_str(), secret));
             variable.mark_converted();
         }
@@ -83,18 +83,18 @@ impl ImportedApp<'_> {
         let (rendered, original) = (self.app.value.to_json(self.version), node.to_json());
         for (pointer, value) in collect_strings(&rendered, "") {
             if value == HIDDEN {
-                let secret = program.secret(
+                let secret = program.add_secret(
                     &format!("{} {pointer}", self.app.value.id()),
                     &self.describe_secret_origin(&pointer),
                 );
                 self.app = call!(self.app, secret_at(pointer, secret));
-            } else if self.is_running && !pointer.starts_with("/env/") && lacks_field(&original, &pointer) {
+            } else if self.is_from_server && !pointer.starts_with("/env/") && lacks_field(&original, &pointer) {
                 // The conversion has added a field that the running app lacks. Marathon treats any added field as a
                 // change, even a field with its default value, such as the network `HOST`. So remove the field again.
                 self.app = call!(self.app, unchecked_json(pointer, "null"));
             }
         }
-        if self.is_running {
+        if self.is_from_server {
             call!(self.app, adopted())
         } else {
             self.app
@@ -139,7 +139,7 @@ impl ImportedApp<'_> {
                 .iter()
                 .any(|known| is_within(&self.path_without_indices(leaf), known))
         };
-        if self.is_running || node.leaves().iter().any(is_known) {
+        if self.is_from_server || node.leaves().iter().any(is_known) {
             let json = node.to_json().to_string();
             let changed = call!(self.app.clone(), unchecked_json(self.pointer(node), json.as_str()));
             if changed.value.problems(self.version).is_empty() {

@@ -98,7 +98,8 @@ impl Cond {
         })
     }
 
-    /// Returns whether the condition holds. `attribute` returns the value for a name, or `None` if it is undefined.
+    /// Returns whether the condition holds. The callback `attribute` returns the value of the named attribute, or
+    /// `None` if the attribute is undefined.
     ///
     /// # Errors
     /// An operation is not supported for these values, or this release of Stacki stops with an exception.
@@ -170,7 +171,7 @@ pub fn cond(text: &str, release: Release) -> CondBuilder {
 }
 
 impl CondBuilder {
-    /// Lets the condition read the attribute `key` by its name.
+    /// Makes an attribute available to the condition, under the name of `key`.
     pub fn with<T: AttributeValue>(mut self, key: Key<T>) -> Self {
         self.readers
             .insert(key.name(), Box::new(move |host| attribute_json(host, key)));

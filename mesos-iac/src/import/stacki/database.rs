@@ -1,7 +1,7 @@
 //! Collects hosts and attribute values from Stacki's tables, and fills in placeholders for missing hosts and values.
 
 use super::cond::{Cond, CondValue, Release};
-use super::python::boolean;
+use super::python::parse_bool;
 use super::resource::{Declaration, Spec, is_boolean};
 use super::xml::entities;
 use super::{AttributeTable, HostTable};
@@ -61,7 +61,8 @@ struct AttributeUsage {
     /// `true` if a condition uses the attribute's exact value, for example in a comparison, and not only its truth
     /// value.
     is_compared: bool,
-    /// Default that a condition needs for this attribute. Used only if the tables set no global value.
+    /// Default value that lets a condition be evaluated on hosts without this attribute. Used only if the tables set no
+    /// global value.
     fallback: Option<&'static str>,
 }
 
@@ -84,7 +85,7 @@ impl Database {
     }
 
     fn add_host(&mut self, name: &str, address: Option<&str>, appliance: Option<&str>, program: &mut Program) {
-        let address = address.map_or_else(|| program.placeholder_address(), Into::into);
+        let address = address.map_or_else(|| program.next_placeholder_address(), Into::into);
         let appliance = appliance.unwrap_or(APPLIANCES[0]).to_owned();
         self.appliances.insert(appliance.clone());
         self.hosts.push(StackiHost {
@@ -279,7 +280,7 @@ impl Database {
             Type::Secret
         } else if LIST_ATTRIBUTES.contains(&name) {
             Type::List
-        } else if !usage.in_file && !usage.is_compared && values().all(|(_, value)| boolean(&value.text).is_some()) {
+        } else if !usage.in_file && !usage.is_compared && values().all(|(_, value)| parse_bool(&value.text).is_some()) {
             Type::Flag
         } else if self.has_global(name) && values().all(|(_, value)| is_address(&value.text)) {
             Type::Address
@@ -340,13 +341,13 @@ impl Database {
             .filter_map(|(name, values)| Some((name, values.get(target)?)));
         let mut code = |name: &str, value: &Value| match self.site.type_of(name) {
             Some(Type::Secret) => program
-                .secret(
+                .add_secret(
                     name,
                     &value.secret.clone().unwrap_or_else(|| format!("{:?}", value.text)),
                 )
                 .code
                 .to_string(),
-            Some(Type::Flag) => boolean(&value.text).unwrap_or_default().to_string(),
+            Some(Type::Flag) => parse_bool(&value.text).unwrap_or_default().to_string(),
             Some(Type::List) => list_code(&value.text.split_whitespace().collect::<Vec<_>>()),
             _ => format!("{:?}", value.text),
         };

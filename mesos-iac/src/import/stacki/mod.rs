@@ -15,7 +15,7 @@ pub use mesos_iac_core::import::stacki::*;
 
 use super::code::{identifier, indent, unique};
 use super::passwords::{self, is_secret_name};
-use super::program::{DEFAULT_NAME, Program, build_error, check};
+use super::program::{DEFAULT_NAME, Program, check, find_build_error};
 use super::site::Type;
 use super::{Conversion, ConvertError, SourceFile};
 use crate::model::{Cluster, Os, Problems, host};
@@ -53,7 +53,7 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
         let host = host("preview")
             .os(Os::any("centos"))
             .role(Preview(vec![declaration.spec.clone()]));
-        declaration.problem = build_error(Cluster::new(DEFAULT_NAME).hosts(host))
+        declaration.problem = find_build_error(Cluster::new(DEFAULT_NAME).hosts(host))
             .or_else(|| extract_passwords(declaration, &mut database).err());
     }
     let depends_on_release = |cond: &Cond| cond.release == Release::Stacki4 && !is_boolean(cond);
@@ -110,8 +110,8 @@ fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database
     Ok(database)
 }
 
-/// If `declaration` is a file, declares a secret attribute for each password in the file's content. Replaces each
-/// password with the entity `&NAME;`, where `NAME` is the new attribute.
+/// Declares a secret attribute for each password in the content of a declared file. Ignores other kinds of resources.
+/// Replaces each password with the entity `&NAME;`, where `NAME` is the new attribute.
 fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> Result<(), String> {
     let Spec::File(FileSpec {
         path,

@@ -2,7 +2,7 @@
 
 use super::cond::{Cond, Release};
 use super::database::LIST_ATTRIBUTES;
-use super::python::boolean;
+use super::python::parse_bool;
 use super::resource::{Declaration, FileSpec, Spec, is_secret_file};
 use super::shell::{ScriptState, may_enable_or_disable, parse_enable_command};
 use super::xml::{self, AMPERSAND, Content, Element, entities};
@@ -121,8 +121,8 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    /// Adds the condition of `element` to `outer`, the conditions of its ancestors, and returns the combined list.
-    /// Returns an error if the element has an XML attribute that is neither in `known` nor in `SELECTORS`.
+    /// Returns the conditions of the element's ancestors (`outer`), followed by the element's own condition. Returns an
+    /// error if the element has an XML attribute that is neither in `known` nor in `SELECTORS`.
     fn enter_scope(&self, element: &Element, outer: &ScopeConditions, known: &[&str]) -> ScopeConditions {
         let mut conds = outer.clone()?;
         let is_known = |name: &str| known.contains(&name) || SELECTORS.contains(&name) || name.starts_with("xmlns");
@@ -181,7 +181,7 @@ impl<'a> NodeFile<'a> {
         let differs = |name, default| {
             element
                 .attribute(name)
-                .is_some_and(|value| boolean(value) != Some(default))
+                .is_some_and(|value| parse_bool(value) != Some(default))
         };
         let is_special = differs("enable", true) || differs("meta", false) || names.contains('@');
         for name in names.split_whitespace() {
@@ -204,7 +204,7 @@ impl<'a> NodeFile<'a> {
             )
             && script
                 .attribute("chroot")
-                .is_none_or(|value| boolean(value) == Some(true));
+                .is_none_or(|value| parse_bool(value) == Some(true));
         let scope = match is_ordinary {
             true => self.enter_scope(script, outer, &["stage", "shell", "chroot"]),
             false => Err("only shell scripts of the stage install-post in the installed system are converted".into()),

@@ -18,7 +18,7 @@ pub(super) enum Value {
 }
 
 /// Parses Stacki's spellings of true and false.
-pub(super) fn boolean(text: &str) -> Option<bool> {
+pub(super) fn parse_bool(text: &str) -> Option<bool> {
     match text.to_lowercase().as_str() {
         "on" | "true" | "yes" | "y" => Some(true),
         "off" | "false" | "no" | "n" => Some(false),
@@ -228,7 +228,7 @@ impl Interpreter<'_> {
             (Some(CondValue::List(items)), Release::Stacki5) => Value::List(items.iter().map(escaped).collect()),
             (Some(CondValue::List(_)), Release::Rocks | Release::Stacki4) => return Err(CondError::Exception),
             (Some(CondValue::Text(text)), Release::Stacki5) => {
-                boolean(&text).map_or_else(|| escaped(&text), Value::Bool)
+                parse_bool(&text).map_or_else(|| escaped(&text), Value::Bool)
             }
             (Some(CondValue::Text(text)), Release::Rocks | Release::Stacki4) => {
                 let number = text
@@ -238,7 +238,7 @@ impl Interpreter<'_> {
                     .or_else(|_| text.trim().parse().map(Value::Float));
                 number
                     .ok()
-                    .or(boolean(&text).map(Value::Bool))
+                    .or(parse_bool(&text).map(Value::Bool))
                     .unwrap_or(Value::Text(text))
             }
         })

@@ -90,8 +90,8 @@ impl Spec {
         }
     }
 
-    /// Returns whether this declaration overrides every property that is set in `earlier`, a previous declaration of
-    /// the same resource.
+    /// Returns whether this declaration overrides every property that a previous declaration of the same resource
+    /// (`earlier`) sets.
     pub(super) fn replaces(&self, earlier: &Self) -> bool {
         let (Self::File(new), Self::File(old)) = (self, earlier) else {
             return true;
@@ -211,7 +211,7 @@ pub(super) fn is_boolean(cond: &Cond) -> bool {
     boolean_code(cond, &|_| Some(String::new())).is_some()
 }
 
-/// Translates a boolean condition to Rust. `flag` returns the Rust expression for an attribute name.
+/// Translates a boolean condition to Rust. The callback `flag` returns the Rust expression for an attribute name.
 fn boolean_code(cond: &Cond, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
     fn code(expr: &Expr, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
         let both = |[left, right]: &[Expr; 2], operator| {

@@ -6,9 +6,9 @@
 use super::cond::{CondError, DOT_PLACEHOLDER, Release};
 use super::python::Value;
 
-/// Size limits for a condition, which bound the recursion depth of parsing and evaluation.
+/// Size limits for a condition. They restrict the recursion depth of parsing and evaluation.
 const MAX_TOKENS: usize = 500;
-const MAX_BRACKETS: usize = 20;
+const MAX_BRACKET_DEPTH: usize = 20;
 
 const KEYWORDS: [&str; 26] = [
     "and", "as", "assert", "break", "class", "continue", "def", "del", "elif", "else", "except", "finally", "from",
@@ -132,7 +132,7 @@ fn tokenize(text: &str, release: Release) -> Result<Vec<Token>> {
         } else {
             return Err(CondError::unsupported(format!("the character {first:?}")));
         }
-        if tokens.len() > MAX_TOKENS || depth > MAX_BRACKETS {
+        if tokens.len() > MAX_TOKENS || depth > MAX_BRACKET_DEPTH {
             return Err(CondError::unsupported("an expression of this size"));
         }
     }

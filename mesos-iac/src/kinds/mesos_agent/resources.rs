@@ -392,7 +392,7 @@ impl Resources {
             Some(_) => Err(GrammarError::new(
                 "a disk with a source requires JSON: write a single file `resources` instead of the directory",
             )),
-            None => attributes::file(&resource.key(), resource.check()?),
+            None => attributes::to_file(&resource.key(), resource.check()?),
         };
         self.0.iter().map(file).collect()
     }

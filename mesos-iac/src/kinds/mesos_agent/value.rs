@@ -218,7 +218,7 @@ pub(super) fn union(a: &[(u64, u64)], b: &[(u64, u64)]) -> Vec<(u64, u64)> {
     merge_sorted_ranges(ranges)
 }
 
-/// Returns whether `outer` contains all numbers of `inner`.
+/// Returns whether the ranges in `outer` contain every number of the ranges in `inner`.
 pub(super) fn covers(outer: &[(u64, u64)], inner: &[(u64, u64)]) -> bool {
     let is_covered = |(start, end): &(u64, u64)| outer.iter().any(|outer| outer.0 <= *start && *end <= outer.1);
     inner.iter().all(is_covered)

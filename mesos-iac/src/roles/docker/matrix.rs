@@ -13,7 +13,7 @@ pub static DOCKER_VERSION: Lint = Lint {
 // versions of both Mesos and Docker.
 crate::lint_rule!([&DOCKER_VERSION]);
 
-/// Returns the reason why a Mesos agent of version `mesos` cannot use Docker of version `docker`. Returns `None` if no
+/// Returns the reason why an agent of the given Mesos version cannot use the given Docker version. Returns `None` if no
 /// conflict is known.
 ///
 /// ```

@@ -199,13 +199,13 @@ impl<P: Program> Flags<P> {
         check::validate_flags(P::KNOWN, &self.entries, version)
     }
 
-    /// Returns a problem for each missing flag without which the program cannot start.
+    /// Returns a problem for each flag that the program needs to start but that is not set.
     #[must_use]
     pub fn missing(&self, version: Version) -> Problems {
         check::find_missing_flags(P::KNOWN, &self.entries, version)
     }
 
-    /// Returns the value of the flag `name` as text. Returns `None` if the flag is not set, or is a switch or a secret.
+    /// Returns the value of the named flag as text. Returns `None` if the flag is not set, or is a switch or a secret.
     pub(in crate::roles) fn text(&self, name: &str) -> Option<&str> {
         match self.value(name)? {
             Written::Text(text) => Some(text),
@@ -213,7 +213,8 @@ impl<P: Program> Flags<P> {
         }
     }
 
-    /// Returns the value of the flag `name` as file content. Unlike [`text`](Self::text), this also returns secret values.
+    /// Returns the value of the named flag as file content. Unlike [`text`](Self::text), this also returns secret
+    /// values.
     pub(in crate::roles) fn content(&self, name: &str) -> Option<Content> {
         match self.value(name)? {
             Written::Secret(content) => Some(content.clone()),
@@ -221,7 +222,7 @@ impl<P: Program> Flags<P> {
         }
     }
 
-    /// Returns whether the boolean flag `name` is explicitly set to true.
+    /// Returns whether the named boolean flag is explicitly set to true.
     pub(in crate::roles) fn is_on(&self, name: &str) -> bool {
         self.value(name) == Some(&Written::Switch(true)) || matches!(self.text(name), Some("" | "true" | "1"))
     }

@@ -139,8 +139,8 @@ impl Facts {
         self
     }
 
-    /// Sets the name of the negating flag, which turns this switch off. `since` is the first version with the negating
-    /// flag.
+    /// Sets the name of the negating flag, which turns this switch off. The argument `since` is the first version that
+    /// has the negating flag.
     pub(super) const fn off(mut self, name: &'static str, since: &'static str) -> Self {
         self.off = Some(name);
         self.off_since = since;
@@ -295,7 +295,7 @@ impl Facts {
         )
     }
 
-    /// Returns the flag that turns this switch off in this version.
+    /// Returns the name of the flag that turns this switch off in `version`.
     pub(super) fn negating_flag_in(&self, version: Version) -> Option<&'static str> {
         let since: Version = self.off_since.parse().ok()?;
         self.off.filter(|_| since <= version)

@@ -11,7 +11,7 @@ use crate::words::Location;
 pub(super) struct Rules {
     /// Reports combinations that the program rejects.
     pub(super) forbidden: fn(&Settings<'_>, &mut Problems),
-    /// Reports missing flags without which the program cannot start.
+    /// Reports flags that the program needs to start but that are not set.
     pub(super) missing: fn(&Settings<'_>, &mut Problems),
 }
 
@@ -103,7 +103,7 @@ impl<'a> Settings<'a> {
         }
     }
 
-    /// Reports an error if the required flag `flag` is not set.
+    /// Reports an error if a required flag is not set.
     fn require_flag(&self, flag: &str, reason: &str, problems: &mut Problems) {
         if self.get(flag).is_none() {
             let problem = self.problem(format!("missing flag `--{flag}`: {reason}"));

@@ -102,7 +102,7 @@ flags! {
     RECONFIGURATION_POLICY: ReconfigurationPolicy = "reconfiguration_policy" in "1.5..", default("equal");
     /// Handling of executors that are still running when the agent starts.
     RECOVER: Recover = "recover" in "0.19..", default("reconnect");
-    /// Time that executors wait for the agent to come back before they stop themselves.
+    /// Time that executors wait for a disconnected agent to return before they exit.
     RECOVERY_TIMEOUT: MesosDuration = "recovery_timeout" in "0.19..", default("15mins");
     /// Backoff factor for registering with the master. The delay between attempts is random and grows exponentially.
     REGISTRATION_BACKOFF_FACTOR: MesosDuration = "registration_backoff_factor" in "0.19..", default("1secs");

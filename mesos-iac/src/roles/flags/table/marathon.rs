@@ -104,7 +104,7 @@ flags! {
     MESOS_AUTHENTICATION_SECRET: Secret<String> = "mesos_authentication_secret" in "1.4.13..";
     /// File with the secret for authentication with Mesos.
     MESOS_AUTHENTICATION_SECRET_FILE: FlagPath = "mesos_authentication_secret_file" in "0.8.2..";
-    /// Name of the bridge network for containers of Mesos.
+    /// Name of the bridge network for Mesos containers.
     MESOS_BRIDGE_NAME: String = "mesos_bridge_name" in "1.5.15..", default("mesos-bridge");
     /// URL under which browsers reach the leading Mesos master.
     MESOS_LEADER_UI_URL: String = "mesos_leader_ui_url" in "0.15.3..";
@@ -138,7 +138,7 @@ flags! {
     ZK: ZkUrl = "zk" in "0.8.2..", default("zk://localhost:2181/marathon");
     /// Compresses the state in ZooKeeper.
     ZK_COMPRESSION: bool = "zk_compression" in "0.15.3..", off("disable_zk_compression", "0.15.3"), default("true");
-    /// Minimum size in bytes of the data that is compressed in ZooKeeper.
+    /// Size in bytes from which Marathon compresses data that it stores in ZooKeeper.
     ZK_COMPRESSION_THRESHOLD: i64 = "zk_compression_threshold" in "0.15.3..", default("65536"), min("0");
     /// Timeout for connecting to ZooKeeper.
     ZK_CONNECTION_TIMEOUT: Milliseconds = "zk_connection_timeout" in "1.4.13..", default("10000");
