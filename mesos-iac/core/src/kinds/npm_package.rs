@@ -43,8 +43,8 @@ pub struct NpmPackageBuilder {
 /// Ensures that a Node.js package is installed with npm.
 ///
 /// By default, the package is global, with its programs in `/usr/local/bin`. The check reads the `package.json` of the
-/// installed package, so it needs neither npm nor a network. Only with `.latest()` does the check ask the registry
-/// which version has the tag `latest`.
+/// installed package, so it needs neither npm nor a network. The exception is `.latest()`: the check then asks the
+/// registry for the version tagged `latest`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

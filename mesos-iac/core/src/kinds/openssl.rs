@@ -9,7 +9,7 @@ use std::net::IpAddr;
 
 pub(super) const PROGRAM: &str = "openssl";
 
-/// Options that make `openssl x509` and `openssl req` print what [`Description`] needs.
+/// Options for `openssl x509` and `openssl req` that print the fields of a [`Description`].
 const PRINT_OPTIONS: [&str; 6] = [
     "-noout",
     "-text",
@@ -262,7 +262,7 @@ impl Profile {
         }
     }
 
-    /// Returns an OpenSSL configuration with the section `extensions`. The text `more` is appended to that section.
+    /// Returns an OpenSSL configuration with the section `extensions`. `more` contains extra lines for that section.
     pub(super) fn configuration(&self, more: &str) -> PrivateData {
         let usage = match self.is_authority {
             true => "basicConstraints = critical,CA:TRUE\nkeyUsage = critical,keyCertSign,cRLSign",

@@ -1,5 +1,5 @@
 use super::builder::time_limit;
-use super::package::read_repositories;
+use super::package::depend_on_repositories;
 use crate::model::{Check, Converge, Declare, Diff, Effect, Effects, FileWrite, HostView, ReadSystem, Result, System};
 use crate::words::{AbsPath, HumanDuration, ResourceId};
 use mesos_iac_macros::Resource;
@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 /// File that records the time of the last download. The modification times of the package lists cannot be used, because
 /// they are copied from the server.
-const STAMP: &str = "/var/cache/mesos-iac-package-lists";
+const STAMP_FILE: &str = "/var/cache/mesos-iac-package-lists";
 
 /// The package lists of a host; see [`package_lists()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -24,7 +24,7 @@ pub struct PackageLists {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct PackageListsBuilder(Duration);
 
-/// Ensures that a run has downloaded the package lists of all repositories within `max_age`.
+/// Ensures that the package lists of all repositories were downloaded by a run at most `max_age` ago.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -63,7 +63,7 @@ fn seconds_since_epoch() -> u64 {
 
 impl Converge for PackageLists {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let stamp = system.read(&AbsPath::new(STAMP)?)?.unwrap_or_default();
+        let stamp = system.read(&AbsPath::new(STAMP_FILE)?)?.unwrap_or_default();
         let downloaded = String::from_utf8_lossy(&stamp).trim().parse().ok();
         let age = downloaded.and_then(|time| seconds_since_epoch().checked_sub(time));
         let mut diff = Diff::new();
@@ -76,12 +76,12 @@ impl Converge for PackageLists {
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         system.update_package_lists()?;
         let stamp = format!("{}\n", seconds_since_epoch());
-        Ok(system.write_file(&AbsPath::new(STAMP)?, &FileWrite::new(stamp.as_bytes()))?)
+        Ok(system.write_file(&AbsPath::new(STAMP_FILE)?, &FileWrite::new(stamp.as_bytes()))?)
     }
 
     fn effects(&self) -> Effects {
-        let mut effects = read_repositories(Effects::none()).provide(Effect::Repositories);
-        effects.writes.extend(AbsPath::new(STAMP).map(Effect::Path));
+        let mut effects = depend_on_repositories(Effects::none()).provide(Effect::Repositories);
+        effects.writes.extend(AbsPath::new(STAMP_FILE).map(Effect::Path));
         effects
     }
 }

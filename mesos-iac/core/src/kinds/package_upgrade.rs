@@ -1,4 +1,4 @@
-use super::package::{is_same_package, read_repositories};
+use super::package::{depend_on_repositories, is_same_package};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PackageChange, PackageMaintenance,
     ReadSystem, Resource, Result, System,
@@ -139,7 +139,7 @@ impl Converge for PackageUpgrade {
     }
 
     fn effects(&self) -> Effects {
-        read_repositories(Effects::none())
+        depend_on_repositories(Effects::none())
             .read(Effect::Packages)
             .provide(Effect::Packages)
     }

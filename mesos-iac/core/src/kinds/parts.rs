@@ -9,7 +9,7 @@ use crate::model::{Check, Converge as _, Diff, FileWrite, ReadSystem, Result, Sy
 pub(super) fn compare(file: &File, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
     if let Check::Change(changes) = file.check(system)? {
         for change in changes.changes {
-            diff.push(&property(file, &change.property), change.from, change.to);
+            diff.push(&property_name(file, &change.property), change.from, change.to);
         }
     }
     Ok(())
@@ -17,7 +17,7 @@ pub(super) fn compare(file: &File, diff: &mut Diff, system: &dyn ReadSystem) -> 
 
 /// Applies those changes of the merged diff that belong to `file`. Returns whether there were any.
 pub(super) fn apply(file: &File, diff: &Diff, system: &dyn System) -> Result<bool> {
-    let prefix = property(file, "");
+    let prefix = property_name(file, "");
     let mut own = Diff::new();
     for change in &diff.changes {
         if let Some(property) = change.property.strip_prefix(&prefix) {
@@ -31,8 +31,8 @@ pub(super) fn apply(file: &File, diff: &Diff, system: &dyn System) -> Result<boo
     Ok(true)
 }
 
-/// Runs `change`, and restores the files if `change` fails. If the new files stayed, the next run would find no
-/// difference and would not retry the change.
+/// Calls the closure `change`, and restores the files if the closure fails. If the new files stayed, the next run would
+/// find no difference and would not retry the change.
 pub(super) fn revert_on_error<'f>(
     files: impl Iterator<Item = &'f File>,
     system: &dyn System,
@@ -57,6 +57,6 @@ pub(super) fn digest<'f>(files: impl IntoIterator<Item = &'f File>, system: &dyn
     Ok(digests.collect::<Result<Vec<_>>>()?.join(" "))
 }
 
-fn property(file: &File, property: &str) -> String {
+fn property_name(file: &File, property: &str) -> String {
     format!("{} {property}", file.path())
 }

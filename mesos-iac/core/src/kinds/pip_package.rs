@@ -196,8 +196,8 @@ fn release_numbers(version: &str) -> (u64, Vec<u64>) {
     (epoch.parse().unwrap_or_default(), numbers)
 }
 
-/// Returns whether the version `installed` is newer than the version `release`. If their release numbers are equal, the
-/// installed version is newer only if it is a later post-release.
+/// Returns whether `installed` is a newer version than `release`. If their release numbers are equal, the installed
+/// version is newer only if it is a later post-release.
 fn is_newer(installed: &str, release: &str) -> bool {
     let order = |version: &str| {
         let post = version.split_once(".post").map(|(_, rest)| release_numbers(rest).1);

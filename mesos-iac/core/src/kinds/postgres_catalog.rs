@@ -43,7 +43,7 @@ fn select(tag: &str, columns: &[&str], source: &str) -> String {
 /// Returns the queries for the privileges on `objects`. `codes` are their type codes for `acldefault`. The rows are:
 /// - `object`, code, schema, name, access list;
 /// - `grant`, access list, grantee, privilege, grant option. The grantee is empty for `PUBLIC`;
-/// - `known`, code, privilege. These are the default privileges of an owner: all that the server supports for the code.
+/// - `known`, code, privilege. These rows list every privilege that the server supports for the code.
 fn select_privileges(objects: &str, codes: &[char]) -> String {
     let list = select("object", &["code", "space", "name", "acl"], "objects");
     let grantee = "CASE grantee WHEN 0 THEN '' ELSE pg_get_userbyid(grantee) END";

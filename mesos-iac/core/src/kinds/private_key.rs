@@ -75,8 +75,8 @@ pub struct PrivateKeyBuilder {
 /// The key has no passphrase. It defaults to ECDSA with the curve P-256, and to mode 0600.
 ///
 /// An existing file is never replaced. It is an error if the file is not a key, or if an algorithm is declared and the
-/// key uses a different one. To rotate a key, move it away or declare another path. `--prune` and `--confirm` keep the
-/// key.
+/// key uses a different one. To rotate a key, rename the old file or declare another path. `--prune` and `--confirm`
+/// keep the key.
 pub fn private_key(path: impl Into<String>) -> PrivateKeyBuilder {
     let path = path.into();
     PrivateKeyBuilder {

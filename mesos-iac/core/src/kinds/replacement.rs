@@ -23,8 +23,8 @@ pub struct ReplacementBuilder {
 /// # }
 /// ```
 ///
-/// A match may span lines; `^` and `$` match at the start and end of each line. A replacement that would change its own
-/// result again is an error. Pruning keeps the result.
+/// A match may span lines; `^` and `$` match at the start and end of each line. It is an error if applying the
+/// replacement a second time would change the file again. Pruning keeps the result.
 pub fn replacement(path: impl Into<String>, pattern: &str) -> ReplacementBuilder {
     let mut options = EditOptions::new(path.into());
     ReplacementBuilder {

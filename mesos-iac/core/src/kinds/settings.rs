@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use std::borrow::Cow;
 
 /// Directory in which simulated hosts record the state that a real host keeps in its kernel or on its disks.
-const SIMULATED: &str = "/run/mesos-iac-simulated";
+const SIMULATED_STATE_DIRECTORY: &str = "/run/mesos-iac-simulated";
 
 /// Returns whether the host has a kernel and tools. Sandboxes and fake hosts have only files.
 pub(super) fn is_real(system: &dyn ReadSystem) -> Result<bool> {
@@ -42,8 +42,8 @@ pub(super) fn variable<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     })
 }
 
-/// Puts `new` in place of the first line for which `is_own` returns `true`, and removes all other matching lines.
-/// Appends `new` if no line matches. The rest of the content is unchanged.
+/// Replaces the first line that matches `is_own` with `new`, and removes all other matching lines. Appends `new` if no
+/// line matches. The rest of the content is unchanged.
 fn replace_line(content: &[u8], is_own: &dyn Fn(&str) -> bool, mut new: Option<&str>) -> Vec<u8> {
     let mut edited = Vec::with_capacity(content.len());
     for line in content.split_inclusive(|byte| *byte == b'\n') {
@@ -215,11 +215,11 @@ pub(super) fn changed_files(diff: &Diff) -> Vec<AbsPath> {
 }
 
 /// Name of the diff property for the state that a simulated host records.
-const SIMULATION: &str = "simulated state";
+const SIMULATED_STATE_PROPERTY: &str = "simulated state";
 
 fn record_path(resource: &dyn Resource) -> Result<AbsPath> {
     let name = hex(&Sha256::digest(resource.id()?.to_string())[..16]);
-    Ok(AbsPath::new(format!("{SIMULATED}/{name}"))?)
+    Ok(AbsPath::new(format!("{SIMULATED_STATE_DIRECTORY}/{name}"))?)
 }
 
 /// Compares the desired state of a resource with the state that a simulated host has recorded.
@@ -231,7 +231,7 @@ pub(super) fn compare_simulated(
 ) -> Result<()> {
     let current = Some(read_text(system, record_path(resource)?.as_str())?).filter(|text| !text.is_empty());
     if current != desired {
-        diff.push(SIMULATION, current, desired);
+        diff.push(SIMULATED_STATE_PROPERTY, current, desired);
     }
     Ok(())
 }
@@ -239,7 +239,7 @@ pub(super) fn compare_simulated(
 /// Applies the change that [`compare_simulated`] added to `diff`, by storing the desired state on the simulated host.
 /// Returns `false` if `diff` has no such change.
 pub(super) fn apply_simulated(resource: &dyn Resource, diff: &Diff, system: &dyn System) -> Result<bool> {
-    let Some(change) = diff.change(SIMULATION) else {
+    let Some(change) = diff.change(SIMULATED_STATE_PROPERTY) else {
         return Ok(false);
     };
     let path = record_path(resource)?;

@@ -61,7 +61,7 @@ impl Rows {
     }
 }
 
-/// A client program with the server that it connects to.
+/// A database client program, configured to connect to one server.
 pub(super) struct Client {
     server: &'static str,
     invocation: Invocation,
@@ -359,7 +359,7 @@ pub(super) fn not_empty_error(noun: &str, name: &str) -> Error {
     ))
 }
 
-/// Returns the diff that creates or drops an object. The diff is empty if `exists` equals `present`.
+/// Returns the diff that creates or drops an object. `exists` is the current state, and `present` is the desired state.
 pub(super) fn existence(exists: bool, present: bool) -> Diff {
     let mut diff = Diff::new();
     match (exists, present) {

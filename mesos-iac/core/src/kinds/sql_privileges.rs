@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const GRANT_OPTION: &str = "GRANT OPTION";
 const ALL: &str = "ALL";
 
-/// Pairs of an alias that some servers accept for a privilege, and the name under which they report the privilege.
+/// Privilege aliases. Each pair has an alias that some servers accept, and the name that these servers report.
 const ALIASES: [(&str, &str); 4] = [
     ("TEMP", "TEMPORARY"),
     ("REPLICATION CLIENT", "BINLOG MONITOR"),
@@ -40,8 +40,8 @@ pub(super) struct Held {
 }
 
 impl Held {
-    /// Adds objects on which the user has the same `grants`. `objects` is the number of these objects. Each grant is
-    /// the name of a privilege, with `true` if the user may pass it on. Duplicate grants count once.
+    /// Records that the user has `grants` on a number of objects, given by `objects`. Each grant is the name of a
+    /// privilege, with `true` if the user may pass it on. Duplicate grants count once.
     pub(super) fn add<'g>(&mut self, grants: impl Iterator<Item = (&'g str, bool)>, objects: u64) {
         let mut merged = BTreeMap::<&str, bool>::new();
         for (name, is_grantable) in grants {

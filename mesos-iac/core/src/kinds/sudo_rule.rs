@@ -49,20 +49,20 @@ impl SudoRuleBuilder {
         self
     }
 
-    /// Adds a group to whose members the rule applies.
+    /// Applies the rule to the members of a group.
     pub fn group(mut self, group: &str) -> Self {
         self.users.extend(self.deferred_error.catch(format_account("%", group)));
         self
     }
 
-    /// Adds a user as whom the commands may run, or `ALL`. The default is root.
+    /// Allows the commands to run as this user, or as any user with `ALL`. The default is root.
     pub fn run_as(mut self, user: &str) -> Self {
         self.run_as.extend(self.deferred_error.catch(format_account("", user)));
         self
     }
 
-    /// Adds an allowed command with its absolute path, or `ALL`. A command without arguments allows any arguments, and
-    /// `*` matches any text.
+    /// Adds an allowed command with its absolute path, or `ALL`. If the command is given without arguments, any
+    /// arguments are allowed. `*` matches any text.
     pub fn command(mut self, command: &str) -> Self {
         self.commands.extend(self.deferred_error.catch(escape_command(command)));
         self

@@ -149,10 +149,10 @@ impl Swap {
 
     /// Returns the desired `/etc/fstab` entry, which is normally the current entry with the declared priority.
     /// Formatting changes the UUID or label that the current entry may refer to. A new entry is therefore built if the
-    /// area is about to be formatted (`is_formatted`).
-    fn desired_entry(&self, current: Option<&FstabEntry>, is_formatted: bool) -> Option<FstabEntry> {
+    /// area is about to be formatted (`will_format`).
+    fn desired_entry(&self, current: Option<&FstabEntry>, will_format: bool) -> Option<FstabEntry> {
         let mut entry = current
-            .filter(|_| !is_formatted)
+            .filter(|_| !will_format)
             .cloned()
             .unwrap_or_else(|| FstabEntry {
                 source: self.path.clone(),

@@ -75,7 +75,8 @@ pub struct SynchronizedDirectoryBuilder {
 ///
 /// The files are read when the program runs, and become part of the catalog. The digest of the catalog therefore covers
 /// their content, and the host needs no `rsync`. The limit is 8 MiB in 5,000 entries; use an
-/// [`archive`](super::archive()) for more. The files must not contain secrets, because plans show their content.
+/// [`archive`](super::archive()) for larger trees. The files must not contain secrets, because plans show their
+/// content.
 ///
 /// New entries belong to root. Their mode is 0755 for directories and executable files, and 0644 for other files,
 /// whatever the umask of the controller is. Existing entries keep their attributes, but a file is executable only if

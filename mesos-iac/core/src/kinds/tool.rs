@@ -156,7 +156,7 @@ impl Tool {
         Ok(system.create_directory(path, &attributes)?)
     }
 
-    /// Returns the dependencies of the tool: the user who runs it, and the `packages` that may install it.
+    /// Returns the dependencies of the tool: its user, and the `packages` that may contain the tool.
     pub(super) fn effects(&self, packages: &[&str]) -> Effects {
         let mut effects = Effects::none().read_if(self.user.clone().map(Effect::User));
         let packages = packages.iter().map(|name| Effect::Package((*name).to_owned()));

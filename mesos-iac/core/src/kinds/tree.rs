@@ -300,7 +300,7 @@ impl Tree<'_> {
                 system.require_changeable(&path, change)?;
             }
             for change in own.changes {
-                diff.push(&property(&change.property, &item.name), change.from, change.to);
+                diff.push(&property_name(&change.property, &item.name), change.from, change.to);
             }
         }
         if self.existing == Existing::Remove && !created.contains("") {
@@ -385,8 +385,8 @@ impl Tree<'_> {
     }
 }
 
-/// Adds or removes the execute bits of `current`, so that the result is executable exactly if `source` is. Returns
-/// `None` if no change is needed.
+/// Adds or removes the execute bits of `current`, so that the result is executable if and only if `source` is
+/// executable. Returns `None` if no change is needed.
 fn with_execute_bits(current: Mode, source: Mode) -> Option<Mode> {
     let bits = current.bits();
     match (bits & 0o111 != 0, source.bits() & 0o111 != 0) {
@@ -428,7 +428,7 @@ fn compare_content(
     Ok(())
 }
 
-fn property(property: &str, name: &str) -> String {
+fn property_name(property: &str, name: &str) -> String {
     match name {
         "" => property.to_owned(),
         _ => format!("{property} of {name}"),

@@ -307,7 +307,7 @@ impl UfwRule {
 
     /// Looks up this rule in the rule files of ufw. Returns one item for each IP version that the rule applies to. An
     /// item is `None` if the file for that IP version lacks the rule.
-    fn stored_rules(&self, system: &dyn ReadSystem) -> Result<Vec<Option<StoredRule>>> {
+    fn read_stored_rules(&self, system: &dyn ReadSystem) -> Result<Vec<Option<StoredRule>>> {
         let has_v6 = setting(system, DEFAULTS, "IPV6")?.is_some_and(|value| value.eq_ignore_ascii_case("yes"))
             && system.entry(&AbsPath::new("/proc/sys/net/ipv6")?)?.is_some();
         let mut stored = Vec::new();
@@ -322,7 +322,7 @@ impl UfwRule {
     fn run_ufw(&self, system: &dyn System) -> Result<()> {
         let mut words = vec!["ufw"];
         words.extend(self.traffic.is_routed.then_some("route"));
-        let stored = self.stored_rules(system)?;
+        let stored = self.read_stored_rules(system)?;
         if self.present {
             words.extend((self.prepend && stored.iter().all(Option::is_none)).then_some("prepend"));
             words.push(&self.action);
@@ -348,7 +348,7 @@ impl UfwRule {
 
 impl Converge for UfwRule {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let stored = self.stored_rules(system)?;
+        let stored = self.read_stored_rules(system)?;
         let mut diff = Diff::new();
         if !self.present {
             let mut rules = stored.iter().flatten();
@@ -388,7 +388,7 @@ impl Converge for UfwRule {
     }
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
-        Ok(self.present && self.stored_rules(system)?.iter().all(Option::is_none))
+        Ok(self.present && self.read_stored_rules(system)?.iter().all(Option::is_none))
     }
 
     fn programs(&self) -> Vec<&str> {

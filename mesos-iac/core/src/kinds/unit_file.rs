@@ -39,7 +39,7 @@ pub struct UnitFileBuilder {
 ///
 /// Settings are written in the order of the calls, and repeated settings are kept. Their names and values are not
 /// checked: use `systemd-analyze verify`. The file is owned by root and has mode 0644, or 0600 if it contains a secret.
-/// systemd reloads it before a declared service is started or restarted. The directory of a drop-in,
+/// systemd reloads the file before a declared service is started or restarted. The directory of a drop-in,
 /// `/etc/systemd/system/UNIT.d`, has to be declared.
 pub fn unit_file(name: impl AsRef<str>) -> UnitFileBuilder {
     UnitFileBuilder {

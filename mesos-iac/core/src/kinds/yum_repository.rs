@@ -129,7 +129,7 @@ impl YumRepositoryBuilder {
     }
 
     /// Returns the key file and the URL of the key. The file is `None` unless the definition contains the key itself.
-    fn key(&mut self, host: &HostView<'_>) -> Result<(Option<File>, Option<String>)> {
+    fn build_key(&mut self, host: &HostView<'_>) -> Result<(Option<File>, Option<String>)> {
         match (self.key.take(), self.is_unsigned) {
             (Some(_), true) => Err(self.invalid("`.unsigned()` cannot be combined with a signing key")),
             (None, false) => Err(self.invalid(
@@ -184,7 +184,7 @@ impl Declare for YumRepositoryBuilder {
                 present: false,
             });
         }
-        let (key, key_url) = self.key(host)?;
+        let (key, key_url) = self.build_key(host)?;
         let has_mirrors = self
             .options
             .iter()

@@ -1,7 +1,7 @@
 //! Control groups, which track all processes that a lab leaves running.
 
 use super::error::Context as _;
-use super::machine::{mount_table, tool, wait_until};
+use super::machine::{read_mount_table, tool, wait_until};
 use super::{LabError, Result};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
@@ -17,7 +17,7 @@ pub(super) struct Cgroup(Vec<PathBuf>);
 impl Cgroup {
     pub(super) fn root() -> Result<Self> {
         let mut roots = Vec::new();
-        for line in mount_table()?.lines() {
+        for line in read_mount_table()?.lines() {
             if let [_, point, kind, options, ..] = line.split(' ').collect::<Vec<_>>()[..]
                 && point.starts_with("/sys/fs/cgroup")
                 && (kind == "cgroup2" || options.split(',').any(|option| option == "name=systemd"))

@@ -179,7 +179,7 @@ impl Lab {
             let container = Container::new(self, &name);
             let (state, init) = (
                 container.state(),
-                container.init().map(|pid| pid.as_raw_nonzero().get()),
+                container.init_pid().map(|pid| pid.as_raw_nonzero().get()),
             );
             hosts.push(LabHost {
                 name,
@@ -206,7 +206,7 @@ impl Lab {
     /// Makes the given kernel parameters writable on a running host, until the host next boots. A parameter that the
     /// host shares with this machine is simulated by a plain file. Returns the names of the simulated parameters.
     pub(crate) fn allow_sysctls(&self, host: &HostName, names: &[&str]) -> Result<Vec<String>> {
-        let Some(init) = Container::new(self, host).init() else {
+        let Some(init) = Container::new(self, host).init_pid() else {
             return Ok(Vec::new());
         };
         let mut command = enter(init);
@@ -372,7 +372,7 @@ impl Lab {
         self.change_hosts(hosts, LockedHost::reboot)
     }
 
-    /// Stops hosts at once, like a power failure, but without losing written data.
+    /// Stops hosts immediately, like a power failure, but without losing written data.
     ///
     /// # Errors
     /// A host is unknown, or its processes do not end.

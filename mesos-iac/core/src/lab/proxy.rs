@@ -112,7 +112,7 @@ impl<'u> Url<'u> {
     }
 }
 
-/// Upstream HTTP proxy, through which this machine itself must download. By default, no proxy is used.
+/// Upstream HTTP proxy that this machine needs for its own downloads. By default, no proxy is used.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Upstream {
     url: Option<String>,

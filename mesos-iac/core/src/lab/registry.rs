@@ -52,7 +52,7 @@ impl std::fmt::Debug for SeededKey {
 }
 
 impl SeededKey {
-    pub(super) fn public(&self) -> Result<String> {
+    pub(super) fn public_key(&self) -> Result<String> {
         let key = ssh_key::PrivateKey::from_openssh(&self.0).ok();
         key.filter(|key| key.algorithm().is_ed25519() && !key.is_encrypted())
             .and_then(|key| key.public_key().to_openssh().ok())
@@ -151,7 +151,7 @@ impl HostSpec {
                 "expected at most 64 characters in a lab",
             ));
         }
-        self.host_key.as_ref().map(SeededKey::public).transpose().map(drop)
+        self.host_key.as_ref().map(SeededKey::public_key).transpose().map(drop)
     }
 }
 

@@ -100,7 +100,7 @@ impl<'c> Change<'c> {
                 Some(old) if old.spec.summary() == summary => {}
                 Some(old) => actions.push((Action::Update, name, format!("{} -> {summary}", old.spec.summary()))),
             }
-            machines.push((machine.clone(), store.seed(&machine.name)?));
+            machines.push((machine.clone(), store.read_or_create_seed(&machine.name)?));
         }
         let names: BTreeSet<&HostName> = desired.iter().map(|machine| &machine.name).collect();
         let removal = provider.manual_step().map_or(Action::Destroy, |_| Action::Forget);
@@ -185,7 +185,7 @@ impl<'c> Change<'c> {
     }
 }
 
-/// Compares the desired `machine` with its `record`. If the machine is already in use, rejects changes that would
+/// Compares the desired machine with its stored record. If the machine is already in use, rejects changes that would
 /// replace it, and copies the login user and the login keys from `record` to `machine`.
 fn reconcile_with_record(machine: &mut MachineSpec, record: &Record) -> Result<()> {
     if machine.provider != record.spec.provider {
@@ -207,7 +207,7 @@ fn reconcile_with_record(machine: &mut MachineSpec, record: &Record) -> Result<(
         machine.address.clone_from(&record.spec.address);
     }
     machine
-        .changed_immutable_property(&record.spec)
+        .find_immutable_change(&record.spec)
         .map_or(Ok(()), |property| Err(immutable_property_error(machine, property)))
 }
 

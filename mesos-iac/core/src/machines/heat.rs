@@ -107,7 +107,7 @@ impl Heat {
         self
     }
 
-    /// Merges an object into the template, to add resources or override properties.
+    /// Merges a JSON object into the template, to add resources or override properties.
     pub fn with(mut self, addition: Json) -> Self {
         merge(&mut self.additions, addition);
         self

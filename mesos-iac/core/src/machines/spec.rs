@@ -128,7 +128,7 @@ impl MachineSpec {
             login_keys: if provider.is_lab() {
                 Vec::new()
             } else {
-                login_keys(host, route)?
+                collect_login_keys(host, route)?
             },
         })
     }
@@ -174,7 +174,7 @@ impl MachineSpec {
     }
 
     /// Returns the first property that differs from `old` and cannot change without replacing the machine.
-    pub(super) fn changed_immutable_property(&self, old: &Self) -> Option<&'static str> {
+    pub(super) fn find_immutable_change(&self, old: &Self) -> Option<&'static str> {
         let differences = [
             ("image", self.image != old.image),
             ("address", self.address != old.address),
@@ -209,7 +209,7 @@ fn optional_attribute<T: AttributeValue>(host: HostView<'_>, key: Key<T>) -> Res
     if !host.is_set(key.name()) {
         return Ok(key.default_value());
     }
-    let invalid = |error: crate::model::Error| MachineError::invalid(error.to_string(), explain_hint(host, key.name()));
+    let invalid = |error: crate::model::Error| MachineError::invalid(error.to_string(), origin_hint(host, key.name()));
     host.get(key).map(Some).map_err(invalid)
 }
 
@@ -226,7 +226,7 @@ fn checked_attribute<T: AttributeValue>(
                 host.name(),
                 key.name()
             ),
-            explain_hint(host, key.name()),
+            origin_hint(host, key.name()),
         )),
         value => Ok(value),
     }
@@ -241,7 +241,7 @@ fn text_attribute(host: HostView<'_>, key: Key<String>) -> Result<Option<String>
     )
 }
 
-fn explain_hint(host: HostView<'_>, key: &str) -> String {
+fn origin_hint(host: HostView<'_>, key: &str) -> String {
     format!("run `explain {} {key}` to see where it is set", host.name())
 }
 
@@ -250,7 +250,7 @@ fn is_mac(text: &str) -> bool {
     text.split(':').count() == 6 && text.split(':').all(is_byte)
 }
 
-fn login_keys(host: HostView<'_>, route: &Route) -> Result<Vec<String>> {
+fn collect_login_keys(host: HostView<'_>, route: &Route) -> Result<Vec<String>> {
     let mut keys = route.public_keys();
     for (number, text) in (1..).zip(optional_attribute(host, Machine::LOGIN_KEYS)?.unwrap_or_default()) {
         let line = text.trim_start_matches('\u{feff}').trim();

@@ -162,7 +162,7 @@ impl Store {
 
     /// Returns the initial SSH host key of a machine, and generates the key on first use. The key must stay the same
     /// afterwards, because some providers would replace the machine if the key changed.
-    pub(super) fn seed(&self, host: &HostName) -> Result<Seed> {
+    pub(super) fn read_or_create_seed(&self, host: &HostName) -> Result<Seed> {
         let directory = self.seed_directory(host);
         let path = directory.join("key");
         let stored = || read(&path).map(|text| text.and_then(Seed::parse));

@@ -78,7 +78,7 @@ impl<T> Terraform<T> {
         self
     }
 
-    /// Merges an object into the configuration, to add providers, a backend or resources, or to override arguments.
+    /// Merges a JSON object into the configuration, to add providers, a backend or resources, or to override arguments.
     pub fn with(mut self, addition: Json) -> Self {
         merge(&mut self.additions, addition);
         self
@@ -133,7 +133,7 @@ impl<T: Target> Provider for Terraform<T> {
         Ok(lines.collect())
     }
 
-    /// Applies the plan that the preview saved, so that only the accepted changes are made.
+    /// Applies the Terraform plan saved by `preview`, so that only the accepted changes are made.
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
         let tool = self.tool(request);
         tool.run(&["apply", "-input=false", "-no-color", PLAN_FILE])?;
@@ -181,9 +181,9 @@ enum BlockKind {
 }
 
 impl Terraform<Blocks> {
-    /// Creates each machine as a Terraform resource of type `type_name`. The function `arguments` returns the arguments
-    /// of that resource. The function's second parameter is a Terraform expression for the machine's cloud-init
-    /// configuration. One of the returned arguments must contain this expression.
+    /// Creates each machine as a Terraform resource of type `type_name`. `arguments` is a closure that returns the
+    /// arguments of that resource. The closure's second parameter is a Terraform expression for the machine's
+    /// cloud-init configuration. One of the returned arguments must contain this expression.
     pub fn resource(
         type_name: impl Into<String>,
         arguments: impl Fn(&MachineSpec, &str) -> Json + Send + Sync + 'static,

@@ -12,7 +12,7 @@ const START_SCRIPT: &str = r#"umask 077; other=$1; shift
 for program in "$0" "$other"; do command -v "$program" >/dev/null && exec "$program" "$@"; done; exit 127"#;
 
 /// Number of output lines that an error shows.
-const SHOWN_LINES: usize = 40;
+const MAX_ERROR_LINES: usize = 40;
 
 /// Length of a base64 line in an OpenSSH private key. Error messages hide all base64 strings that are at least this
 /// long.
@@ -77,7 +77,7 @@ impl Tool<'_> {
 /// machine's initial host key.
 fn redacted_last_lines(output: &str) -> String {
     let lines: Vec<&str> = output.lines().filter(|line| !line.trim().is_empty()).collect();
-    let text = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n");
+    let text = lines[lines.len().saturating_sub(MAX_ERROR_LINES)..].join("\n");
     text.split(|c: char| !c.is_ascii_alphanumeric() && c != '+' && c != '/')
         .filter(|word| word.len() >= KEY_LINE_LENGTH)
         .fold(text.clone(), |text, word| text.replacen(word, "[hidden]", 1))

@@ -102,8 +102,8 @@ impl Mirror {
         Ok(package(name).version(version))
     }
 
-    /// Returns the full version that the lock file lists for the package `name` and the host's OS family. If the lock
-    /// file has several versions, `pin` selects one.
+    /// Returns the full version of a package, as the lock file lists it for the host's OS family. If the lock file has
+    /// several versions, `pin` selects one.
     ///
     /// # Errors
     /// The family of the host is unknown, no version matches, or several versions match.

@@ -95,8 +95,8 @@ fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<L
 }
 
 /// Shortens the file list of each rpm package to the files that other packages might depend on. Keeps the paths that
-/// start with `/etc/` or contain `bin/`, as is usual in rpm indexes. Also keeps each path that one of the `packages`
-/// names as a dependency.
+/// start with `/etc/` or contain `bin/`, as is usual in rpm indexes. Also keeps each path that any of the packages
+/// depends on.
 fn shorten_file_lists(packages: &mut [LockedPackage]) {
     let relations = packages.iter().flat_map(|package| &package.relations);
     let dependencies = relations.filter(|(key, _)| *key != FILES).flat_map(|(_, list)| list);

@@ -283,7 +283,7 @@ impl Catalog {
     }
 
     /// Finds the secrets whose value in `values` cannot be written in the format that a resource requires. Returns each
-    /// of these secrets with that resource.
+    /// such secret, paired with the resource that uses it.
     ///
     /// # Errors
     /// A resource can't be serialised.

@@ -193,7 +193,7 @@ impl Condition {
     #[must_use]
     pub fn attributes(&self) -> Vec<&'static str> {
         let mut names = Vec::new();
-        self.0.attributes(&mut names);
+        self.0.collect_attributes(&mut names);
         names
     }
 }
@@ -208,7 +208,7 @@ impl Node {
         })
     }
 
-    fn attributes(&self, names: &mut Vec<&'static str>) {
+    fn collect_attributes(&self, names: &mut Vec<&'static str>) {
         match self {
             Self::Test(test) => {
                 for name in test.attributes() {
@@ -217,10 +217,10 @@ impl Node {
                     }
                 }
             }
-            Self::Not(node) => node.attributes(names),
+            Self::Not(node) => node.collect_attributes(names),
             Self::All(a, b) | Self::Any(a, b) => {
-                a.attributes(names);
-                b.attributes(names);
+                a.collect_attributes(names);
+                b.collect_attributes(names);
             }
         }
     }

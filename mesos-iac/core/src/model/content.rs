@@ -71,7 +71,8 @@ impl Content {
         self
     }
 
-    /// Escapes the content for the format `form`. Text is escaped immediately, and secrets once their values are known.
+    /// Escapes the content for an output format. Text is escaped immediately. Secrets are escaped when their values are
+    /// known.
     ///
     /// The caller must make sure that `form` can represent the text, and that the content has no binary parts.
     #[doc(hidden)]
@@ -157,7 +158,7 @@ impl Content {
         Some(parts.collect::<Option<Vec<_>>>()?.concat())
     }
 
-    /// Returns the text with `stand_in` in place of each secret, and without binary parts.
+    /// Returns the text with each secret replaced by `stand_in`. Omits binary parts.
     pub(crate) fn with_secrets_as(&self, stand_in: &str) -> String {
         let parts = self.0.iter().map(|segment| match segment {
             Segment::Text(part) => part,

@@ -191,7 +191,8 @@ fn find_missing_parents<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, AbsPath)> {
     missing.collect()
 }
 
-/// Returns the resources that an explicit dependency forces to be applied before their parent directory is created.
+/// Returns the resources that are applied before their parent directory is created, because an explicit dependency
+/// forces that order.
 fn find_parents_created_late<'c>(host: &LintHost<'c>) -> Vec<(&'c Entry, &'c AbsPath, &'c DroppedEdge)> {
     let directories = host.provenance().dropped.iter();
     let directories = directories.filter(|dropped| dropped.edge.because == Reason::Directory);

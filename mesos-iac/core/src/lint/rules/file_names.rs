@@ -5,7 +5,7 @@ use crate::model::{Effect, Entry, Family, Level, Lint};
 use crate::words::AbsPath;
 use std::any::Any;
 
-/// A program ignores a file because of its name.
+/// A program ignores a file because of the file's name.
 pub static FILE_NAME_IGNORED: Lint = Lint {
     name: "file-name-ignored",
     level: Level::Warning,

@@ -31,7 +31,7 @@ fn check_package_managers(cx: &LintCx<'_>) {
             true => "declare a yum repository instead: `yum_repository(…)`",
             false => "declare an apt repository instead: `apt_repository(…)`",
         };
-        for (id, manager) in unsupported_resources(host, family) {
+        for (id, manager) in find_unsupported_resources(host, family) {
             let message = format!("{id} configures {manager}, but {} does not use {manager}", os.id);
             cx.report(PACKAGE_MANAGER.finding(message).on(host.name()).of(&id).hint(hint));
         }
@@ -40,7 +40,7 @@ fn check_package_managers(cx: &LintCx<'_>) {
 
 /// Returns the repositories and files that need a package manager which `family` lacks. Each entry includes the name of
 /// that package manager.
-fn unsupported_resources(host: &LintHost<'_>, family: Family) -> Vec<(ResourceId, &'static str)> {
+fn find_unsupported_resources(host: &LintHost<'_>, family: Family) -> Vec<(ResourceId, &'static str)> {
     let mut found = Vec::new();
     if family.uses_rpm() {
         let repositories = host
