@@ -66,7 +66,7 @@ pub(crate) fn order(compiled: &Compiled) -> Vec<String> {
         .collect()
 }
 
-/// Returns the resources that the resource `of` directly depends on, each with the reason for the dependency.
+/// Returns the direct dependencies of a resource, each with its reason. The argument `of` is the resource's ID.
 pub(crate) fn edges(compiled: &Compiled, of: &str) -> Vec<(String, Reason)> {
     let id: ResourceId = of.parse().unwrap();
     let entry = compiled.hosts[0].catalog.entry(&id).unwrap();

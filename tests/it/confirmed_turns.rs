@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 
 /// Script that replaces `ssh`. It forwards an agent's connection to a local port, and treats any other call as a
-/// connection test. Each connection test logs to the file `armed` which hosts have a pending revert. The first
-/// connection test of each host also copies the state directories of all app hosts to `at-HOST`. On the host
+/// connection test. Each connection test appends the hosts that have a pending revert to a file named `armed`. The
+/// first connection test of each host also copies the state directories of all app hosts to `at-HOST`. On the host
 /// `$LOCKED_OUT`, the connection test fails until the role `cache` has changed that host.
 const FAKE_SSH: &str = r#"#!/bin/bash -e
 [[ $* =~ -p\ ([0-9]+) ]]
@@ -81,7 +81,8 @@ impl Drop for ListenerGuard<'_> {
     }
 }
 
-/// Runs `apply --confirm`. If `locked_out` names a host, all connection tests to that host fail.
+/// Runs `apply --confirm`. If `locked_out` names a host, connection tests to that host fail until the role `cache` has
+/// changed the host.
 fn apply(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> ProgramOutput {
     let listeners = HOSTS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
     let ports = listeners.iter().map(|listener| listener.local_addr().unwrap().port());

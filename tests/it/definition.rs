@@ -417,13 +417,13 @@ fn condition_on_undeclared_fact_is_an_error() {
 
 #[test]
 fn oversized_content_is_an_error() {
-    const LIMIT: usize = 64 * 1024 * 1024;
+    const MAX_CONTENT_BYTES: usize = 64 * 1024 * 1024;
 
     #[derive(Role, Clone)]
     #[role(name = "too-long")]
-    #[resource(file("/etc/text").content("x".repeat(LIMIT + 1)))]
-    #[resource(file("/etc/bytes").content(vec![0xff_u8; LIMIT + 1].as_slice()))]
-    #[resource(file("/etc/fits").content("x".repeat(LIMIT)))]
+    #[resource(file("/etc/text").content("x".repeat(MAX_CONTENT_BYTES + 1)))]
+    #[resource(file("/etc/bytes").content(vec![0xff_u8; MAX_CONTENT_BYTES + 1].as_slice()))]
+    #[resource(file("/etc/fits").content("x".repeat(MAX_CONTENT_BYTES)))]
     #[resource(symlink("/etc/long", "x".repeat(4096)))]
     #[resource(symlink("/etc/longest", "x".repeat(4095)))]
     struct TooLong;

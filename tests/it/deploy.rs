@@ -105,11 +105,11 @@ fn shop_apps() -> Vec<App> {
     ]
 }
 
-fn deploy_error(marathon: &FakeMarathon) -> String {
-    deploy_error_on(&fake_host(), marathon)
+fn expect_deploy_error(marathon: &FakeMarathon) -> String {
+    expect_deploy_error_on(&fake_host(), marathon)
 }
 
-fn deploy_error_on(system: &FakeSystem, marathon: &FakeMarathon) -> String {
+fn expect_deploy_error_on(system: &FakeSystem, marathon: &FakeMarathon) -> String {
     let quick = |app: App| app.deploy_within(Duration::from_millis(500));
     let outcomes = deploy_on(system, marathon, &[quick(app("/web").cmd("x").instances(2))], false);
     match &outcomes[0].1 {
@@ -294,15 +294,15 @@ fn redirects_to_the_leader_are_followed() {
     assert_eq!(leader.changes(), ["POST /v2/apps"]);
     standby.set_behavior(Behavior::RedirectTo(format!("http://{}", standby.addr)));
     assert!(
-        deploy_error(&standby).contains("redirected more than 3 times"),
+        expect_deploy_error(&standby).contains("redirected more than 3 times"),
         "{}",
-        deploy_error(&standby)
+        expect_deploy_error(&standby)
     );
     standby.set_behavior(Behavior::RedirectTo("https://leader.lab".into()));
     assert!(
-        deploy_error(&standby).contains("expected http"),
+        expect_deploy_error(&standby).contains("expected http"),
         "{}",
-        deploy_error(&standby)
+        expect_deploy_error(&standby)
     );
 }
 
@@ -330,7 +330,7 @@ fn errors_of_marathon_are_reported() {
     for (behavior, message) in cases {
         let marathon = FakeMarathon::start();
         marathon.set_behavior(behavior.clone());
-        let error = deploy_error(&marathon);
+        let error = expect_deploy_error(&marathon);
         assert!(error.contains(message), "{behavior:?}: {error}");
         assert!(!error.contains('\x1b'), "{behavior:?}: {error:?}");
     }
@@ -374,7 +374,7 @@ fn secret_in_long_error_is_redacted() {
         )));
         let secret = SecretSource::Environment("DEPLOY_TOKEN".into());
         let system = fake_host().with_secret(secret, value);
-        let error = deploy_error_on(&system, &marathon);
+        let error = expect_deploy_error_on(&system, &marathon);
         assert!(error.contains("«") && !error.contains("hu"), "{error}");
     }
 }

@@ -52,7 +52,7 @@ fn should_update_pages() -> bool {
 
 // Generation of resources.md
 
-const KINDS: &str = "mesos-iac/core/src/kinds";
+const KINDS_DIRECTORY: &str = "mesos-iac/core/src/kinds";
 
 const RESOURCES_INTRODUCTION: &str = "\
 # Resources
@@ -174,7 +174,7 @@ fn resources_page() -> String {
 /// Reads the documentation of all resource kinds from their source files. Panics if a kind has no summary or no
 /// example.
 fn read_kinds() -> Vec<Kind> {
-    let directory = repository().join(KINDS);
+    let directory = repository().join(KINDS_DIRECTORY);
     let shared_methods = shared_methods(&directory);
     let mut kinds = Vec::new();
     let mut missing = Vec::new();
@@ -185,7 +185,7 @@ fn read_kinds() -> Vec<Kind> {
         let kind = Kind {
             summary: first_sentence(&doc),
             example: first_example(&doc),
-            methods: builder_methods(&source, &returned_type(function), &shared_methods),
+            methods: builder_methods(&source, &return_type_name(function), &shared_methods),
             name,
         };
         if !kind.summary.starts_with("Ensures that ") {
@@ -203,7 +203,7 @@ fn read_kinds() -> Vec<Kind> {
     }
     assert!(
         missing.is_empty(),
-        "incomplete doc comments in {KINDS}:\n{}",
+        "incomplete doc comments in {KINDS_DIRECTORY}:\n{}",
         missing.join("\n")
     );
     kinds
@@ -258,7 +258,7 @@ fn type_name(of: &Type) -> String {
     }
 }
 
-fn returned_type(function: &ItemFn) -> String {
+fn return_type_name(function: &ItemFn) -> String {
     match &function.sig.output {
         ReturnType::Type(_, returned) => type_name(returned),
         ReturnType::Default => String::new(),
@@ -390,7 +390,7 @@ fn without_links(text: &str) -> String {
         };
         let target = after
             .strip_prefix('(')
-            .and_then(|target| Some(&target[..closing_parenthesis(target)?]));
+            .and_then(|target| Some(&target[..find_closing_parenthesis(target)?]));
         match target {
             Some(target) if !target.starts_with("http") => {
                 plain += label;
@@ -409,7 +409,7 @@ fn without_links(text: &str) -> String {
     plain + rest
 }
 
-fn closing_parenthesis(text: &str) -> Option<usize> {
+fn find_closing_parenthesis(text: &str) -> Option<usize> {
     let mut depth = 0;
     let end = text.char_indices().find(|(_, c)| {
         match c {
@@ -462,8 +462,8 @@ If a finding is intended, [allow the lint](definitions.md#allow-a-lint) with a r
 errors. You can also [write your own lint](custom-kinds.md#write-your-own-lint).
 ";
 
-/// Lint groups with their source files. Other lints of the role library belong to the group "Mesos". All remaining
-/// lints belong to the group "General".
+/// Lint groups with their source files. Role-library lints that are not in these files belong to the group "Mesos". All
+/// remaining lints belong to the group "General".
 const LINT_GROUPS: [(&str, &[&str]); 6] = [
     ("General", &[]),
     ("ZooKeeper", &["ensembles", "zk_addresses", "zookeeper"]),

@@ -150,8 +150,8 @@ fn restart_replaces_reload_in_any_order() {
     }
 }
 
-/// Applies the catalog, but allows only the changes that the saved plan `bounds` contains. Returns the outcomes of the
-/// refreshes, and the number of refreshes that remain pending.
+/// Applies the catalog, but allows only the changes in the given saved plan. Returns the outcomes of the refreshes, and
+/// the number of refreshes that remain pending.
 fn run_within_plan(
     bounds: &Plan,
     catalog: &Catalog,

@@ -159,15 +159,15 @@ fn host_outside_limit_resolves_chained_values() {
 
 #[test]
 fn values_have_a_size_limit() {
-    const LIMIT: usize = 1024 * 1024;
-    let mut fake = fake_cluster(&"t".repeat(LIMIT));
+    const MAX_VALUE_BYTES: usize = 1024 * 1024;
+    let mut fake = fake_cluster(&"t".repeat(MAX_VALUE_BYTES));
     fake.prepare("issuer-2", |system| {
-        system.with_output(["token", "lab"], "t".repeat(LIMIT + 1))
+        system.with_output(["token", "lab"], "t".repeat(MAX_VALUE_BYTES + 1))
     });
     let failures = fake.apply().failures();
     assert!(failures[1].contains("exceeds the limit"), "{failures:?}");
     let system = fake.host("holder").system();
-    assert_eq!(system.text("/etc/issuer-1").unwrap().len(), LIMIT);
+    assert_eq!(system.text("/etc/issuer-1").unwrap().len(), MAX_VALUE_BYTES);
     assert!(system.text("/etc/issuer-2").is_none());
 }
 

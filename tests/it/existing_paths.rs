@@ -98,7 +98,7 @@ fn unit_file_replaces_alias_link_not_its_target() {
 }
 
 #[test]
-fn plan_rejects_write_through_link_to_package() {
+fn plan_rejects_writing_packaged_file_via_link() {
     let system = FakeSystem::new().with_file(&path("/usr/share/app.conf"), "packaged");
     system
         .write_symlink(&path("/etc/app.conf"), "/usr/share/app.conf")

@@ -117,8 +117,8 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> (Summary, V
     (summary, events)
 }
 
-/// Creates a host and its state store before a failure is injected. If `start` is given, applies that catalog to the
-/// host.
+/// Creates a host and its state store, with no failure injected yet. If `start` contains a catalog, applies that
+/// catalog to the host.
 fn prepare_host(start: Option<&Catalog>) -> (FakeSystem, Store) {
     let system = (0..SERVERS).fold(FakeSystem::new(), |system, server| {
         system.with_command(["index", &*format!("server-{server}")], 0)

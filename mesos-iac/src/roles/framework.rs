@@ -193,7 +193,7 @@ impl Framework<'_> {
     /// Declares the framework's service with its settings. The service restarts when a resource in `changes` changes.
     ///
     /// # Errors
-    /// The settings contain environment variables, but the start script may not read them.
+    /// The settings contain environment variables, but the System V script might not read them.
     pub(super) fn declare_service(&self, cx: &mut Cx<'_>, settings: Settings, mut changes: Changes) -> Result<()> {
         let (name, variables) = (self.name, self.variables_file());
         let has_variables = settings.variables != Content::empty();

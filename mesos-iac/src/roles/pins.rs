@@ -31,7 +31,8 @@ pub static PIN_WITHOUT_PACKAGES: Lint = Lint {
 
 lint_rule!([&UNPINNED_VERSION, &PIN_WITHOUT_PACKAGES, &VERSION_DIFFERS]);
 
-/// Returns a lint finding if the packages `names` are not pinned to `version`, or if `pin` is set but `names` is empty.
+/// Returns a lint finding if the packages listed in `names` are not pinned to `version`, or if `pin` is set but `names`
+/// is empty.
 pub(super) fn check_pin(names: &[String], pin: Option<&str>, software: &str, version: Version) -> Option<Finding> {
     if names.is_empty() {
         let message = format!(

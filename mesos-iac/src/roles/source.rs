@@ -122,7 +122,7 @@ impl Source {
         self
     }
 
-    /// Uses `source` instead of this source on hosts of the given Linux families. `source` has its own packages, pinned
+    /// Sets an alternative source for hosts of the given Linux families. The alternative has its own packages, pinned
     /// version and repository.
     pub fn on(mut self, families: impl AsRef<[Family]>, source: Self) -> Self {
         self.alternatives = self.alternatives.on(families, Box::new(source));

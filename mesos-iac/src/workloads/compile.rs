@@ -18,8 +18,8 @@ pub(super) struct Item<'a> {
 /// Returns, for each item, the indices of the items that it depends on. Reports duplicate item names and undeclared
 /// dependencies.
 ///
-/// `matches(item, name)` returns whether the dependency `name` refers to `item`. One name can refer to a whole group of
-/// apps.
+/// `matches(item, name)` returns whether a dependency with this name refers to the item. One name can refer to a whole
+/// group of apps.
 pub(super) fn resolve_dependencies(
     label: &str,
     items: &[Item<'_>],
@@ -105,8 +105,8 @@ pub(super) fn sort_by_dependencies(
     order
 }
 
-/// Creates the catalog entry for `resource`. The entry depends on each resource whose kind is `kind` and whose name is
-/// in `after`.
+/// Creates the catalog entry for `resource`. `after` lists the names of the entry's dependencies, which are all
+/// resources of the given `kind`.
 pub(super) fn catalog_entry<'a>(
     resource: impl Resource + 'static,
     kind: &str,
@@ -205,8 +205,8 @@ pub(super) fn candidates<'a>(placement: &Placement, agents: &'a [AgentView]) -> 
         .filter(|agent| placement.fits.contains(&agent.host) || placement.not_checked.contains(&agent.host))
 }
 
-/// Finds the Mesos agent that comes closest to offering `amounts`. Returns the agent's host and a description of each
-/// resource that the agent lacks. Returns `None` if any agent has enough resources.
+/// Finds the Mesos agent that comes closest to offering the resources in `amounts`. Returns the agent's host and a
+/// description of each resource that the agent lacks. Returns `None` if any agent has enough resources.
 fn find_shortage<'a>(
     amounts: &[(&'static str, f64)],
     agents: impl Iterator<Item = &'a AgentView>,

@@ -101,7 +101,7 @@ fn known_host_keeps_unrelated_entries() {
 }
 
 #[test]
-fn assembled_file_follows_edits_and_removals() {
+fn assembled_file_reflects_fragment_changes() {
     let system = host_with(&[
         ("/d/2.conf", "two"),
         ("/d/10.conf", "ten\n"),

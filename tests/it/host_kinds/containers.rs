@@ -52,7 +52,7 @@ fn invalid_waits_are_rejected() {
 }
 
 #[test]
-fn options_that_podman_distorts_are_rejected() {
+fn options_unsupported_by_podman_are_rejected() {
     let web = || container("web").image("nginx").podman();
     assert_rejected(web().health_check(["sh", "-c", "exit 7"]), "Podman split it");
     assert_rejected(web().health_retries(5), "Podman cannot adjust");
@@ -60,7 +60,7 @@ fn options_that_podman_distorts_are_rejected() {
 }
 
 #[test]
-fn container_follows_containers_that_it_joins() {
+fn container_depends_on_containers_it_refers_to() {
     let compiled = compile(|cx| {
         let tool = container("tool").image("busybox").volumes_from("data:ro");
         cx.add(tool.pid_mode("container:app").ipc_mode("container:db"));
@@ -77,7 +77,7 @@ fn container_follows_containers_that_it_joins() {
 }
 
 #[test]
-fn other_invalid_objects_are_rejected() {
+fn invalid_non_container_objects_are_rejected() {
     assert_rejected(container_network("back").subnet("10.0.0.1/24"), "invalid subnet");
     assert_rejected(
         container_network("back").subnet("10.0.0.0/24").gateway("10.0.1.1"),

@@ -7,7 +7,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::system::{FakeSystem, PlanningSystem};
 use mesos_iac::testing::FakeHost;
 
-fn postgres(cx: &mut Cx<'_>) {
+fn declare_postgres(cx: &mut Cx<'_>) {
     cx.add(postgres_privileges("shop", "shop").grant(["ALL"]));
     cx.add(postgres_extension("hstore", "shop"));
     cx.add(postgres_database("shop").owner("shop"));
@@ -17,7 +17,7 @@ fn postgres(cx: &mut Cx<'_>) {
     cx.add(package("postgresql"));
 }
 
-fn mysql(cx: &mut Cx<'_>) {
+fn declare_mysql(cx: &mut Cx<'_>) {
     cx.add(mysql_privileges("shop", "shop").grant(["ALL"]));
     cx.add(mysql_user("shop").unix_socket());
     cx.add(mysql_database("shop"));
@@ -28,7 +28,7 @@ fn mysql(cx: &mut Cx<'_>) {
 #[test]
 fn database_resources_are_ordered_automatically() {
     assert_eq!(
-        order(&compile(postgres)),
+        order(&compile(declare_postgres)),
         [
             "package[postgresql]",
             "service[postgresql]",
@@ -40,7 +40,7 @@ fn database_resources_are_ordered_automatically() {
         ]
     );
     assert_eq!(
-        order(&compile(mysql)),
+        order(&compile(declare_mysql)),
         [
             "package[mariadb-server]",
             "service[mariadb]",
@@ -62,7 +62,7 @@ fn postgres_users_are_dropped_after_databases() {
 
 #[test]
 fn fake_host_without_server_does_not_fail() {
-    for recipe in [postgres, mysql] {
+    for recipe in [declare_postgres, declare_mysql] {
         let compiled = compile(recipe);
         let system = FakeSystem::new().with_program_of("postgresql", "psql");
         let plan = plan(&compiled.hosts[0].catalog, &PlanningSystem(&system), &Ledger::default());

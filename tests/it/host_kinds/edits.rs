@@ -411,7 +411,7 @@ fn edit_is_unknown_until_package_provides_file() {
 }
 
 #[test]
-fn missing_file_is_unknown_on_simulated_hosts() {
+fn edit_of_missing_file_passes_on_a_fake_host() {
     let compiled = compile(|cx| {
         cx.add(line("/etc/shop/old").content("a"));
         cx.add(line("/etc/shop/new").content("a").create());

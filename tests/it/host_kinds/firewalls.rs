@@ -62,7 +62,7 @@ fn contradicting_resources_conflict() {
 }
 
 #[test]
-fn rules_come_after_zone_and_before_enabling() {
+fn rules_follow_zones_and_precede_enabling_ufw() {
     let order = order(&compile(declare_all_firewalls));
     let position = |prefix: &str| order.iter().position(|id| id.starts_with(prefix)).unwrap();
     assert!(position("ufw-rule[") < position("ufw["), "{order:?}");

@@ -228,7 +228,7 @@ fn mount_keeps_comment_dump_and_pass() {
 }
 
 #[test]
-fn fake_kernel_turns_all_swap_off() {
+fn absent_wildcard_swap_turns_all_swap_off() {
     let files = [
         (
             "/proc/swaps",
@@ -245,7 +245,7 @@ fn fake_kernel_turns_all_swap_off() {
 }
 
 #[test]
-fn fake_kernel_turns_swap_on_and_keeps_uuid() {
+fn swap_is_turned_on_and_keeps_its_uuid() {
     let files = [("/srv/a", ""), ("/etc/fstab", "UUID=1 none swap defaults 0 0\n")];
     let system = fake_kernel(&files, &["swapon --priority 3 /srv/a"])
         .with_output(["blkid", "-p", "-o", "export", "/srv/a"], "UUID=1\nTYPE=swap\n");
@@ -258,7 +258,7 @@ fn fake_kernel_turns_swap_on_and_keeps_uuid() {
 }
 
 #[test]
-fn fake_kernel_loads_and_unloads_modules() {
+fn kernel_modules_are_loaded_and_unloaded() {
     let files = [
         ("/proc/modules", "usb_storage 1 0 - Live\nbridge 1 0 - Live\n"),
         ("/lib/modules/6.1/modules.builtin", "kernel/fs/built-in.ko\n"),
@@ -278,7 +278,7 @@ fn fake_kernel_loads_and_unloads_modules() {
 }
 
 #[test]
-fn fake_kernel_sets_booleans_and_relabels() {
+fn selinux_booleans_and_contexts_are_applied() {
     let files = [
         ("/etc/selinux/config", "SELINUXTYPE=targeted\n"),
         ("/var/lib/selinux/targeted/active/booleans.local", "stored=1\n"),

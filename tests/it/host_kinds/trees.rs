@@ -489,7 +489,7 @@ fn edit_of_a_file_from_a_tree_is_rejected() {
 }
 
 #[test]
-fn permissions_skip_only_nested_trees() {
+fn nested_permissions_override_outer_ones() {
     let system = host_with(&[("/srv/a/x", "a\n"), ("/srv/a/inner/y", "")]);
     let catalog = catalog(recipe!(
         recursive_permissions("/srv/a").file_mode(0o640),

@@ -1,5 +1,5 @@
-//! Evaluation of Stacki's conditions, which are Python expressions. `tests/imported/conditions/record.py` has recorded
-//! the expected results with a real Python.
+//! Evaluation of Stacki's conditions, which are Python expressions. The expected results were recorded from a real
+//! Python interpreter by `tests/imported/conditions/record.py`.
 
 use super::read;
 use mesos_iac::import::stacki::{Cond, CondError, CondValue, Release};

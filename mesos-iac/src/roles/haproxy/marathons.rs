@@ -18,8 +18,8 @@ pub(super) struct Marathons {
 }
 
 impl Marathons {
-    /// Selects the Marathons at `addresses`, or all Marathons of the cluster if the list is empty. `credentials` is the
-    /// fallback for Marathons without their own credentials.
+    /// Selects the Marathons at `addresses`, or all Marathons of the cluster if the list is empty. The `credentials`
+    /// argument is the fallback for Marathons that have no login of their own.
     pub(super) fn find(cx: &Cx<'_>, addresses: &[String], credentials: Option<&Secret<String>>) -> Result<Self> {
         let endpoints = cx.endpoints::<MarathonApi>();
         let mut addresses = match addresses.is_empty() {
@@ -83,7 +83,7 @@ fn parse_addresses(addresses: &[String]) -> Result<Vec<SocketAddr>> {
 }
 
 /// Returns the error for a cluster in which the bridge finds no Marathon address. Either no host has the Marathon role,
-/// or the Marathon hosts have only DNS names, but the bridge requires IP addresses.
+/// or the Marathon hosts have only DNS names. The bridge requires IP addresses.
 fn no_address_error(cx: &Cx<'_>) -> Error {
     let hosts = cx.hosts_with::<Marathon>();
     let hosts = join_list(hosts.iter().map(|host| match host.addr() {

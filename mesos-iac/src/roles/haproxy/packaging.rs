@@ -21,7 +21,7 @@ pub(super) fn admin_socket(host: &HostView<'_>) -> &'static str {
     }
 }
 
-/// Declares the HAProxy packages: those of `source`, or else the package of the distribution.
+/// Declares the HAProxy packages: the packages in `source` if it is set, and otherwise the distribution's package.
 ///
 /// # Errors
 /// `source` is `None`, and the distribution's HAProxy is too old.

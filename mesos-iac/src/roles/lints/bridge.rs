@@ -114,7 +114,7 @@ impl<'c> App<'c> {
     fn new(workload: &'c DeployedWorkload) -> Self {
         let mut ports = service_ports(&workload.json);
         for (index, port) in ports.iter_mut().enumerate() {
-            if !is_enabled(&workload.json, index) {
+            if !is_port_enabled(&workload.json, index) {
                 *port = None;
             }
         }
@@ -127,7 +127,7 @@ impl<'c> App<'c> {
 }
 
 /// Returns whether the labels of an app let HAProxy serve the service port with this index.
-fn is_enabled(app: &Value, index: usize) -> bool {
+fn is_port_enabled(app: &Value, index: usize) -> bool {
     let label = &app["labels"][format!("HAPROXY_{index}_ENABLED")];
     label.as_str().is_none_or(enables_port)
 }
@@ -188,7 +188,7 @@ fn check_host_names(cx: &LintCx<'_>, apps: &[App<'_>], labels: &HostNames, domai
     let mut names_by_label: BTreeMap<&str, Vec<&App<'_>>> = BTreeMap::new();
     for app in apps {
         let labels = labels.get(&app.joined_path);
-        for index in (0..app.ports.len()).filter(|index| is_enabled(&app.workload.json, *index)) {
+        for index in (0..app.ports.len()).filter(|index| is_port_enabled(&app.workload.json, *index)) {
             match labels.and_then(|labels| labels.get(&index)) {
                 Some(names) => {
                     for name in names {

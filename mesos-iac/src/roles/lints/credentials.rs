@@ -53,7 +53,7 @@ fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>
     }
 }
 
-/// Kind of Mesos agents that a master accepts, depending on its `--credentials` flag.
+/// The Mesos agents that a master accepts, as determined by its `--credentials` flag.
 enum AcceptedAgents<'c> {
     /// Only agents without a credential, because the master has no `--credentials`.
     Anonymous,

@@ -85,7 +85,8 @@ fn flushes_rules(words: &[String]) -> bool {
     }
 }
 
-/// Returns whether the command `words` adds filtering rules to the firewall that the command `flush` cleared.
+/// Returns whether the command in `words` adds filtering rules to the same firewall that the command in `flush`
+/// cleared.
 fn adds_rules(flush: &[String], words: &[String]) -> bool {
     let ([flushed, ..], [program, arguments @ ..]) = (flush, words) else {
         return false;

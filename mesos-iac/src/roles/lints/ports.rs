@@ -43,9 +43,10 @@ fn check_ports(cx: &LintCx<'_>) {
 
 /// Reports daemons on a host that listen on the same port.
 ///
-/// To avoid comparing all pairs, the function sorts the listeners by the start of their port range. It then compares
-/// each range only with the earlier range that has the highest end, once for its own address and once for the wildcard
-/// address. A listener on the wildcard address is compared with the highest range of any address.
+/// To avoid comparing all pairs, the function sorts the listeners by the start of their port range. Among the earlier
+/// listeners on an address, only the one whose range ends last needs to be compared. A listener on a specific address
+/// is checked against that address and the wildcard address. A listener on the wildcard address is checked against all
+/// addresses.
 fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
     let mut listeners: Vec<&Listener<'_>> = listeners.iter().collect();
     listeners.sort_by_key(|listener| *listener.ports.start());

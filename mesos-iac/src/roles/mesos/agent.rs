@@ -55,8 +55,8 @@ const LONGEST_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24
 ///
 /// An agent refuses to start after certain changes of its attributes, resources, host name or port. Removing
 /// `meta/slaves/latest` lets the agent start, but kills its tasks. The role therefore compares the new values with the
-/// values that it last approved on the host. The role applies changes that the agent accepts. Any other change fails
-/// before a file is modified, unless [`tasks_may_be_lost`](Self::tasks_may_be_lost) allows the change.
+/// values that it last approved on the host, and applies only changes that the agent will accept. Any other change
+/// fails before a file is modified, unless [`tasks_may_be_lost`](Self::tasks_may_be_lost) allows the change.
 ///
 /// # Rolling updates
 ///

@@ -214,8 +214,8 @@ impl Mesos {
         (self.zookeeper.clone(), self.path.clone())
     }
 
-    /// Returns the name of this Mesos cluster's rolling-update group. Hosts of different groups are counted separately
-    /// during an update.
+    /// Returns the name of this Mesos cluster's rolling-update group. A rolling update counts the unavailable hosts of
+    /// each group separately.
     pub(in crate::roles) fn update_group(&self) -> String {
         match &self.zookeeper {
             ZooKeeperLocation::Ensemble(name) => format!("{}{}", name.escape_debug(), self.path),

@@ -127,7 +127,7 @@ impl DaemonSetup<'_> {
         check_port_flag(&self.flags, "port", self.port)
     }
 
-    /// Returns the flag `name`, or `None` if that flag is not set.
+    /// Returns the flag with the given name, or `None` if that flag is not set.
     fn flag(&self, name: &str) -> Option<&CheckedFlag> {
         self.flags.iter().find(|flag| flag.name() == name)
     }

@@ -82,7 +82,7 @@ impl MesosMaster {
         self
     }
 
-    /// Declares that the number of masters is changing. `masters` is the number before the change. Remove this call
+    /// Declares that the number of masters is changing. The argument is the number before the change. Remove this call
     /// once the change is applied.
     ///
     /// Some changes in the number of masters are unsafe in one step, because the masters could form two separate

@@ -181,8 +181,8 @@ impl Tls {
     /// `LIBPROCESS_SSL_`, or with `SSL_` before Mesos 1.0.
     ///
     /// # Errors
-    /// The name of a cipher or curve is invalid, or the version does not support TLS or one of the settings.
-    /// Unsupported settings are rejected here, because Mesos would silently ignore them.
+    /// The name of a cipher or curve is invalid, or this Mesos version lacks support for TLS or for one of the
+    /// settings. Unsupported settings are rejected here, because Mesos would silently ignore them.
     pub fn environment(&self, version: Version) -> Result<Vec<EnvironmentLine>, GrammarError> {
         if version < tls_variables::FIRST_VERSION_WITH_TLS {
             return Err(GrammarError::new(format!(

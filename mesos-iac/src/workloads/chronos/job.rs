@@ -173,7 +173,7 @@ impl Job {
         self
     }
 
-    /// Sets the email addresses that are notified of failures, separated by commas.
+    /// Sets the comma-separated email addresses to notify when the job fails.
     pub fn owner(mut self, addresses: impl Into<String>) -> Self {
         self.owner = Some(addresses.into());
         self

@@ -144,7 +144,8 @@ impl App {
         self
     }
 
-    /// Sets the number of GPUs of each instance. Requires Marathon 1.3 or later, and its feature `gpu_resources`.
+    /// Sets the number of GPUs of each instance. Requires Marathon 1.3 or later, with the feature `gpu_resources`
+    /// enabled.
     pub const fn gpus(mut self, gpus: u32) -> Self {
         self.gpus = Some(gpus);
         self

@@ -28,8 +28,8 @@ pub struct Constraint {
     value: Option<String>,
 }
 
-/// Agent property that a constraint tests. It is either `hostname` or an agent attribute, which is identified by its
-/// name or key. Marathon 1.6 added `@hostname`, `@region` and `@zone`.
+/// Agent property that a constraint tests. The property is either `hostname` or an agent attribute. An attribute is
+/// identified by its name or key. Marathon 1.6 added `@hostname`, `@region` and `@zone`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Field(String);
 
@@ -180,7 +180,7 @@ impl Constraint {
         Self::new(field, Operator::Cluster, None)
     }
 
-    /// Spreads the instances evenly over `values` distinct values of the field, such as three racks.
+    /// Spreads the instances evenly over the given number of distinct field values, such as three racks.
     #[must_use]
     pub fn group_by(field: impl Into<Field>, values: u32) -> Self {
         Self::new(field, Operator::GroupBy, Some(values.to_string()))

@@ -56,8 +56,8 @@ impl Volume {
         }
     }
 
-    /// Mounts a persistent volume, whose data is kept when the instance ends. `name` is its path in the sandbox and
-    /// must not contain `/`. Requires Marathon 1.0 or later.
+    /// Mounts a persistent volume, whose data is kept when the instance ends. `name` is the volume's path in the
+    /// sandbox and must not contain `/`. Requires Marathon 1.0 or later.
     #[must_use]
     pub fn persistent(name: impl Into<String>, megabytes: u64) -> Self {
         Self {

@@ -151,7 +151,7 @@ impl HealthCheck {
         self
     }
 
-    /// Sets the time between the start and the first check. Requires Marathon 1.4 or later.
+    /// Sets the delay between the start of an instance and its first check. Requires Marathon 1.4 or later.
     #[must_use]
     pub const fn delay_seconds(mut self, seconds: u32) -> Self {
         self.delay = Some(seconds);

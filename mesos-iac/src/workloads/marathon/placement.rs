@@ -30,9 +30,9 @@ pub struct Near {
 
 /// Finds the agents that satisfy the constraints.
 ///
-/// All agents that have the field satisfy `UNIQUE`, `GROUP_BY` and `MAX_PER`. However, these operators limit the number
-/// of instances. The limit is calculated from the agents that satisfy all constraints. `CLUSTER` without a value is
-/// also satisfied by all agents that have the field.
+/// An agent satisfies `UNIQUE`, `GROUP_BY`, `MAX_PER`, and `CLUSTER` without a value, as long as the agent has the
+/// constraint's field. The first three operators also limit the number of instances. The limit is calculated from the
+/// agents that satisfy all constraints.
 ///
 /// ```
 /// use mesos_iac::workloads::AgentView;

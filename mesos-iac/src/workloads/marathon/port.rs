@@ -104,8 +104,8 @@ pub struct PortMapping {
 }
 
 impl PortMapping {
-    /// Creates a mapping for the container port `container`. If that port is 0, the container uses the same port number
-    /// as the host.
+    /// Creates a mapping for the given container port. If that port is 0, the container uses the same port number as
+    /// the host.
     #[must_use]
     pub fn new(container: u16) -> Self {
         Self {

@@ -108,7 +108,7 @@ pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
 
 #[derive(Clone, Copy)]
 enum CronTable {
-    /// System-wide table, in which each line also contains the user of the job.
+    /// System-wide table, in which each line also names the user who runs the job.
     System,
     User,
 }

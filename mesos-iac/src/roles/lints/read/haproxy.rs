@@ -55,7 +55,7 @@ fn parse_sections(text: &str) -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
     for (index, line) in text.lines().enumerate() {
         let number = index + 1;
-        let words = words(line);
+        let words = split_words(line);
         let Some(first) = words.first() else { continue };
         if SECTION_KEYWORDS.contains(&first.as_str()) {
             let mut lines = Vec::new();
@@ -109,7 +109,7 @@ impl Section {
 }
 
 /// Splits a line into words. Quotes, escapes and comments are removed.
-fn words(line: &str) -> Vec<String> {
+fn split_words(line: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut quote = None;

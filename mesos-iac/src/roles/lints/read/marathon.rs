@@ -121,8 +121,8 @@ impl<'c> Marathon<'c> {
         start_script_reads_files(self.release)
     }
 
-    /// Returns a flag's value if the flag is on the command line, which other users can see. This includes the flags
-    /// `master` and `zk` if the start script copies them from `/etc/mesos/zk` to the command line.
+    /// Returns a flag's setting if the flag is on the command line, where other users can see it. `--master` and `--zk`
+    /// also count if the start script copies them from `/etc/mesos/zk` to the command line.
     pub(crate) fn get_from_command_line(&self, host: &LintHost<'c>, name: &str) -> Option<Setting<'c>> {
         if let Some(setting) = self.get(name) {
             return (setting.channel == FlagChannel::CommandLine).then(|| setting.clone());

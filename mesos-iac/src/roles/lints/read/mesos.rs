@@ -115,7 +115,7 @@ impl Daemon {
     }
 
     /// Finds a flag by any of its names.
-    fn flag(self, name: &str) -> Option<&'static Facts> {
+    fn find_flag(self, name: &str) -> Option<&'static Facts> {
         let has_name = |facts: &&Facts| has_name(facts, name);
         match self {
             Self::Master => facts::<Master>().find(has_name),
@@ -125,13 +125,13 @@ impl Daemon {
 
     /// Returns the newest name of a flag that may have been renamed. An unknown name is returned unchanged.
     pub(crate) fn current_name(self, name: &str) -> &str {
-        self.flag(name).map_or(name, |facts| facts.name())
+        self.find_flag(name).map_or(name, |facts| facts.name())
     }
 
     /// If `name` is deprecated in this release, returns the current name of the flag and the version that deprecated
     /// `name`.
     pub(crate) fn find_replacement_name(self, name: &str, release: Release) -> Option<(&'static str, Version)> {
-        let facts = self.flag(name)?;
+        let facts = self.find_flag(name)?;
         let (_, spans) = facts.deprecated_name().filter(|(old, _)| *old == name)?;
         let version = release.version();
         let contains = |span: &Span| span.from <= version && span.before.is_none_or(|before| version < before);
@@ -265,7 +265,7 @@ impl<'c> Mesos<'c> {
     /// Returns the setting that determines the value of a flag. Old names of a renamed flag also match. The command
     /// line overrides environment variables.
     pub(crate) fn get(&self, name: &str) -> Option<&Setting<'c>> {
-        let facts = self.daemon.flag(name);
+        let facts = self.daemon.find_flag(name);
         let find = |channel| {
             let matches = move |setting: &&Setting<'_>| {
                 let is_flag = setting.name == name || facts.is_some_and(|facts| has_name(facts, &setting.name));
@@ -526,7 +526,7 @@ impl<'c> Setting<'c> {
         }
     }
 
-    /// Replaces a value `` `cat FILE` `` with the content of the file, if the content is known.
+    /// Replaces a value of the form `` `cat FILE` `` with the content of the file, if the content is known.
     fn resolve_cat(&mut self, host: &LintHost<'c>) {
         let value = self.value.as_str();
         let command = value.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));

@@ -9,7 +9,7 @@ pub(crate) struct ZooCfg<'a, 'c> {
     pub(crate) servers: Vec<Server<'a>>,
     /// Invalid `server` lines: line number, text and error.
     pub(crate) invalid_servers: Vec<(usize, &'a str, String)>,
-    /// File `myid` with the ID of the server, if the definition writes it.
+    /// The `myid` file, which contains the server's ID. `None` if the definition does not write that file.
     pub(crate) my_id: Option<&'a RenderedFile<'c>>,
 }
 
