@@ -438,7 +438,7 @@ impl<W: Write> RunReporter<W> {
         self.queue_line(host, &self.paint.cyan("waiting "), &text)
     }
 
-    /// Returns the reason why a host did not reach a resource or a refresh.
+    /// Returns the reason why the run on a host ended before it got to a resource or a refresh.
     fn stop_reason(&self, host: &HostName) -> &'static str {
         match self.without_turn.contains(host) {
             true => "because the host got no turn",
@@ -446,8 +446,8 @@ impl<W: Write> RunReporter<W> {
         }
     }
 
-    /// Prints the current wait or phase of a host if that wait or phase takes long. Prints nothing if a live progress
-    /// line on the terminal already shows it.
+    /// Prints a progress message if a host has been waiting, or has stayed in one phase, for a long time. Prints
+    /// nothing if the terminal already shows a live progress line.
     fn report_progress(&mut self, host: &HostName) -> io::Result<()> {
         if self.live.is_some() {
             return Ok(());

@@ -10,8 +10,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
-/// Maximum number of names in the list of resources that were skipped because of one missing value. A longer list is
-/// replaced by a count.
+/// Maximum number of skipped resources to list by name for each missing value. A longer list is replaced by a count.
 const MAX_NAMED_RESOURCES: usize = 3;
 
 /// The reason why a host has not completed its turn.

@@ -36,7 +36,7 @@ pub(super) fn replace(path: &Path, content: &[u8]) -> Result<(), StateError> {
 const MAX_COPIES: usize = 9;
 
 /// Copies a damaged file to the first unused name among `NAME.damaged`, `NAME.damaged-2` and so on. Does nothing if an
-/// identical copy exists. Overwrites the last copy if there already are [`MAX_COPIES`].
+/// identical copy exists. If [`MAX_COPIES`] copies already exist, overwrites the last one.
 pub(super) fn back_up_damaged(path: &Path) -> Result<(), StateError> {
     let Some(content) = read(path)? else { return Ok(()) };
     let name = path.file_name().unwrap_or_default().to_string_lossy();

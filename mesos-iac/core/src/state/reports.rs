@@ -34,7 +34,7 @@ pub struct KeptReport<E> {
 }
 
 impl<E> KeptReport<E> {
-    /// Creates a report. `who` started the run at `began`, in seconds since 1970.
+    /// Creates a report. `who` is the user who started the run, and `began` is the start time in seconds since 1970.
     #[must_use]
     pub const fn new(who: String, began: u64, events: Vec<E>) -> Self {
         Self {

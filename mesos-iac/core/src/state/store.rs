@@ -17,7 +17,7 @@ pub const STATE_DIRECTORY: &str = "/var/lib/mesos-iac";
 const LEDGER: &str = "ledger.json";
 const JOURNAL: &str = "journal";
 
-/// The state of a host during a run. It holds the lock of the host.
+/// The state of a host during a run. The store holds the host's lock.
 #[derive(Debug)]
 pub struct Store {
     ledger: Ledger,
@@ -241,8 +241,8 @@ impl Store {
         }
     }
 
-    /// Restores the list of managed resources when a run is reverted. `before` is the ledger from before that run.
-    /// Pending refreshes are kept.
+    /// Restores the list of managed resources when a run is reverted. The argument `before` is the ledger as it was
+    /// when that run started. Pending refreshes are kept.
     ///
     /// # Errors
     /// The ledger can't be written.

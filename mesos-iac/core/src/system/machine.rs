@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const MACHINE_FORMAT: u32 = 1;
 
 /// Placeholder that is recorded as the version if a package is requested without a version.
-const SOME_VERSION: &str = "the repository's candidate";
+const ANY_VERSION: &str = "the repository's candidate";
 
 /// A model of the packages, units, users, groups and file attributes of a machine.
 ///
@@ -75,7 +75,7 @@ impl Default for Machine {
 impl Machine {
     pub(super) fn install(&mut self, packages: &[PackageRequest]) {
         for package in packages {
-            let version = package.version.clone().unwrap_or_else(|| SOME_VERSION.to_owned());
+            let version = package.version.clone().unwrap_or_else(|| ANY_VERSION.to_owned());
             self.packages.insert(package.name.clone(), version);
         }
     }

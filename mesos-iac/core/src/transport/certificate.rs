@@ -44,7 +44,7 @@ impl Certificate {
     }
 }
 
-/// Returns whether `blob` is a certificate for the key `public`. Both arguments are in wire format.
+/// Returns whether `blob` is a certificate for the public key in `public`. Both arguments are in wire format.
 pub(super) fn certifies(blob: &[u8], public: &[u8]) -> bool {
     fields_after_key(blob, public).is_some()
 }

@@ -18,11 +18,11 @@ use tokio::sync::{mpsc, oneshot};
 use super::error::TransportError;
 
 /// Maximum number of unread output chunks. When the queue is full, the remote command blocks.
-const MAX_CHUNKS: usize = 4;
+const MAX_UNREAD_CHUNKS: usize = 4;
 /// Number of bytes of standard input that can be queued while the connection is blocked.
-const INPUT_BUFFER: usize = 128 * 1024;
+const INPUT_BUFFER_BYTES: usize = 128 * 1024;
 /// Maximum number of bytes to transfer at once. SSH packets hold at most 32 KiB.
-pub(super) const CHUNK: usize = 32 * 1024;
+pub(super) const CHUNK_BYTES: usize = 32 * 1024;
 
 /// A command running on a host.
 ///
@@ -216,7 +216,7 @@ async fn read_all(
 /// Reads a stream to its end. Returns the first `limit` bytes, and whether there were more. Ignores a lost connection,
 /// because [`Exit::wait`] reports that error.
 async fn read_up_to(mut stream: Pin<Box<dyn AsyncRead>>, limit: usize) -> (Vec<u8>, bool) {
-    let (mut output, mut buffer, mut is_cut) = (Vec::new(), vec![0; CHUNK], false);
+    let (mut output, mut buffer, mut is_cut) = (Vec::new(), vec![0; CHUNK_BYTES], false);
     while let Ok(length @ 1..) = stream.read(&mut buffer).await {
         let remaining = limit.saturating_sub(output.len());
         is_cut |= length > remaining;
@@ -261,7 +261,7 @@ pub(super) fn channel(host: &str, resource: Option<Rc<dyn std::any::Any>>) -> (C
             _resource: resource,
         }),
     };
-    let (stdin, input) = tokio::io::duplex(INPUT_BUFFER);
+    let (stdin, input) = tokio::io::duplex(INPUT_BUFFER_BYTES);
     let (stdout_sender, stdout) = output_pipe(guard.clone());
     let (stderr_sender, stderr) = output_pipe(guard.clone());
     let (exit, status) = oneshot::channel();
@@ -344,7 +344,7 @@ struct OutputReader {
 }
 
 fn output_pipe(guard: Guard) -> (OutputSender, OutputReader) {
-    let (sender, chunks) = mpsc::channel(MAX_CHUNKS);
+    let (sender, chunks) = mpsc::channel(MAX_UNREAD_CHUNKS);
     let reader = OutputReader {
         chunks,
         current: Vec::new(),
@@ -423,7 +423,7 @@ mod tests {
             let (user, mut ends) = channel("host", None);
             drop(user.stdout);
             for _ in 0..100 {
-                ends.stdout.send(Ok(vec![0; CHUNK])).await;
+                ends.stdout.send(Ok(vec![0; CHUNK_BYTES])).await;
             }
         });
     }

@@ -14,14 +14,14 @@ use super::error::printable;
 
 /// Maximum number of bytes to search for the version line. Servers may send other lines first (RFC 4253, section 4.2),
 /// but no known server sends this much.
-const MAX_GREETING: usize = 8 * 1024;
+const MAX_GREETING_BYTES: usize = 8 * 1024;
 
 /// Waits for the SSH version line of the server.
 ///
 /// # Errors
 /// The reason why the server does not speak SSH.
 pub(super) async fn wait_for_version_line(stream: &TcpStream) -> Result<(), String> {
-    let mut greeting = vec![0; MAX_GREETING];
+    let mut greeting = vec![0; MAX_GREETING_BYTES];
     let mut previous_length = 0;
     loop {
         let message = |error: io::Error| error.to_string();
@@ -58,7 +58,7 @@ fn check_greeting(greeting: &[u8]) -> GreetingStatus {
             return GreetingStatus::NoSsh(format!("unsupported SSH version {line:?}: expected 2.0"));
         }
     }
-    if greeting.len() < MAX_GREETING {
+    if greeting.len() < MAX_GREETING_BYTES {
         return GreetingStatus::Unfinished;
     }
     GreetingStatus::NoSsh(format!(
@@ -108,20 +108,20 @@ mod tests {
     fn rejects_other_servers() {
         for greeting in [
             "SSH-1.5-old\n".to_owned(),
-            "\n".repeat(MAX_GREETING),
-            "x".repeat(MAX_GREETING),
-            format!("SSH-2.0-{}", "x".repeat(MAX_GREETING - 8)),
-            format!("no SSH-2.0-here\n{}", "\0".repeat(MAX_GREETING)),
+            "\n".repeat(MAX_GREETING_BYTES),
+            "x".repeat(MAX_GREETING_BYTES),
+            format!("SSH-2.0-{}", "x".repeat(MAX_GREETING_BYTES - 8)),
+            format!("no SSH-2.0-here\n{}", "\0".repeat(MAX_GREETING_BYTES)),
         ] {
-            let greeting = &greeting.as_bytes()[..greeting.len().min(MAX_GREETING)];
+            let greeting = &greeting.as_bytes()[..greeting.len().min(MAX_GREETING_BYTES)];
             assert!(matches!(check_greeting(greeting), GreetingStatus::NoSsh(_)));
         }
     }
 
     #[test]
     fn escapes_control_characters_of_the_greeting() {
-        let greeting = b"\x1b[2J\x07".repeat(MAX_GREETING / 5 + 1);
-        let GreetingStatus::NoSsh(reason) = check_greeting(&greeting[..MAX_GREETING]) else {
+        let greeting = b"\x1b[2J\x07".repeat(MAX_GREETING_BYTES / 5 + 1);
+        let GreetingStatus::NoSsh(reason) = check_greeting(&greeting[..MAX_GREETING_BYTES]) else {
             panic!("not an SSH server");
         };
         assert!(!reason.contains('\u{1b}') && !reason.contains('\u{7}'));

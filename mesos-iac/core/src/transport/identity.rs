@@ -37,7 +37,7 @@ pub(super) fn read(paths: &[PathBuf]) -> Vec<Identity> {
         .iter()
         .map(|path| {
             let private = read_text(path);
-            let public = private.as_deref().ok().and_then(public_key);
+            let public = private.as_deref().ok().and_then(parse_public_key);
             let public = public.or_else(|| read_public_key_file(path));
             Identity {
                 certificate: public.as_deref().and_then(|public| read_certificate(path, public)),
@@ -83,7 +83,7 @@ fn check_usable(text: &str) -> Result<(), String> {
 /// Extracts the public key from an OpenSSH private key file or from a public key file. This also works for encrypted
 /// private keys, whose public part is not encrypted. As in OpenSSH, either kind of file can identify a key in the SSH
 /// agent.
-fn public_key(text: &str) -> Option<Vec<u8>> {
+fn parse_public_key(text: &str) -> Option<Vec<u8>> {
     match PrivateKey::from_openssh(text.trim_start()) {
         Ok(key) => key.public_key().to_bytes().ok(),
         Err(_) => PublicKey::from_openssh(text.trim()).ok()?.to_bytes().ok(),

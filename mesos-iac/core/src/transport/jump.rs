@@ -14,7 +14,7 @@ use tokio::io::{AsyncWriteExt as _, BufReader, copy_buf};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::Semaphore;
 
-use super::channel::{CHUNK, Channel};
+use super::channel::{CHUNK_BYTES, Channel};
 use super::error::{NOT_FORWARDED, Stage, TransportError};
 use super::libssh2::Libssh2Session;
 use super::libssh2_channel::Purpose;
@@ -36,7 +36,7 @@ struct Logins {
     succeeded: Cell<Option<Instant>>,
     /// Time and stage of the last login that timed out. A timeout is recorded only if no other login succeeded while
     /// that login was in progress.
-    unanswered: Cell<Option<(Instant, Stage)>>,
+    timed_out: Cell<Option<(Instant, Stage)>>,
 }
 
 thread_local! {
@@ -52,7 +52,7 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
             Rc::new(Logins {
                 permits: Semaphore::new(MAX_LOGINS),
                 succeeded: Cell::new(None),
-                unanswered: Cell::new(None),
+                timed_out: Cell::new(None),
             })
         }))
     });
@@ -60,7 +60,7 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
     let _permit = logins.permits.acquire().await;
     // Fail at once if another login timed out while this login was queued. Otherwise, a jump host that is down would
     // cost one full timeout for every `MAX_LOGINS` hosts.
-    if let Some((_, stage)) = logins.unanswered.get().filter(|(time, _)| *time > queued) {
+    if let Some((_, stage)) = logins.timed_out.get().filter(|(time, _)| *time > queued) {
         let target = jump.target();
         return Err(TransportError::TimedOut {
             endpoint: target.endpoint(),
@@ -76,7 +76,7 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
         Err(TransportError::TimedOut { stage, endpoint, .. })
             if *endpoint == jump.target.endpoint() && logins.succeeded.get() < Some(started) =>
         {
-            logins.unanswered.set(Some((Instant::now(), *stage)));
+            logins.timed_out.set(Some((Instant::now(), *stage)));
         }
         Err(_) => {}
     }
@@ -84,7 +84,7 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
 }
 
 /// Returns a socket that leads to the SSH server of `target`. The jump host resolves the address.
-pub(super) async fn tunnel(jump: &Libssh2Session, target: &Target) -> Result<TcpStream, TransportError> {
+pub(super) async fn open_tunnel(jump: &Libssh2Session, target: &Target) -> Result<TcpStream, TransportError> {
     let error = |why: String| TransportError::Connect {
         host: target.host.clone(),
         endpoint: target.endpoint(),
@@ -114,9 +114,9 @@ fn socket_pair() -> io::Result<(TcpStream, UnixStream)> {
 /// Ignores errors, because the session itself reports a broken tunnel.
 async fn relay(mut channel: Channel, mut socket: UnixStream) {
     let (reader, mut writer) = socket.split();
-    let mut reader = BufReader::with_capacity(CHUNK, reader);
+    let mut reader = BufReader::with_capacity(CHUNK_BYTES, reader);
     let receive = async {
-        copy_buf(&mut BufReader::with_capacity(CHUNK, channel.stdout), &mut writer)
+        copy_buf(&mut BufReader::with_capacity(CHUNK_BYTES, channel.stdout), &mut writer)
             .await
             .ok();
         writer.shutdown().await.ok();

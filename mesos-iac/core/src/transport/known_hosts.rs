@@ -351,7 +351,7 @@ fn lookup_names(target: &Target) -> Vec<Name> {
     names
 }
 
-/// Returns the name under which `trust` adds a key: the address, with the port unless it is 22.
+/// Returns the host name that the `trust` subcommand writes for a new key: the address, with the port unless it is 22.
 pub(super) fn entry_name(target: &Target) -> String {
     let address = target.address.to_ascii_lowercase();
     if target.ssh_port() == 22 {

@@ -141,8 +141,8 @@ pub(super) async fn presented_key(route: &Route, preferred_types: &[&str]) -> Re
     .await
 }
 
-/// Runs `steps`, and fails if the connection timeout expires first. `steps` records its current stage in the given
-/// `Cell`, so that a timeout error can name the stage.
+/// Runs the closure `steps`, and fails if the connection timeout expires first. The closure records its current stage
+/// in the given `Cell`, so that a timeout error can name the stage.
 async fn with_connect_timeout<T>(
     target: &Target,
     options: &SshOptions,
@@ -184,7 +184,7 @@ impl Dialer {
         stage.set(Stage::Connect);
         match self {
             Self::Direct(addresses) => dial_directly(target, addresses, options).await,
-            Self::Jump(session) => jump::tunnel(session, target).await,
+            Self::Jump(session) => jump::open_tunnel(session, target).await,
         }
     }
 }
@@ -257,7 +257,7 @@ fn not_pinned_error(target: &Target, presented: Vec<HostKey>) -> TransportError 
 }
 
 /// Returns the host key algorithms for a handshake, separated by commas. Algorithms for `known_types` come first.
-/// Algorithms for `rejected` key types are left out.
+/// Algorithms for the key types in `rejected` are left out.
 fn host_key_algorithms(known_types: &[&str], rejected: &BTreeSet<&str>) -> String {
     let position = |key_type: &str| known_types.iter().position(|known| *known == key_type);
     let mut list: Vec<(&str, &str)> = HOST_KEY_ALGORITHMS

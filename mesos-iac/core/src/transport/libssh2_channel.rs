@@ -2,10 +2,10 @@
 //!
 //! A libssh2 operation that would block must be repeated with the same arguments until it completes. An abandoned
 //! operation may leave a packet half sent, which blocks all other operations on the connection forever. If an operation
-//! is repeated with a shorter buffer, libssh2 reads past the end of that buffer and sends the data. Therefore, no
-//! operation depends on a future or buffer of the caller: this task finishes each operation with its own buffers, even
-//! after the caller has dropped the channel. There is one exception: if the whole connection is unused and the server
-//! does not respond, the task closes the connection.
+//! is repeated with a shorter buffer, libssh2 reads past the end of that buffer and sends those bytes to the server.
+//! Therefore, no operation depends on a future or buffer of the caller: this task finishes each operation with its own
+//! buffers, even after the caller has dropped the channel. There is one exception: if the whole connection is unused
+//! and the server does not respond, the task closes the connection.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -21,7 +21,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWrite as _, DuplexStream};
 use tokio::sync::{Mutex, Notify, oneshot, watch};
 
 use super::authentication::error_message;
-use super::channel::{CHUNK, Channel, ExitStatus, OutputSender, TransportEnds, channel};
+use super::channel::{CHUNK_BYTES, Channel, ExitStatus, OutputSender, TransportEnds, channel};
 use super::error::{TransportError, printable};
 use super::libssh2::Libssh2Session;
 use super::wire::Wire;
@@ -215,7 +215,7 @@ impl ChannelDriver {
 
     /// Sends the input of the caller, followed by end-of-file.
     async fn forward_input(&self, mut stream: AsyncStream<Wire>, mut input: DuplexStream) {
-        let mut buffer = vec![0; CHUNK];
+        let mut buffer = vec![0; CHUNK_BYTES];
         loop {
             let length = tokio::select! {
                 length = input.read(&mut buffer) => length.unwrap_or(0),
@@ -298,7 +298,7 @@ impl ChannelDriver {
 
 /// Copies an output of the command to the caller.
 async fn forward_output(mut stream: AsyncStream<Wire>, mut output: OutputSender) -> io::Result<()> {
-    let mut buffer = vec![0; CHUNK];
+    let mut buffer = vec![0; CHUNK_BYTES];
     loop {
         match stream.read(&mut buffer).await {
             Ok(0) => return Ok(()),

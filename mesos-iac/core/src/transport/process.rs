@@ -7,7 +7,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::watch;
 
-use super::channel::{CHUNK, Channel, ExitStatus, OutputSender, TransportEnds, channel};
+use super::channel::{CHUNK_BYTES, Channel, ExitStatus, OutputSender, TransportEnds, channel};
 use super::error::TransportError;
 
 /// Number of bytes at the end of standard error that are searched for the reason of a failure.
@@ -17,8 +17,8 @@ const STDERR_TAIL_SIZE: usize = 16 * 1024;
 /// connections (`ControlPersist`) may keep the pipe open for hours.
 const STDERR_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Starts a process and returns a channel to it. When the process ends, `interpret` converts its status and the last
-/// part of its standard error to the channel's result.
+/// Starts a process and returns a channel to it. When the process ends, the closure `interpret` converts the exit
+/// status and the last part of standard error to the channel's result.
 pub(super) fn start(
     command: &mut Command,
     host: &str,
@@ -75,7 +75,7 @@ async fn drive(
 
 async fn forward_input(pipe: Option<ChildStdin>, mut input: DuplexStream, mut has_ended: watch::Receiver<bool>) {
     let Some(mut pipe) = pipe else { return };
-    let mut buffer = vec![0; CHUNK];
+    let mut buffer = vec![0; CHUNK_BYTES];
     loop {
         let length = tokio::select! {
             length = input.read(&mut buffer) => length.unwrap_or(0),
@@ -90,7 +90,7 @@ async fn forward_input(pipe: Option<ChildStdin>, mut input: DuplexStream, mut ha
 
 async fn forward_output(pipe: Option<impl AsyncRead + Unpin>, mut output: OutputSender) {
     let Some(mut pipe) = pipe else { return };
-    let mut buffer = vec![0; CHUNK];
+    let mut buffer = vec![0; CHUNK_BYTES];
     while let Ok(length @ 1..) = pipe.read(&mut buffer).await {
         output.send(Ok(buffer[..length].to_vec())).await;
     }
@@ -104,7 +104,7 @@ async fn forward_and_keep_tail(
 ) -> Vec<u8> {
     let mut tail = Vec::new();
     let Some(mut pipe) = pipe else { return tail };
-    let mut buffer = vec![0; CHUNK];
+    let mut buffer = vec![0; CHUNK_BYTES];
     loop {
         let closed_late = async {
             // Waiting cannot fail, because the sender of `has_ended` outlives this function.

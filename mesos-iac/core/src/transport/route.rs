@@ -65,8 +65,8 @@ impl Route {
         target
     }
 
-    /// Returns the target to look up in known-hosts files. It differs from the route's own target for a jump host, and
-    /// if `HostKeyAlias` is set.
+    /// Returns the target to look up in known-hosts files. The result differs from the route's own target if the route
+    /// ends at a jump host, or if `HostKeyAlias` is set.
     #[must_use]
     pub fn known_as(&self) -> Target {
         let mut target = self.target.clone();

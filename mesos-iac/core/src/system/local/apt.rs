@@ -26,7 +26,7 @@ const TIME_OUT: Duration = Duration::from_secs(2 * 3600);
 /// Maximum time to keep retrying while the package lists or archives are locked. dpkg's lock needs no retries, because
 /// apt-get itself waits for that lock, with the same time limit.
 const LOCK_TIME_OUT: Duration = Duration::from_secs(600);
-const PAUSE: Duration = Duration::from_millis(500);
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time limit for reading package lists and marks.
 const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
@@ -34,8 +34,9 @@ const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
 /// Maximum number of available package versions to list in an error message.
 const MAX_SHOWN_VERSIONS: usize = 5;
 
-/// Number of output bytes to keep from a simulation. The limit is high, because apt-get prints a line for each package.
-const SIMULATION_BYTES: usize = 8 * 1024 * 1024;
+/// Number of output bytes to keep from a simulation or a query. The limit is high, because apt-get prints a line for
+/// each package.
+const MAX_OUTPUT_BYTES: usize = 8 * 1024 * 1024;
 
 /// Options of every call: ask no questions, keep edited configuration files, don't remove or purge additional packages,
 /// and don't interpret names as patterns.
@@ -135,7 +136,7 @@ impl Apt {
     }
 
     /// Updates the package lists of all repositories.
-    pub(super) fn read_all(&self, files: &Files) -> Result<()> {
+    pub(super) fn update_all_lists(&self, files: &Files) -> Result<()> {
         let mut has_updated = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
         let denied = ServicesDenied::begin(files, Denied::Everything)?;
         let errors = update(&denied, &["-o", "APT::Update::Error-Mode=any", "update"])?;
@@ -233,7 +234,7 @@ impl Apt {
     }
 }
 
-/// Returns the names for which `test` returns `true`.
+/// Returns the names that satisfy the predicate `test`.
 pub(super) fn select(names: &[String], test: impl Fn(&str) -> Result<bool>) -> Result<Vec<&str>> {
     let names = names.iter().map(String::as_str);
     names
@@ -261,7 +262,7 @@ pub(super) fn removal_arguments(
 pub(super) fn read_output(words: &[&str]) -> Result<String> {
     let command = command(words.iter().copied())?;
     let mut call = Call::new(&command, QUERY_TIME_OUT);
-    call.kept = SIMULATION_BYTES;
+    call.kept = MAX_OUTPUT_BYTES;
     Ok(String::from_utf8_lossy(&call.run_checked()?.stdout).into_owned())
 }
 
@@ -306,7 +307,7 @@ fn run(command: &CommandLine, denied: &ServicesDenied<'_>) -> Result<Output> {
         if output.ended == Ended::Exit(0) || !is_locked(&output) || started.elapsed() >= LOCK_TIME_OUT {
             return Ok(output);
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(LOCK_RETRY_INTERVAL);
     }
 }
 
@@ -486,7 +487,7 @@ pub(super) fn simulate(arguments: &[&str]) -> Result<Vec<PackageChange>> {
     let command = command(apt_get(&all))?;
     let mut call = Call::new(&command, TIME_OUT);
     call.environment.extend(ENVIRONMENT);
-    call.kept = SIMULATION_BYTES;
+    call.kept = MAX_OUTPUT_BYTES;
     let output = call.run()?;
     if output.ended == Ended::Exit(0) {
         Ok(parse_simulation(&output.stdout))

@@ -7,7 +7,7 @@ use super::cache::Parsed;
 use super::dpkg::Dpkg;
 use super::dpkg_status::PackageState;
 use super::files::Files;
-use super::package_manager::{PackageManager, package_of_file};
+use super::package_manager::{PackageManager, parse_package_info};
 use super::{apt_forecast, apt_source};
 use crate::model::{
     PackageChange, PackageForecast, PackageMaintenance, PackageOptions, PackageRequest, PackageSource, SystemError,
@@ -99,7 +99,7 @@ impl PackageManager for AptManager {
             "--show",
             file.as_str(),
         ];
-        package_of_file(file, &apt::read_output(&words)?)
+        parse_package_info(file, &apt::read_output(&words)?)
     }
 
     fn forecast(
@@ -134,7 +134,7 @@ impl PackageManager for AptManager {
     }
 
     fn update_lists(&self) -> Result<()> {
-        self.apt.read_all(&self.files)
+        self.apt.update_all_lists(&self.files)
     }
 
     fn keep(&self, name: &str) -> Result<()> {

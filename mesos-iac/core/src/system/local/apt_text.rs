@@ -20,8 +20,8 @@ pub(super) fn operand(package: &PackageRequest) -> Result<String, SystemError> {
 /// Returns the apt-get argument that names a package but no version. Rejects invalid names, because apt-get would read
 /// a name with a leading `-` as an option.
 ///
-/// If no package `NAME+` or `NAME-` exists, apt-get reads such an argument as a request to install or remove `NAME`.
-/// Appending `:native` prevents that.
+/// Appends `:native` to a name that ends in `+` or `-`. Otherwise, if no package has that name, apt-get would read
+/// `NAME+` as "install `NAME`" and `NAME-` as "remove `NAME`".
 pub(super) fn plain_operand(name: &str) -> Result<String, SystemError> {
     check_package_name(name).map_err(|error| SystemError::Other(error.to_string()))?;
     Ok(match name.ends_with(['+', '-']) {

@@ -11,8 +11,8 @@ use std::collections::HashMap;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Paths that determine which upgrades are available. A directory in this list covers its files, because replacing a
-/// file also changes the directory's modification time.
+/// Paths that determine which upgrades are available. The files in a listed directory need no entries of their own,
+/// because replacing a file also changes the directory's modification time.
 const INPUTS: [&str; 8] = [
     "/var/lib/dpkg/status",
     "/var/lib/apt/lists",

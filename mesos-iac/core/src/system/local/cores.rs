@@ -5,7 +5,7 @@ use rustix::process::{DumpableBehavior, Resource, Rlimit, getrlimit, set_dumpabl
 use std::sync::OnceLock;
 
 /// The original size limit for core dumps. Child processes are started with this limit.
-static ORIGINAL: OnceLock<Rlimit> = OnceLock::new();
+static ORIGINAL_LIMIT: OnceLock<Rlimit> = OnceLock::new();
 
 /// Disables core dumps of this process, and prevents other processes of the same user from reading its memory.
 ///
@@ -16,7 +16,7 @@ static ORIGINAL: OnceLock<Rlimit> = OnceLock::new();
 /// # Errors
 /// The kernel rejects the change.
 pub(crate) fn write_no_core() -> Result<(), Errno> {
-    let original = ORIGINAL.get_or_init(|| getrlimit(Resource::Core));
+    let original = ORIGINAL_LIMIT.get_or_init(|| getrlimit(Resource::Core));
     set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
     setrlimit(Resource::Core, with_zero_soft_limit(original))
 }
@@ -28,10 +28,10 @@ fn with_zero_soft_limit(original: &Rlimit) -> Rlimit {
     }
 }
 
-/// Restores the original limit for core dumps while `start` spawns a child process. The caller must ensure that no
-/// other thread spawns a process in the meantime.
+/// Restores the original limit for core dumps while the closure `start` spawns a child process. The caller must ensure
+/// that no other thread spawns a process in the meantime.
 pub(super) fn with_original_limit<T>(start: impl FnOnce() -> T) -> T {
-    let Some(original) = ORIGINAL.get() else { return start() };
+    let Some(original) = ORIGINAL_LIMIT.get() else { return start() };
     // Ignore errors. Both limits are within the hard limit, and a failure would only leave core dumps disabled.
     let _stricter = setrlimit(Resource::Core, *original);
     let started = start();

@@ -27,8 +27,8 @@ impl<'a> Version<'a> {
     }
 }
 
-/// Compares two upstream versions or two revisions. Runs of non-digits are compared character by character, and runs of
-/// digits by numeric value.
+/// Compares two upstream versions or two revisions. Sequences of non-digits are compared character by character, and
+/// sequences of digits by numeric value.
 fn compare_part(mut left: &str, mut right: &str) -> Ordering {
     while !left.is_empty() || !right.is_empty() {
         let (words, numbers) = (

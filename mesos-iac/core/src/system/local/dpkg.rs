@@ -54,7 +54,7 @@ impl Dpkg {
         Ok(self.packages()?.has_status(name, "hold"))
     }
 
-    /// Returns whether a removed package has left its configuration files.
+    /// Returns whether the configuration files of a removed package are still on the host.
     pub(super) fn has_leftovers(&self, name: &str) -> Result<bool> {
         Ok(self.packages()?.has_status(name, "config-files"))
     }

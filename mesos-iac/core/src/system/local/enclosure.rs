@@ -20,7 +20,7 @@ struct State {
 
 impl Enclosure {
     /// Sets the current run. Programs that are started from now on belong to this run.
-    pub(super) fn announce(&self, run: &str) {
+    pub(super) fn set_run(&self, run: &str) {
         let mut state = self.lock();
         if state.entered.as_deref() != Some(run) {
             state.pending_run = Some(run.to_owned());
@@ -75,13 +75,13 @@ mod tests {
         let enclosure = Enclosure::default();
         enter(&enclosure, Ok(true));
         assert_eq!((enclosure.entered(), tried.borrow().len()), (None, 0));
-        enclosure.announce("7-1");
+        enclosure.set_run("7-1");
         enter(&enclosure, Ok(true));
-        enclosure.announce("7-1");
+        enclosure.set_run("7-1");
         enter(&enclosure, Ok(true));
         assert_eq!((enclosure.entered().as_deref(), tried.borrow().len()), (Some("7-1"), 1));
         let refused = Enclosure::default();
-        refused.announce("7-2");
+        refused.set_run("7-2");
         for _ in 0..2 {
             enter(
                 &refused,

@@ -10,7 +10,7 @@ use std::net::{SocketAddr, ToSocketAddrs as _};
 const MAX_REDIRECTS: usize = 3;
 
 /// Maximum number of characters of a `Location` header to quote in an error.
-const MAX_SHOWN: usize = 300;
+const MAX_SHOWN_CHARS: usize = 300;
 
 /// Sends a request and follows redirects.
 ///
@@ -133,5 +133,5 @@ fn has_space_or_control(text: &str) -> bool {
 }
 
 fn shorten(text: &str) -> String {
-    visible(&text.chars().take(MAX_SHOWN).collect::<String>())
+    visible(&text.chars().take(MAX_SHOWN_CHARS).collect::<String>())
 }

@@ -47,7 +47,8 @@ type Result<T> = std::result::Result<T, SystemError>;
 #[derive(Debug)]
 pub struct LocalSystem {
     files: Files,
-    /// File access that flushes each new file to disk before it replaces the old one.
+    /// Accessor for files that are written individually. Each new file is flushed to disk before it replaces the old
+    /// file.
     single_files: Files,
     apt: AptManager,
     /// Package manager of an rpm host. `None` on hosts that use apt.
@@ -181,8 +182,8 @@ impl LocalSystem {
         self.execute_with_output_limit(invocation, data, None)
     }
 
-    /// Runs a command. If `kept` is set, it overrides the number of bytes to keep from standard output and standard
-    /// error.
+    /// Runs a command. The argument `kept`, if set, overrides the number of bytes to keep from standard output and
+    /// standard error.
     fn execute_with_output_limit(
         &self,
         invocation: &Invocation,
@@ -663,7 +664,7 @@ impl System for LocalSystem {
     }
 
     fn announce_run(&self, run: &str) {
-        self.enclosure.announce(run);
+        self.enclosure.set_run(run);
     }
 
     fn enclose(&self) {
@@ -734,7 +735,7 @@ fn insert_file_path(command: &CommandLine, file: &File) -> Result<CommandLine> {
     CommandLine::new(words).map_err(|error| SystemError::Other(error.to_string()))
 }
 
-/// Reads the running program, even if its file was replaced or removed since it started.
+/// Reads the executable of this process, even if the file was replaced or removed after the process started.
 fn read_own_program() -> Result<Vec<u8>> {
     const PROGRAM: &str = "/proc/self/exe";
     let fail = |reason: String| SystemError::Other(format!("cannot read the running program {PROGRAM}: {reason}"));

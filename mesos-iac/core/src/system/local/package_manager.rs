@@ -82,7 +82,7 @@ pub(super) trait PackageManager {
 }
 
 /// Parses the name and version that a tool printed for a package file.
-pub(super) fn package_of_file(file: &AbsPath, output: &str) -> Result<PackageRequest> {
+pub(super) fn parse_package_info(file: &AbsPath, output: &str) -> Result<PackageRequest> {
     match *output.split_whitespace().collect::<Vec<_>>() {
         [name, version] => Ok(PackageRequest {
             name: name.to_owned(),

@@ -17,7 +17,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 const MOVE_TIME_OUT: Duration = Duration::from_secs(5);
 
 /// Time between the signals TERM and KILL, in microseconds.
-const TERMINATION_TIME: u64 = 5_000_000;
+const KILL_DELAY_MICROS: u64 = 5_000_000;
 
 /// Time limit for ending the processes of a run.
 const STOP_TIME_OUT: Duration = Duration::from_secs(60);
@@ -36,7 +36,7 @@ pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
     let properties = [
         ("PIDs", Property::Numbers(&[std::process::id()])),
         ("Description", Property::Text("A run of mesos-iac")),
-        ("TimeoutStopUSec", Property::Microseconds(TERMINATION_TIME)),
+        ("TimeoutStopUSec", Property::Microseconds(KILL_DELAY_MICROS)),
         ("CollectMode", Property::Text("inactive-or-failed")),
     ];
     // If the call fails, retry without the last property, `CollectMode`, which needs systemd 236.

@@ -34,8 +34,8 @@ const TIME_OUT: Duration = Duration::from_secs(60);
 /// Maximum number of paths in one call of `matchpathcon`.
 const PATHS_PER_CALL: usize = 200;
 
-/// Set if SELinux is in enforcing or permissive mode. This is detected by the file `enforce`, because its parent
-/// directory can exist even while SELinux is disabled.
+/// Set if SELinux is in enforcing or permissive mode. The check looks for `/sys/fs/selinux/enforce`, because
+/// `/sys/fs/selinux` itself can exist even while SELinux is disabled.
 static IS_ENABLED: LazyLock<bool> = LazyLock::new(|| Path::new("/sys/fs/selinux/enforce").exists());
 
 /// An SELinux label, with the path and file type that it was looked up for.

@@ -42,7 +42,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Prefixes of the lines in which `systemctl` refers the user to the logs. Errors show the journal entries instead of
 /// these lines.
-const REFERENCES: [&str; 2] = ["See system logs", "See \"systemctl status"];
+const SEE_LOGS_PREFIXES: [&str; 2] = ["See system logs", "See \"systemctl status"];
 
 /// State of a failed service that systemd will start again.
 const AUTO_RESTART: &str = "auto-restart";
@@ -114,7 +114,7 @@ impl Systemd {
     }
 
     /// Performs an action on a unit and waits for it to finish. After a start or restart, the service is watched for
-    /// failures. If `watch` is set, it overrides the default duration of that watch.
+    /// failures. The argument `watch`, if set, overrides how long the service is watched.
     pub(super) fn control(&self, root: &Root, name: &str, action: UnitAction, watch: Option<Duration>) -> Result<()> {
         let state = self.unit(root, name)?;
         if !state.exists && action != UnitAction::Mask {
@@ -166,7 +166,7 @@ impl Systemd {
         // Append the unit's own log lines to the output of `systemctl`. They come last, because the one-line form of
         // this error shows only the last line.
         let stderr = String::from_utf8_lossy(&output.stderr);
-        let is_reference = |line: &&str| REFERENCES.iter().any(|reference| line.starts_with(reference));
+        let is_reference = |line: &&str| SEE_LOGS_PREFIXES.iter().any(|reference| line.starts_with(reference));
         let lines: Vec<&str> = stderr.trim().lines().filter(|line| !is_reference(line)).collect();
         let mut stderr = lines.join("\n");
         if let Some(words) = journal_entries(name, Some(since), JOURNAL_LINES)
@@ -368,12 +368,12 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
         format!("--since=@{}.{:06}", since.as_secs(), since.subsec_micros())
     });
     // Sync the journal first, so that it contains the last lines of the program.
-    command_output(["journalctl", "--sync"]);
+    run_diagnostic(["journalctl", "--sync"]);
     // Pass only one of `--since` and `--lines`. With both, some versions of `journalctl` print the first lines instead
     // of the last.
     let range = since.unwrap_or_else(|| format!("--lines={lines}"));
     let journal = |of: &str| {
-        let text = command_output(["journalctl", &range, "--no-pager", "--quiet", "--output=cat", of])?;
+        let text = run_diagnostic(["journalctl", &range, "--no-pager", "--quiet", "--output=cat", of])?;
         let older = text.lines().count().saturating_sub(lines.into());
         Some(text.lines().skip(older).collect::<Vec<_>>().join("\n"))
     };
@@ -382,7 +382,7 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
 
 /// Returns the output of `systemctl status`, for hosts without a journal.
 fn status_output(name: &str) -> Option<String> {
-    command_output([
+    run_diagnostic([
         "systemctl",
         "status",
         "--no-pager",
@@ -395,7 +395,7 @@ fn status_output(name: &str) -> Option<String> {
 
 /// Returns the output of a diagnostic command, if any. Ignores errors and the exit status, because the output only adds
 /// details to another error.
-fn command_output<'w>(words: impl IntoIterator<Item = &'w str>) -> Option<String> {
+fn run_diagnostic<'w>(words: impl IntoIterator<Item = &'w str>) -> Option<String> {
     let Output { stdout, .. } = Call::new(&command(words).ok()?, RESPONSE_TIME_OUT).run().ok()?;
     let text = String::from_utf8_lossy(&stdout).trim_end().to_owned();
     (!text.is_empty()).then_some(text)

@@ -86,12 +86,12 @@ impl Systemd {
             _ => name.to_owned(),
         };
         let fragment = into_text(fragment);
-        let unit_text = read_unit_text(&fragment, &texts(drop_ins));
+        let unit_text = read_unit_text(&fragment, &into_texts(drop_ins));
         let directories = unit_text.link_directories(&name);
-        let ports = tcp_ports(&texts(listen));
+        let ports = tcp_ports(&into_texts(listen));
         let is_broken = matches!(into_text(load_state).as_str(), "error" | "bad-setting");
         Ok(UnitDetails {
-            load_error: is_broken.then(|| explain_load_error(&name, &texts(load_error))),
+            load_error: is_broken.then(|| explain_load_error(&name, &into_texts(load_error))),
             is_one_shot: into_text(service_type) == "oneshot" && remains != Value::Flag(true),
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
@@ -99,8 +99,8 @@ impl Systemd {
             // For a unit that is unloaded from memory, systemd reports a failed condition even if the unit has no
             // condition. So also check that the unit file declares a condition.
             fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
-            triggers: texts(triggers),
-            dependents: [wanted, required, bound, upheld].into_iter().flat_map(texts).collect(),
+            triggers: into_texts(triggers),
+            dependents: [wanted, required, bound, upheld].into_iter().flat_map(into_texts).collect(),
             can_enable: unit_text.can_enable(),
             missing_links: directories
                 .iter()
@@ -110,7 +110,7 @@ impl Systemd {
                 .collect(),
             outdated_links: directories
                 .filter(|_| Path::new(&fragment).parent() == Some(Path::new(OWN_UNITS)))
-                .map(|directories| outdated_links(&name, &directories))
+                .map(|directories| find_outdated_links(&name, &directories))
                 .unwrap_or_default(),
             closed_ports: match ports.is_empty() {
                 true => Vec::new(),
@@ -132,7 +132,7 @@ fn into_text(value: Value) -> String {
     }
 }
 
-fn texts(value: Value) -> Vec<String> {
+fn into_texts(value: Value) -> Vec<String> {
     match value {
         Value::Texts(texts) => texts,
         _ => Vec::new(),
@@ -170,9 +170,9 @@ fn is_linked(directory: &str, unit: &str) -> bool {
         .any(|link| fs::symlink_metadata(link).is_ok())
 }
 
-/// Returns the links to `unit` in `.wants`, `.requires` and `.upholds` directories. Skips the directories that are
-/// listed in `directories`.
-fn outdated_links(unit: &str, directories: &[String]) -> Vec<AbsPath> {
+/// Returns the links to `unit` in all `.wants`, `.requires` and `.upholds` directories, except those named in the
+/// argument `directories`.
+fn find_outdated_links(unit: &str, directories: &[String]) -> Vec<AbsPath> {
     let names = fs::read_dir(OWN_UNITS)
         .into_iter()
         .flatten()

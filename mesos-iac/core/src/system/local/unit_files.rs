@@ -33,7 +33,7 @@ pub(super) fn unit(root: &Root, name: &str) -> Result<UnitState> {
     for file in &files {
         for directory in DIRECTORIES {
             let path = path(format!("{directory}/{file}"))?;
-            let is_link = kind(root, &path)? == Some(FileType::Symlink);
+            let is_link = read_file_type(root, &path)? == Some(FileType::Symlink);
             if is_link && root.resolve(&path)?.as_str() == "/dev/null" {
                 return Ok(state("masked"));
             }
@@ -53,7 +53,7 @@ pub(super) fn unit(root: &Root, name: &str) -> Result<UnitState> {
     let Some(script) = name.strip_suffix(".service") else {
         return Ok(UnitState::default());
     };
-    if kind(root, &path(format!("/etc/init.d/{script}"))?)?.is_none() {
+    if read_file_type(root, &path(format!("/etc/init.d/{script}"))?)?.is_none() {
         return Ok(UnitState::default());
     }
     Ok(state(if sysv_is_enabled(root, script)? {
@@ -83,7 +83,7 @@ fn is_enabled(root: &Root, name: &str) -> Result<bool> {
     let units = path("/etc/systemd/system")?;
     for directory in root.list(&units)?.unwrap_or_default() {
         let is_list = matches!(directory.rsplit_once('.'), Some((_, "wants" | "requires")));
-        if is_list && kind(root, &path(format!("{units}/{directory}/{name}"))?)?.is_some() {
+        if is_list && read_file_type(root, &path(format!("{units}/{directory}/{name}"))?)?.is_some() {
             return Ok(true);
         }
     }
@@ -95,7 +95,7 @@ fn has_install_section(unit: &[u8]) -> bool {
         .any(|line| line.trim_ascii() == b"[Install]")
 }
 
-fn kind(root: &Root, path: &AbsPath) -> Result<Option<FileType>> {
+fn read_file_type(root: &Root, path: &AbsPath) -> Result<Option<FileType>> {
     Ok(root
         .look_up_to_read(path, AtEnd::Stay)?
         .and_then(|dir_entry| dir_entry.kind()))

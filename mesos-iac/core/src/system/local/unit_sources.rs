@@ -30,7 +30,7 @@ const SOURCES: [&str; 9] = [
 
 /// File with the digest of the unit files that systemd has loaded. It is in `/run`, because a boot reloads all units
 /// anyway.
-const LOADED: &str = "/run/mesos-iac.units";
+const DIGEST_FILE: &str = "/run/mesos-iac.units";
 
 /// A digest of the metadata of all unit files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,14 +53,14 @@ impl UnitSources {
 
     /// Returns whether systemd is known to have loaded this version of the unit files.
     pub(super) fn is_loaded(&self) -> bool {
-        fs::read_to_string(LOADED).is_ok_and(|loaded| loaded == self.0)
+        fs::read_to_string(DIGEST_FILE).is_ok_and(|loaded| loaded == self.0)
     }
 
     /// Records that systemd has loaded this version of the unit files. An error is harmless, because it only causes
     /// another reload.
     pub(super) fn record_as_loaded(&self) {
-        let temporary = format!("{LOADED}.{}", std::process::id());
-        let _recorded = fs::write(&temporary, &self.0).and_then(|()| fs::rename(&temporary, LOADED));
+        let temporary = format!("{DIGEST_FILE}.{}", std::process::id());
+        let _recorded = fs::write(&temporary, &self.0).and_then(|()| fs::rename(&temporary, DIGEST_FILE));
     }
 }
 

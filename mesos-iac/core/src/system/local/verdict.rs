@@ -1,4 +1,4 @@
-//! Builds the error message for a new file that its verify command has rejected.
+//! Builds the error message for a new file that failed verification.
 
 use super::temp_name::is_temp_name;
 use crate::model::{Output, SystemError};

@@ -199,8 +199,8 @@ impl SshConfig {
         Ok(route)
     }
 
-    /// Returns the key files from the configuration, followed by the `chosen` files. Appends the default key files if
-    /// the configuration names none.
+    /// Returns the key files from the configuration, followed by the files in the argument `chosen`. Appends the
+    /// default key files if the configuration names none.
     fn identities(
         &self,
         settings: &Settings<'_>,
@@ -220,7 +220,7 @@ impl SshConfig {
         Ok(files)
     }
 
-    /// Returns the default known-hosts files, followed by the configured ones. The command `trust` adds keys to the
+    /// Returns the default known-hosts files, followed by the configured ones. The `trust` subcommand adds keys to the
     /// first default file. The defaults are always included, so that both transports find those keys.
     fn known_hosts(&self, settings: &Settings<'_>, tokens: &[(char, &str)]) -> Result<Vec<PathBuf>, SshConfigError> {
         let mut files = self.user.default_known_hosts();

@@ -156,7 +156,7 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
 
 #[cfg(test)]
 mod tests {
-    use super::super::output::transaction;
+    use super::super::output::parse_dry_run;
     use super::super::tool::Tool;
     use super::*;
 
@@ -166,7 +166,7 @@ mod tests {
             version: None,
         }];
         let installed = [Package::new("library", "x86_64", library)];
-        let changes = Change::from_dry_run(&transaction(tool, stdout).unwrap(), &installed, packages);
+        let changes = Change::from_dry_run(&parse_dry_run(tool, stdout).unwrap(), &installed, packages);
         reject_side_effects(
             Operation::new(Verb::Install, packages, crate::model::PackageOptions::NONE),
             &changes,

@@ -1,4 +1,4 @@
-//! Predicts transactions with dry runs.
+//! Uses dry runs to predict the effects of transactions.
 
 use super::change::{Change, reject_mismatch, reject_side_effects};
 use super::tool::{Mode, Operation, Tool, Verb};
@@ -99,7 +99,7 @@ impl Rpm {
         if is_partial || !was_declined && !tool.has_succeeded(&output) {
             return Err(self.operation_error(tool, operation, &output));
         }
-        match output::transaction(tool, &String::from_utf8_lossy(&output.stdout)) {
+        match output::parse_dry_run(tool, &String::from_utf8_lossy(&output.stdout)) {
             Some(items) if !(was_declined && items.is_empty()) => Ok(Change::from_dry_run(
                 &items,
                 &self.database.packages()?,

@@ -21,7 +21,7 @@ impl Rpm {
         let imported = self.imported_keys()?;
         let ids = imported.iter().filter_map(|version| version.split('-').next());
         let is_known = |fingerprint: &String| ids.clone().any(|id| fingerprint.ends_with(id));
-        Ok(fingerprints(&self.text(file)?).iter().all(is_known))
+        Ok(fingerprints(&self.read_text(file)?).iter().all(is_known))
     }
 
     /// Imports the keys from a file or URL.
@@ -58,7 +58,7 @@ fn fingerprints(text: &str) -> Vec<String> {
             .take_while(|line| !line.starts_with(['=', '-']));
         let encoded: String = lines.filter(|line| !line.contains(':')).collect();
         let packets = base64::engine::general_purpose::STANDARD.decode(encoded).ok()?;
-        let key = first_key(&packets).filter(|key| key.starts_with(&[4]))?;
+        let key = parse_first_key(&packets).filter(|key| key.starts_with(&[4]))?;
         let length = u16::try_from(key.len()).ok()?.to_be_bytes();
         Some(hex(&Sha1::digest([&[0x99][..], &length, key].concat())))
     });
@@ -66,7 +66,7 @@ fn fingerprints(text: &str) -> Vec<String> {
 }
 
 /// Returns the content of the first packet, if it is a public key. RFC 4880, section 4.2, defines the lengths.
-fn first_key(packets: &[u8]) -> Option<&[u8]> {
+fn parse_first_key(packets: &[u8]) -> Option<&[u8]> {
     let (start, length) = match packets {
         [0x98, ..] | [0xc6, 0..192, ..] => (2, big_endian(packets, 1, 1)?),
         [0x99, ..] => (3, big_endian(packets, 1, 2)?),

@@ -8,9 +8,9 @@ use crate::words::check_rpm_name;
 impl Rpm {
     pub(super) fn is_locked(&self, name: &str) -> Result<bool> {
         let tool = self.tool()?;
-        let text = self.text(lock_file(tool)?)?;
+        let text = self.read_text(lock_file(tool)?)?;
         let name = self.without_architecture(name)?;
-        Ok(text.lines().any(|line| locked_name(tool, line.trim()) == Some(&name)))
+        Ok(text.lines().any(|line| parse_locked_name(tool, line.trim()) == Some(&name)))
     }
 
     pub(super) fn set_lock(&self, name: &str, is_locked: bool) -> Result<()> {
@@ -78,8 +78,8 @@ fn lock_file(tool: Tool) -> Result<&'static str> {
     }
 }
 
-/// Returns the package that a line of the lock file names.
-fn locked_name(tool: Tool, line: &str) -> Option<&str> {
+/// Extracts the package name from a line of the lock file.
+fn parse_locked_name(tool: Tool, line: &str) -> Option<&str> {
     match tool {
         Tool::Zypper => Some(line.strip_prefix("solvable_name:")?.trim()),
         Tool::Dnf5 => line.strip_prefix("name")?.split('"').nth(1),
@@ -103,7 +103,7 @@ mod tests {
             (Tool::Dnf5, "key = \"evr\"", None),
             (Tool::Zypper, "solvable_name: apache2", Some("apache2")),
         ] {
-            assert_eq!(locked_name(tool, line), name, "{line}");
+            assert_eq!(parse_locked_name(tool, line), name, "{line}");
         }
     }
 }

@@ -28,9 +28,9 @@ impl Rpm {
             }),
             Some(Tool::Dnf5) => self
                 .dependencies
-                .get(root, &[DNF5_PACKAGES], || Ok(parse_dnf5(&self.text(DNF5_PACKAGES)?))),
+                .get(root, &[DNF5_PACKAGES], || Ok(parse_dnf5(&self.read_text(DNF5_PACKAGES)?))),
             Some(Tool::Zypper) => self.dependencies.get(root, &[ZYPPER_AUTOMATIC], || {
-                Ok(self.text(ZYPPER_AUTOMATIC)?.lines().map(str::to_owned).collect())
+                Ok(self.read_text(ZYPPER_AUTOMATIC)?.lines().map(str::to_owned).collect())
             }),
             _ => return Ok(false),
         }?;
@@ -47,7 +47,7 @@ impl Rpm {
         let tool = self.tool()?;
         if tool == Tool::Zypper {
             // Edit the file directly, because zypper has no command to change the mark.
-            let (text, packages) = (self.text(ZYPPER_AUTOMATIC)?, self.database.packages()?);
+            let (text, packages) = (self.read_text(ZYPPER_AUTOMATIC)?, self.database.packages()?);
             let package = packages
                 .iter()
                 .find(|package| is_named(&package.name, &package.arch, name));

@@ -95,7 +95,7 @@ impl Rpm {
     }
 
     /// Reads a text file. A missing file counts as empty.
-    fn text(&self, file: &str) -> Result<String> {
+    fn read_text(&self, file: &str) -> Result<String> {
         let content = self.files.root().read(&path(file)?)?.unwrap_or_default();
         Ok(String::from_utf8_lossy(&content).into_owned())
     }
@@ -158,7 +158,7 @@ impl super::package_manager::PackageManager for Rpm {
             format,
             file.as_str(),
         ])?;
-        let mut package = super::package_manager::package_of_file(file, &output)?;
+        let mut package = super::package_manager::parse_package_info(file, &output)?;
         package.version = package.version.as_deref().map(version::normalize);
         Ok(package)
     }

@@ -23,7 +23,7 @@ pub(super) struct Item {
 }
 
 /// Parses a dry run. Returns `None` if a row has an unknown format.
-pub(super) fn transaction(tool: Tool, stdout: &str) -> Option<Vec<Item>> {
+pub(super) fn parse_dry_run(tool: Tool, stdout: &str) -> Option<Vec<Item>> {
     match tool {
         Tool::Zypper => parse_xml_transaction(stdout),
         _ => table_rows(stdout)
@@ -63,7 +63,7 @@ pub(super) fn messages(tool: Tool, output: &Output) -> Vec<String> {
 pub(super) fn versions(tool: Tool, stdout: &str, name: &str) -> Vec<String> {
     let mut versions: Vec<String> = match tool {
         Tool::Zypper => xml_tags(stdout)
-            .filter_map(|(tag, _)| attribute(tag, "edition"))
+            .filter_map(|(tag, _)| xml_attribute(tag, "edition"))
             .collect(),
         _ => {
             let is_package = |word: &str| {
@@ -86,7 +86,7 @@ pub(super) fn versions(tool: Tool, stdout: &str, name: &str) -> Vec<String> {
 pub(super) fn first_search_result(xml: &str) -> Option<String> {
     xml_tags(xml)
         .filter(|(tag, _)| tag.starts_with("solvable "))
-        .find_map(|(tag, _)| attribute(tag, "name"))
+        .find_map(|(tag, _)| xml_attribute(tag, "name"))
 }
 
 /// Splits the package table that a dry run prints into rows, and each row into words.
@@ -143,15 +143,15 @@ fn parse_xml_transaction(xml: &str) -> Option<Vec<Item>> {
             ("to-remove", _) => section = Some(Action::Remove),
             _ if tag.starts_with("to-") => section = Some(Action::Replace),
             _ if tag.starts_with("/to-") => section = None,
-            (_, Some(action)) if attribute(tag, "type").is_some_and(|kind| kind == "package") => {
+            (_, Some(action)) if xml_attribute(tag, "type").is_some_and(|kind| kind == "package") => {
                 let package = Package::new(
-                    &attribute(tag, "name")?,
-                    &attribute(tag, "arch")?,
-                    &attribute(tag, "edition")?,
+                    &xml_attribute(tag, "name")?,
+                    &xml_attribute(tag, "arch")?,
+                    &xml_attribute(tag, "edition")?,
                 );
                 // Skip duplicates, because zypper lists a package twice if its vendor or architecture changes too.
                 if !items.iter().any(|item: &Item| item.package == package) {
-                    let repository = attribute(tag, "repository").unwrap_or_default();
+                    let repository = xml_attribute(tag, "repository").unwrap_or_default();
                     items.push(Item {
                         action,
                         package,
@@ -170,7 +170,7 @@ fn xml_tags(xml: &str) -> impl Iterator<Item = (&str, &str)> {
     xml.split('<').filter_map(|part| part.split_once('>'))
 }
 
-fn attribute(tag: &str, name: &str) -> Option<String> {
+fn xml_attribute(tag: &str, name: &str) -> Option<String> {
     let (_, rest) = tag.split_once(&format!(" {name}=\""))?;
     rest.split_once('"').map(|(value, _)| unescape(value))
 }
@@ -204,7 +204,7 @@ mod tests {
     fn parse(tool: Tool, stdout: &str) -> Vec<String> {
         let describe =
             |Item { action, package, .. }| format!("{action:?} {}.{} {}", package.name, package.arch, package.version);
-        transaction(tool, stdout).unwrap().into_iter().map(describe).collect()
+        parse_dry_run(tool, stdout).unwrap().into_iter().map(describe).collect()
     }
 
     #[test]
@@ -247,6 +247,6 @@ mod tests {
 
     #[test]
     fn rejects_rows_in_unknown_format() {
-        assert_eq!(transaction(Tool::Dnf4, "Removing:\n web 1-1 x86_64 app 5 k\n"), None);
+        assert_eq!(parse_dry_run(Tool::Dnf4, "Removing:\n web 1-1 x86_64 app 5 k\n"), None);
     }
 }

@@ -73,7 +73,7 @@ impl Rpm {
         for name in self.files.root().list(&directory)?.unwrap_or_default() {
             if let Ok(file) = join(&directory, &name)
                 && repository_id(&file).is_some()
-                && let Ok(text) = self.text(file.as_str())
+                && let Ok(text) = self.read_text(file.as_str())
             {
                 repositories.extend(Repository::parse_all(&file, &text));
             }

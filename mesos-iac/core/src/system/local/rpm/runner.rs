@@ -51,8 +51,8 @@ impl Rpm {
         Ok(output)
     }
 
-    /// Runs a command that changes no packages and must succeed. An error quotes `arguments` instead of the full
-    /// command.
+    /// Runs a command that changes no packages, and fails if the command fails. The error message quotes only
+    /// `arguments`, not the full command.
     pub(super) fn run_checked(&self, words: Vec<String>, arguments: &[String]) -> Result<()> {
         let tool = self.tool()?;
         retry_while_locked(|| {

@@ -43,7 +43,7 @@ impl Sqlite {
             file,
             page_bytes,
             usable_bytes: page_bytes - usize::from(header[20]),
-            logged_pages: committed_pages(&log, page_bytes).unwrap_or_default(),
+            logged_pages: find_committed_pages(&log, page_bytes).unwrap_or_default(),
             log,
         })
     }
@@ -59,7 +59,7 @@ impl Sqlite {
     fn walk<T>(&self, root: usize, max_bytes: usize, convert: impl Fn(&Row) -> Option<T>) -> Option<Vec<T>> {
         let (mut rows, mut pending, mut visited) = (Vec::new(), vec![root], HashSet::new());
         while let Some(number) = pending.pop() {
-            let page = self.page(number, &mut visited)?;
+            let page = self.read_page(number, &mut visited)?;
             let header = if number == 1 { FILE_HEADER_BYTES } else { 0 };
             let cells = 0..big_endian(&page, header + 3, 2)?;
             match *page.get(header)? {
@@ -72,7 +72,7 @@ impl Sqlite {
                 LEAF_PAGE => {
                     for cell in cells {
                         let cell = page.get(big_endian(&page, header + 8 + 2 * cell, 2)?..)?;
-                        rows.push(convert(&self.row(cell, max_bytes, &mut visited)?)?);
+                        rows.push(convert(&self.read_row(cell, max_bytes, &mut visited)?)?);
                     }
                 }
                 _ => return None,
@@ -82,13 +82,13 @@ impl Sqlite {
     }
 
     /// Reads a row that starts in a cell and may continue on overflow pages.
-    fn row(&self, mut cell: &[u8], max_bytes: usize, visited: &mut HashSet<usize>) -> Option<Row> {
+    fn read_row(&self, mut cell: &[u8], max_bytes: usize, visited: &mut HashSet<usize>) -> Option<Row> {
         let (length, id) = (take_varint(&mut cell)?, take_varint(&mut cell)?);
         let local = self.bytes_in_cell(length);
         let mut record = cell.get(..local)?.to_vec();
         let mut next = big_endian(cell, local, 4);
         while record.len() < length.min(max_bytes) {
-            let page = self.page(next?, visited)?;
+            let page = self.read_page(next?, visited)?;
             next = big_endian(&page, 0, 4);
             record.extend_from_slice(page.get(4..self.usable_bytes)?);
         }
@@ -106,7 +106,7 @@ impl Sqlite {
         if preferred <= max { preferred } else { min }
     }
 
-    fn page(&self, number: usize, visited: &mut HashSet<usize>) -> Option<Vec<u8>> {
+    fn read_page(&self, number: usize, visited: &mut HashSet<usize>) -> Option<Vec<u8>> {
         // Refuse to read a page twice, because pages that refer to each other would cause an endless loop.
         if !visited.insert(number) {
             return None;
@@ -159,7 +159,7 @@ impl Row {
 }
 
 /// Finds the newest copy of each page in the committed transactions of a write-ahead log.
-fn committed_pages(log: &[u8], page_bytes: usize) -> Option<HashMap<usize, usize>> {
+fn find_committed_pages(log: &[u8], page_bytes: usize) -> Option<HashMap<usize, usize>> {
     let (header, frames) = log.split_at_checked(LOG_HEADER_BYTES)?;
     let (mut committed, mut uncommitted) = (HashMap::new(), Vec::new());
     let frame_bytes = FRAME_HEADER_BYTES + page_bytes;

@@ -33,10 +33,10 @@ const HIDE_SYSTEMD_PREFIX: [&str; 6] = [
 ];
 
 /// A prefix that records the success of a command, even if this process is killed in the meantime.
-const RECORD_SUCCESS: [&str; 4] = ["sh", "-c", r#""$@" && echo succeeded >"$0""#, journal::LOCK];
+const RECORD_SUCCESS_PREFIX: [&str; 4] = ["sh", "-c", r#""$@" && echo succeeded >"$0""#, journal::LOCK];
 
 impl Rpm {
-    /// Checks an operation with a dry run, records it in the journal, and runs it.
+    /// Runs an operation after checking it with a dry run and recording it in the journal.
     pub(super) fn transact(&self, operation: Operation<'_>, lock: &FileLock) -> Result<()> {
         self.transact_with(operation, lock, || self.simulate(operation, Mode::DryRun, &[]))
     }
@@ -53,7 +53,7 @@ impl Rpm {
             let changes = dry_run()?;
             let configuration = self.configuration_digests(&changes)?;
             let journal = Journal::create(&self.files, changes, configuration, operation.options)?;
-            let result = self.execute(operation, &journal.changes, &RECORD_SUCCESS, lock);
+            let result = self.execute(operation, &journal.changes, &RECORD_SUCCESS_PREFIX, lock);
             if !result.as_ref().is_err_and(is_interruption) {
                 self.complete(&journal)?;
             }
