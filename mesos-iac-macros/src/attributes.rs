@@ -239,15 +239,15 @@ fn parse_text(ty: &Type, text: &LitStr) -> ParsedText {
         "i64" => number!(i64),
         "IpAddr" => value
             .parse()
-            .map(|address| address_tokens(&address, span, true))
+            .map(|address| generate_address(&address, span, true))
             .map_err(|error| error.to_string()),
         "Ipv4Addr" => value
             .parse()
-            .map(|v4| address_tokens(&IpAddr::V4(v4), span, false))
+            .map(|v4| generate_address(&IpAddr::V4(v4), span, false))
             .map_err(|error| error.to_string()),
         "Ipv6Addr" => value
             .parse()
-            .map(|v6| address_tokens(&IpAddr::V6(v6), span, false))
+            .map(|v6| generate_address(&IpAddr::V6(v6), span, false))
             .map_err(|error| error.to_string()),
         _ => return ParsedText::UnknownType,
     };
@@ -259,7 +259,7 @@ fn parse_text(ty: &Type, text: &LitStr) -> ParsedText {
 
 /// Generates an expression for `address`. The expression's type is `IpAddr` if `is_ip_addr` is set, and otherwise
 /// `Ipv4Addr` or `Ipv6Addr`.
-fn address_tokens(address: &IpAddr, span: Span, is_ip_addr: bool) -> TokenStream {
+fn generate_address(address: &IpAddr, span: Span, is_ip_addr: bool) -> TokenStream {
     let (version, tokens) = match address {
         IpAddr::V4(v4) => {
             let octets = v4.octets();

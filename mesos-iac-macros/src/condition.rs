@@ -35,9 +35,9 @@ pub(crate) fn generate_helper_trait() -> TokenStream {
     }
 }
 
-/// Converts the expression of a `when` to a `Condition`.
+/// Converts the expression in `when = …` to a `Condition`.
 pub(crate) fn convert(expr: &Expr, attributes: Option<&Type>, errors: &mut Errors) -> TokenStream {
-    Converter { attributes, errors }.condition(expr)
+    Converter { attributes, errors }.convert_expr(expr)
 }
 
 struct Converter<'a> {
@@ -46,23 +46,23 @@ struct Converter<'a> {
 }
 
 impl Converter<'_> {
-    fn condition(&mut self, expr: &Expr) -> TokenStream {
+    fn convert_expr(&mut self, expr: &Expr) -> TokenStream {
         match expr {
-            Expr::Paren(ExprParen { expr, .. }) => self.condition(expr),
+            Expr::Paren(ExprParen { expr, .. }) => self.convert_expr(expr),
             // Unwrap the invisible group that `macro_rules!` puts around an expression.
-            Expr::Group(group) => self.condition(&group.expr),
+            Expr::Group(group) => self.convert_expr(&group.expr),
             Expr::Unary(ExprUnary {
                 op: UnOp::Not(not),
                 expr,
                 ..
             }) => {
-                let inner = self.condition(expr);
+                let inner = self.convert_expr(expr);
                 quote_spanned!(not.span=> ::core::ops::Not::not(#inner))
             }
             Expr::Binary(binary) => self.convert_binary(binary),
             Expr::Path(path) => match field_name(path) {
                 Some(field) => {
-                    let key = self.key(field);
+                    let key = self.generate_key_path(field);
                     quote_spanned!(field.span()=> __MesosIacFlag::condition(#key))
                 }
                 None => self.reject(expr),
@@ -91,7 +91,7 @@ impl Converter<'_> {
                 return generate_stub();
             }
         };
-        let (left, right) = (self.condition(left), self.condition(right));
+        let (left, right) = (self.convert_expr(left), self.convert_expr(right));
         quote!(#operator(#left, #right))
     }
 
@@ -105,7 +105,7 @@ impl Converter<'_> {
             self.errors.add(left, message);
             return generate_stub();
         };
-        let key = self.key(field);
+        let key = self.generate_key_path(field);
         let equals = quote_spanned!(op.span()=> #key.is(#right));
         if matches!(op, BinOp::Ne(_)) {
             quote_spanned!(op.span()=> ::core::ops::Not::not(#equals))
@@ -116,7 +116,7 @@ impl Converter<'_> {
 
     /// Generates the path to the `Key` constant of `field`. The path uses the constant's hidden alias, which has the
     /// exact name of the field, so that compiler errors show the name that the user wrote.
-    fn key(&mut self, field: &Ident) -> TokenStream {
+    fn generate_key_path(&mut self, field: &Ident) -> TokenStream {
         if let Some(attributes) = self.attributes {
             quote_spanned!(field.span()=> <#attributes>::#field)
         } else {

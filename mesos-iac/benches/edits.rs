@@ -2,7 +2,7 @@
 //! measures whole processes: definition, compilation, checks and state. No two edits have the same pattern.
 //!
 //! Run `cargo bench -p mesos-iac --bench edits`. The last lines of the output contain the results, and the benchmark
-//! fails if a result exceeds `LIMIT`.
+//! fails if a result exceeds `MAX_RATIO`.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -28,7 +28,7 @@ const RESOURCES: usize = 1000;
 const ROUNDS: usize = 21;
 
 /// Maximum ratio between the duration of the edits and the duration of the `file` resources.
-const LIMIT: f64 = 1.5;
+const MAX_RATIO: f64 = 1.5;
 
 /// Definitions to measure, each with its name and its number of edits per file. The first definition manages whole
 /// files.
@@ -162,12 +162,12 @@ fn compare() -> BenchResult<()> {
     let files = medians[0];
     for ((name, _), median) in DEFINITIONS.into_iter().zip(medians).skip(1) {
         println!(
-            "benches: {name}, nothing to do: {median:.3} s, {} {files:.3} s: {:.2} x (limit: {LIMIT} x)",
+            "benches: {name}, nothing to do: {median:.3} s, {} {files:.3} s: {:.2} x (limit: {MAX_RATIO} x)",
             DEFINITIONS[0].0,
             median / files
         );
     }
-    match medians.iter().all(|median| median / files <= LIMIT) {
+    match medians.iter().all(|median| median / files <= MAX_RATIO) {
         true => Ok(()),
         false => Err("edits: a second run exceeds the limit".into()),
     }

@@ -51,7 +51,7 @@ fn main() {
         .measurement_time(Duration::from_secs(3))
         .without_plots()
         .configure_from_args();
-    let mut figures = vec![compile(&mut criterion)];
+    let mut figures = vec![measure_compile(&mut criterion)];
     #[cfg(feature = "roles")]
     figures.push(measure_lints(&mut criterion));
     for shape in [Shape::Chain, Shape::Fan, Shape::Grid, Shape::Funnel, Shape::Halves] {
@@ -164,7 +164,7 @@ fn measure_lints(criterion: &mut Criterion) -> Option<String> {
     ))
 }
 
-fn compile(criterion: &mut Criterion) -> Option<String> {
+fn measure_compile(criterion: &mut Criterion) -> Option<String> {
     let cluster = cluster();
     let compiled = cluster.compile().expect("the definition is in order");
     assert!(
@@ -212,7 +212,7 @@ impl fmt::Display for Shape {
     }
 }
 
-/// Resource without an effect on the system. It declares that it writes `path`, but writes nothing. If `differs` is
+/// Resource that leaves the system unchanged. It declares that it writes `path`, but writes nothing. If `differs` is
 /// set, each check reports a change.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "bench.node", key = path)]

@@ -74,8 +74,8 @@ struct Scanner<'t> {
 }
 
 impl<'t> Scanner<'t> {
-    /// Skips `bytes` bytes and returns the skipped text. Skips all remaining text if the new position would not be on a
-    /// character boundary.
+    /// Skips the given number of bytes and returns the skipped text. Skips all remaining text if the new position would
+    /// not be on a character boundary.
     fn advance(&mut self, bytes: usize) -> &'t str {
         let (skipped, rest) = self.rest.split_at_checked(bytes).unwrap_or((self.rest, ""));
         self.line += skipped.matches('\n').count();

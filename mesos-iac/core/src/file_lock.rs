@@ -5,7 +5,7 @@ use rustix::io::Errno;
 use std::fs::File;
 use std::io;
 
-/// An exclusive lock on a file (`flock`), held until it is dropped or the process ends.
+/// An exclusive lock on a file (`flock`), held until the lock is dropped or the process ends.
 ///
 /// Dropping it unlocks the file explicitly. Closing the file is not enough: while another thread starts a program, the
 /// new process briefly has a copy of every file descriptor, which would keep the lock.

@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 
 /// Minimum size, in bytes, of a text that is sent separately as a blob.
-const MIN_SIZE: usize = 32 * 1024;
+const MIN_BLOB_BYTES: usize = 32 * 1024;
 
 /// JSON field that replaces a large text. Its value is the digest of the text.
 const FIELD: &str = "mesos_iac.blob";
@@ -20,13 +20,13 @@ pub(super) fn may_have_large_text(json: &[u8]) -> bool {
         is_escaped = *byte == b'\\' && !is_escaped;
         is_quote
     };
-    json.split(is_quote).any(|part| part.len() >= MIN_SIZE)
+    json.split(is_quote).any(|part| part.len() >= MIN_BLOB_BYTES)
 }
 
 /// Moves the large texts of a message to `blobs`, and leaves their digests in the message.
 pub(super) fn extract_large_texts(json: &mut Json, blobs: &mut BTreeMap<String, Vec<u8>>) {
     match json {
-        Json::String(text) if text.len() >= MIN_SIZE => {
+        Json::String(text) if text.len() >= MIN_BLOB_BYTES => {
             let digest = crate::model::hex(&Sha256::digest(text.as_bytes()));
             blobs
                 .entry(digest.clone())
@@ -82,13 +82,13 @@ mod tests {
     #[test]
     fn large_text_with_escaped_quotes_is_detected() {
         let is_large = |texts: Vec<String>| may_have_large_text(&serde_json::to_vec(&texts).unwrap());
-        assert!(is_large(vec!["\"".repeat(MIN_SIZE)]));
-        assert!(!is_large(vec!["a\\".to_owned(); MIN_SIZE]));
+        assert!(is_large(vec!["\"".repeat(MIN_BLOB_BYTES)]));
+        assert!(!is_large(vec!["a\\".to_owned(); MIN_BLOB_BYTES]));
     }
 
     #[test]
     fn extracted_texts_are_restored() {
-        let large = "x".repeat(MIN_SIZE);
+        let large = "x".repeat(MIN_BLOB_BYTES);
         let original = serde_json::json!({ "a": [large, "small"], "b": { "c": large } });
         let (mut json, mut blobs) = (original.clone(), BTreeMap::new());
         extract_large_texts(&mut json, &mut blobs);

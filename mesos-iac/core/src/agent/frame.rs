@@ -121,7 +121,7 @@ impl Frame {
     }
 }
 
-/// Fills the buffer. Returns 0 if the stream has ended before the first byte.
+/// Fills the buffer and returns its length, or returns 0 if the stream ends before the first byte.
 fn read_fully(stream: &mut impl Read, buffer: &mut [u8]) -> Result<usize, FrameError> {
     let mut filled = 0;
     while filled < buffer.len() {

@@ -94,7 +94,7 @@ impl Unreported {
     }
 
     /// Stores the report for the next run.
-    pub(super) fn keep(mut self) {
+    pub(super) fn save(mut self) {
         self.shorten();
         if !self.events.is_empty() {
             // Ignore errors, because the controller has disconnected and cannot receive them. Even without the report,
@@ -153,7 +153,7 @@ mod tests {
         let text = "x".repeat(200_000);
         (0..30).for_each(|_| run.record(&change_event(&text)));
         run.record(&Event::Noted("kept".to_owned()));
-        run.keep();
+        run.save();
         let earlier = read_earlier_reports(directory.path());
         let [Event::Earlier { events, .. }] = earlier.as_slice() else {
             panic!("{earlier:?}")

@@ -17,7 +17,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// Marker in the file name of a stripped copy that is still being written: `PROGRAM.agent-new-PID`.
-const UNFINISHED: &str = "new-";
+const UNFINISHED_MARKER: &str = "new-";
 
 /// Age at which an unfinished copy counts as the leftover of a killed process.
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
@@ -25,7 +25,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 /// Returns the agents to upload. Agents named on the command line take precedence. The next choice is a kinds-only
 /// agent that has all required kinds and was built from the same sources as this program. The last choice is this
 /// program itself.
-pub(super) fn agents(
+pub(super) fn select_agents(
     session: &Session<'_>,
     named: &[PathBuf],
     kinds: &BTreeSet<&str>,
@@ -40,7 +40,7 @@ pub(super) fn agents(
         return Ok(AgentPrograms::new(agents.into_iter().map(|agent| agent.program)));
     }
     let own = std::env::current_exe()?;
-    for path in agents_with_kinds(&own, kinds) {
+    for path in find_agents_with_kinds(&own, kinds) {
         let agent = cache.open(&path)?;
         if is_up_to_date(&agent, &own) {
             tracing::debug!(agent = %path.display(), "found a kinds-only agent");
@@ -49,7 +49,7 @@ pub(super) fn agents(
     }
     // Use a stripped copy of this program as the agent. If the copy cannot be opened, for example because another build
     // has just removed it, use the unstripped program.
-    let copy = stripped_copy(&own, session.cluster.name()).and_then(|copy| cache.open(&copy).ok());
+    let copy = ensure_stripped_copy(&own, session.cluster.name()).and_then(|copy| cache.open(&copy).ok());
     let agent = copy.map_or_else(|| cache.open(&own), Ok)?.program;
     tracing::debug!(agent = %agent.path().display(), "using this program as the agent");
     Ok(AgentPrograms::new([agent]))
@@ -79,7 +79,7 @@ fn warn_about_sources(agent: &AgentProgram, consequence: &str) {
 }
 
 /// Finds the kinds-only agents that have all required kinds, in the order of preference.
-fn agents_with_kinds(own: &Path, kinds: &BTreeSet<&str>) -> impl Iterator<Item = PathBuf> {
+fn find_agents_with_kinds(own: &Path, kinds: &BTreeSet<&str>) -> impl Iterator<Item = PathBuf> {
     let agents = agent_paths(own).into_iter();
     agents.filter(|agent| agent.is_file() && has_kinds(agent, kinds))
 }
@@ -118,7 +118,7 @@ fn has_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
 ///
 /// Reuses an existing copy as long as the agent code is unchanged, so editing the definition causes no new upload. The
 /// copy contains the cluster's definition, and is therefore never shared with other programs or clusters.
-fn stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
+fn ensure_stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     let stem = format!("{}.agent-", own.file_name()?.to_str()?);
     let code = match agent_code() {
         Some(code) => {
@@ -133,7 +133,7 @@ fn stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
         return Some(copy);
     }
     // Include the process ID, so that concurrent programs write to different files.
-    let fresh = own.with_file_name(format!("{stem}{UNFINISHED}{}", std::process::id()));
+    let fresh = own.with_file_name(format!("{stem}{UNFINISHED_MARKER}{}", std::process::id()));
     let is_stripped = Command::new("strip")
         .arg("-o")
         .args([&fresh, own])
@@ -176,7 +176,7 @@ fn remove_old_stripped_copies(own: &Path, stem: &str, current: &Path) {
     for path in entries.into_iter().flatten().flatten().map(|entry| entry.path()) {
         let code = path.file_name().and_then(|name| name.to_str()?.strip_prefix(stem));
         let age = || path.metadata().ok()?.modified().ok()?.elapsed().ok();
-        let is_unused = code.is_some_and(|code| !code.starts_with(UNFINISHED) || age() > Some(ABANDONED_AFTER));
+        let is_unused = code.is_some_and(|code| !code.starts_with(UNFINISHED_MARKER) || age() > Some(ABANDONED_AFTER));
         if is_unused && path != current {
             // Ignore errors: another program may already have removed the copy.
             let _gone = std::fs::remove_file(&path);
@@ -204,7 +204,7 @@ mod tests {
         let copy = |source: &str, name: &str, cluster: &str| {
             let own = directory.path().join(name);
             std::fs::copy(source, &own).unwrap();
-            std::fs::read(stripped_copy(&own, cluster).unwrap()).unwrap()
+            std::fs::read(ensure_stripped_copy(&own, cluster).unwrap()).unwrap()
         };
         let first = copy("/bin/true", "shop", "production");
         assert!(copy("/bin/cat", "lab", "production") != first, "another program");
@@ -233,14 +233,14 @@ mod tests {
             built.display()
         );
         let needed = BTreeSet::from(["core.file", "core.package"]);
-        assert_eq!(agents_with_kinds(&own, &needed).next(), None, "no agent exists");
+        assert_eq!(find_agents_with_kinds(&own, &needed).next(), None, "no agent exists");
 
         let own_kinds: BTreeMap<&str, u32> = needed.iter().map(|kind| (*kind, registry::kinds()[kind])).collect();
         create_agent(&built, &serde_json::to_string(&own_kinds).unwrap());
-        assert_eq!(agents_with_kinds(&own, &needed).next(), Some(built.clone()));
+        assert_eq!(find_agents_with_kinds(&own, &needed).next(), Some(built.clone()));
         let beyond = BTreeSet::from(["core.file", "site.own"]);
         assert_eq!(
-            agents_with_kinds(&own, &beyond).next(),
+            find_agents_with_kinds(&own, &beyond).next(),
             None,
             "a kind that only this program has"
         );
@@ -249,12 +249,12 @@ mod tests {
         later.insert("core.file", own_kinds["core.file"] + 1);
         for output in [serde_json::to_string(&later).unwrap(), "no kinds".to_owned()] {
             create_agent(&built, &output);
-            assert_eq!(agents_with_kinds(&own, &needed).next(), None, "{output}");
+            assert_eq!(find_agents_with_kinds(&own, &needed).next(), None, "{output}");
         }
 
         // An installed agent next to the program takes precedence.
         let installed = own.with_file_name("mesos-iac-agent");
         create_agent(&installed, &serde_json::to_string(&own_kinds).unwrap());
-        assert_eq!(agents_with_kinds(&own, &needed).next(), Some(installed));
+        assert_eq!(find_agents_with_kinds(&own, &needed).next(), Some(installed));
     }
 }

@@ -111,7 +111,7 @@ impl From<Problems> for CliError {
     fn from(problems: Problems) -> Self {
         Self {
             kind: ErrorCategory::Usage,
-            lines: group(problems),
+            lines: format_problems(problems),
             hint: None,
         }
     }
@@ -203,7 +203,7 @@ impl From<UnfitSecret> for CliError {
 
 /// Formats the problems as lines of text. A problem that occurs on several hosts is listed once, with the names of
 /// these hosts.
-pub(super) fn group(problems: Problems) -> Vec<String> {
+pub(super) fn format_problems(problems: Problems) -> Vec<String> {
     let mut order = Vec::<Problem>::new();
     let mut hosts = BTreeMap::<usize, Vec<HostName>>::new();
     for mut problem in problems {

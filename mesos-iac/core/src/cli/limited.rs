@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 ///
 /// # Errors
 /// An error concerns a selected host, or the cluster as a whole.
-pub(super) fn session<'e>(
+pub(super) fn compile_session<'e>(
     cluster: Cluster,
     selected: &BTreeSet<HostName>,
     terminal: Terminal<'e>,

@@ -71,7 +71,7 @@ fn parse_and_run(
 ) -> ExitCode {
     let program = match registered::add_commands(program) {
         Ok(program) => program,
-        Err(error) => return exit(Err(error), environment),
+        Err(error) => return report_result(Err(error), environment),
     };
     program
         .try_get_matches()
@@ -101,14 +101,14 @@ fn dispatch(
         }),
         None => run(Cli::from_arg_matches(matches)?, cluster, environment),
     };
-    Ok(exit(result, environment))
+    Ok(report_result(result, environment))
 }
 
 /// Prints help or a usage error.
 fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitCode {
     if !message.use_stderr() {
         let printed = message.print().map_err(CliError::from);
-        return exit(printed.map(|()| ExitCode::SUCCESS), environment);
+        return report_result(printed.map(|()| ExitCode::SUCCESS), environment);
     }
     // clap's error message quotes the user's arguments without escaping control characters. If an argument contains
     // any, escape the whole message. Escaping only the user's control characters is impossible, because they look like
@@ -125,7 +125,7 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
 }
 
 /// Converts the result of a command to its exit code. Flushes the output on success, and prints any error.
-fn exit(result: std::result::Result<ExitCode, CliError>, environment: &Environment) -> ExitCode {
+fn report_result(result: std::result::Result<ExitCode, CliError>, environment: &Environment) -> ExitCode {
     // Flush standard output to detect late write errors. Flush only if the command succeeded, so that a write error
     // cannot hide the command's own failure.
     let flushed = result.and_then(|status| {
@@ -211,7 +211,7 @@ fn run(
     };
     let limited = |cluster: Cluster, selection: &Selection| {
         let selected = selection::names(&cluster, selection.limit.as_deref())?;
-        limited::session(cluster, &selected, terminal, needs_lints)
+        limited::compile_session(cluster, &selected, terminal, needs_lints)
     };
     let inspect = |cluster, arguments: InspectArguments, view| {
         let session = limited(cluster, &arguments.target.selection)?;
@@ -230,7 +230,7 @@ fn run(
         Command::Check { deny_warnings } => {
             // Do not fail on lint errors here, because `check` prints the findings itself.
             match define().and_then(|cluster| compile(cluster, terminal, needs_lints)) {
-                Err(problems) if terminal.format == Format::Json => commands::check_failed(&problems),
+                Err(problems) if terminal.format == Format::Json => commands::print_compile_errors(&problems),
                 session => commands::check(&session?, deny_warnings),
             }
         }

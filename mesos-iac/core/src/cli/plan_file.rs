@@ -41,7 +41,7 @@ pub(super) fn load(file: &Path) -> Result<SavedPlan, CliError> {
 }
 
 /// Adds the plan of one host to `planned`.
-pub(super) fn keep(planned: &mut SavedPlan, session: &Session<'_>, host: &HostName, plan: &Plan) {
+pub(super) fn add_host_plan(planned: &mut SavedPlan, session: &Session<'_>, host: &HostName, plan: &Plan) {
     let compiled = session.compiled.host(host.as_str());
     if let (Some(catalog), Some(compiled)) = (catalog_digest(&session.compiled, host), compiled) {
         let saved = SavedHost {

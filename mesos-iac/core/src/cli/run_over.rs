@@ -1,6 +1,6 @@
 //! Runs commands such as `plan` and `apply` on hosts or in sandboxes, and reports the results.
 
-use super::agents::agents;
+use super::agents::select_agents;
 use super::args::{Format, TargetArguments};
 use super::connection::{access, fleet_options, host_task};
 use super::continuation::continuation;
@@ -136,7 +136,7 @@ impl HostRun<'_> {
             if let FleetEvent::HostFinished { host, result, .. } = &event
                 && let HostResult::Planned(plan) = result
             {
-                plan_file::keep(&mut saved_plan, self.session, host, plan);
+                plan_file::add_host_plan(&mut saved_plan, self.session, host, plan);
                 if let Some(note) = self.irreversible_changes(host, plan) {
                     output.handle(&note);
                 }
@@ -261,7 +261,7 @@ impl HostRun<'_> {
         let catalogs: Vec<_> = participants.iter().map(Participant::all_resources).collect();
         let kinds: BTreeSet<&str> = catalogs.iter().flat_map(|catalog| catalog.kinds()).collect();
         let options = FleetOptions {
-            agents: agents(self.session, &self.target.agent, &kinds)?,
+            agents: select_agents(self.session, &self.target.agent, &kinds)?,
             stop: stop.clone(),
             ..fleet_options(self.session.terminal.environment, &self.target.connection)
         };

@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::collections::{BTreeSet, HashMap};
 
 /// Finds pairs of resources that own the same object, such as a path, or that require different versions of a package.
-pub(super) fn conflicts(nodes: &[Node], host: &HostName) -> Problems {
+pub(super) fn find_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut owners = HashMap::<&Effect, &Node>::new();
     let mut versions = HashMap::<&str, (&str, &Node)>::new();
     let mut problems = Problems::new();
@@ -51,7 +51,7 @@ pub(super) fn conflict(node: &Node, other: &Node, message: String, host: &HostNa
 
 /// Lists the fields in which two resources differ, as a suffix for a message: `: mode, owner`. Values are omitted,
 /// since they may be long.
-pub(super) fn differing(one: Option<&Value>, two: Option<&Value>) -> String {
+pub(super) fn format_differing_fields(one: Option<&Value>, two: Option<&Value>) -> String {
     // A resource is serialised as a map from its kind to its fields.
     let fields = |data: Option<&Value>| data?.as_object()?.values().next()?.as_object().cloned();
     let (Some(one), Some(two)) = (fields(one), fields(two)) else {

@@ -40,7 +40,7 @@ impl<'w> Containers<'w> {
     }
 
     /// Returns errors for invalid and duplicate stage names.
-    pub(super) fn name_problems(&self, host: &HostName) -> Problems {
+    pub(super) fn check_stage_names(&self, host: &HostName) -> Problems {
         let mut problems = Problems::new();
         let mut seen = BTreeMap::new();
         for stage in &self.stages {

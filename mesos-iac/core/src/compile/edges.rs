@@ -185,8 +185,8 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Orders `reader` after `owner`. The order is reversed if `owner` is a removal. An edge that contradicts the
-    /// definition is dropped later.
+    /// Orders `reader` after `owner`. The order is reversed if `owner` removes the object that `reader` reads. An edge
+    /// that contradicts the definition is dropped later.
     ///
     /// The order is not reversed if `reader` reads all repositories: obsolete settings of the package manager must be
     /// removed first, because an old repository may conflict with a new one.

@@ -15,7 +15,7 @@ fn as_edit(node: &Node) -> Option<&Edit> {
 
 /// Finds edits that undo each other, expose a secret, or change a file whose content another resource manages. Call
 /// this function before `values::connect`, which removes the conditions from the nodes.
-pub(super) fn edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
+pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     let mut files = BTreeMap::<&AbsPath, Vec<&Node>>::new();
     for node in nodes {
@@ -97,8 +97,9 @@ pub(super) fn may_coincide(one: &Node, two: &Node) -> bool {
     !guards.is_some_and(|(one, two)| one.excludes(two))
 }
 
-/// Finds two contradicting edits, and returns them as `(undone, undoing)`. Two conditional edits are compared only if
-/// they have the same condition. An unconditional edit is compared with every edit.
+/// Finds two edits that contradict each other. Returns the edit that gets undone, followed by the edit that undoes it.
+/// Two conditional edits are compared only if they have the same condition. An unconditional edit is compared with
+/// every edit.
 fn find_contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     let mut guards = Vec::<&Option<Expression>>::new();
     for node in nodes {

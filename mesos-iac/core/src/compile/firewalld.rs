@@ -5,7 +5,7 @@ use super::node::Node;
 use crate::kinds::{FirewalldDefaultZone, FirewalldRule};
 use std::any::Any;
 
-/// Moves the rules without a zone to the declared default zone, so that the rules can be applied before that zone
+/// Assigns the declared default zone to each rule that has no zone, so that the rules can be applied before that zone
 /// becomes the default.
 ///
 /// A conditional default zone is ignored, because it may not take effect. In that case, the rules are applied after the

@@ -59,7 +59,8 @@ fn dependency_edges(members: &[Member<'_>]) -> Vec<Wire> {
     wires
 }
 
-/// Returns the shortest cycle in `group`, which must be sorted. Each member of the result depends on the next.
+/// Returns the shortest cycle in `group`. The indices in `group` must be sorted. Each member of the result depends on
+/// the next.
 fn shortest_cycle(group: &[usize], members: &[Member<'_>], wires: &[Wire]) -> Vec<usize> {
     // To find a cycle, search for the shortest path from a node to a copy of that node. The copy of node `n` has the
     // index `n + copy`.

@@ -10,7 +10,7 @@ const MAX_NESTED_LINKS: usize = 40;
 /// or put a resource into a directory whose unmanaged files are deleted.
 ///
 /// Links that exist only on the host are checked during the run.
-pub(super) fn linked_conflicts(nodes: &[Node], host: &HostName) -> Problems {
+pub(super) fn find_link_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     let links: Links<'_> = nodes
         .iter()

@@ -117,9 +117,13 @@ pub(super) fn shortest_path(next: &HashMap<usize, Vec<usize>>, from: usize, to: 
     None
 }
 
-/// Sorts the nodes topologically, breaking ties by declaration order. Nodes with an index of `resources` or higher are
-/// anchors, which are placed as early as possible.
-pub(super) fn topological<'a>(count: usize, resources: usize, wires: impl Iterator<Item = &'a Wire>) -> Vec<usize> {
+/// Sorts the nodes topologically, breaking ties by declaration order. `resources` is the number of resource nodes. The
+/// nodes after them are anchors, which are placed as early as possible.
+pub(super) fn sort_topologically<'a>(
+    count: usize,
+    resources: usize,
+    wires: impl Iterator<Item = &'a Wire>,
+) -> Vec<usize> {
     let rank = |index: usize| Reverse((index < resources, index));
     let mut next = vec![Vec::new(); count];
     let mut waiting = vec![0_usize; count];
@@ -214,7 +218,7 @@ mod tests {
     #[test]
     fn unrelated_resources_keep_declared_order() {
         let wires = [wire(3, 0, Reason::Declared)];
-        assert_eq!(topological(4, 4, wires.iter()), [1, 2, 3, 0]);
+        assert_eq!(sort_topologically(4, 4, wires.iter()), [1, 2, 3, 0]);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use std::any::Any;
 
 /// Finds `Acl` and `KnownHost` resources whose changes would be undone in every run by the resource that manages the
 /// whole file or directory.
-pub(super) fn shared_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
+pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     for node in nodes {
         let resource: &dyn Any = &*node.draft.parts.resource;

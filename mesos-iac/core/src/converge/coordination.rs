@@ -92,7 +92,7 @@ impl Turn {
     }
 }
 
-/// The result of a rolling update on a host that needed a turn, even if that turn never started.
+/// The result of a rolling update on a host that needed a turn. A turn that never started has a result too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TurnResult {

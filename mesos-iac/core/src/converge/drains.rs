@@ -2,7 +2,7 @@
 
 use super::coordination::Drain;
 use super::event::{Event, Outcome, RefreshOutcome};
-use super::executor::{Run, check, failure};
+use super::executor::{Run, check, error_outcome};
 use super::packages::change_one;
 use crate::model::updates::{DrainRule, DrainTarget, strongest_triggered_refresh};
 use crate::model::{
@@ -30,8 +30,8 @@ impl<'c> Run<'c, '_> {
         rules.any(|rule| rule.normal.id == entry.id && self.turns.status.drains.contains(&rule.target))
     }
 
-    /// Starts the `needed` drains and ends all others. Drains are ended first, so that as many hosts as possible are in
-    /// service.
+    /// Starts the drains in `needed` and ends all others. Drains are ended first, so that as many hosts as possible are
+    /// in service.
     pub(super) fn set_drains(&mut self, needed: &BTreeSet<DrainTarget>) {
         let rules = self.turns.drain_rules;
         let kept: Vec<&DrainRule> = rules.iter().filter(|rule| needed.contains(&rule.target)).collect();
@@ -171,7 +171,7 @@ impl<'c> Run<'c, '_> {
     pub(super) fn apply_standalone(&mut self, entry: &'c Entry) -> Result<bool> {
         let started = Instant::now();
         self.set_phase(&entry.id.to_string());
-        let outcome = self.converge_standalone(entry).unwrap_or_else(failure);
+        let outcome = self.converge_standalone(entry).unwrap_or_else(error_outcome);
         let result = match &outcome {
             Outcome::NoChange => return Ok(false),
             Outcome::Failed(reason) => Err(Error::message(format!("{} failed: {reason}", entry.id))),

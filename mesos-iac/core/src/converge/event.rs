@@ -96,7 +96,7 @@ pub enum Event {
     },
     /// The turn of the host ended, or will not start in this run.
     TurnFinished(TurnResult),
-    /// A plan predicts the batch of a rolling update in which `apply` would update the host.
+    /// The plan predicts in which batch of a rolling update `apply` would update the host.
     TurnPlanned(PlannedTurn),
     /// The host drained another host, or keeps the drain of an earlier run in place.
     DrainStarted(Drain),

@@ -70,7 +70,7 @@ impl<'c> TurnGate<'c> {
     }
 
     /// Returns the turn request that is needed to complete `role`. The request covers `role` and only those roles that
-    /// it must wait for. A host thus never has to request a second turn while it holds the first.
+    /// `role` must wait for. A host thus never has to request a second turn while it holds the first.
     pub(super) fn request(
         &self,
         role: usize,

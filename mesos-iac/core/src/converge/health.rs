@@ -49,8 +49,8 @@ impl Inspector<'_> {
             && self.test_health().is_ok()
     }
 
-    /// Runs the health checks until one fails. A check whose result cannot be determined, as in a sandbox, counts as
-    /// passed.
+    /// Runs each health check once, and stops at the first failure. A check whose result cannot be determined, as in a
+    /// sandbox, counts as passed.
     pub(super) fn test_health(&self) -> Result<()> {
         if self.update.rules.health_checks.is_empty() && self.is_stopped() {
             return Err(Error::message("no service of the role is running"));

@@ -40,8 +40,8 @@ impl<'c> Run<'c, '_> {
         })
     }
 
-    /// Prevents pruning of a file or copy with `.only_if_missing()`, by clearing the entry's stored inverse. The
-    /// inverse is the resource that pruning would apply to remove the file.
+    /// Prevents pruning of a file or copy that was declared with `.only_if_missing()`, by clearing the entry's stored
+    /// inverse. The inverse is the resource that pruning would apply to remove the file.
     pub(super) fn clear_inverse_if_kept(&mut self, place: usize, entry: &Entry) {
         let is_kept = entry.as_kind().is_some_and(File::is_only_if_missing)
             || entry.as_kind().is_some_and(CopiedPath::is_only_if_missing);
@@ -72,9 +72,9 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Stops managing a resource that has never converged, unless an attempt to change it has left something on the host.
-    /// Otherwise the resource could become an orphan, and pruning could remove an object that another program has
-    /// created since.
+    /// Stops managing a resource that has never converged, unless an attempt to change it has left something on the
+    /// host. If such an untouched resource stayed managed, it could become an orphan, and pruning could remove an
+    /// object that another program has created since.
     pub(super) fn forget_unmade_change(&mut self, change: &Change<'c>) {
         if matches!(self.is_untouched(change), Ok(true)) {
             let id = change.entry.id.clone();

@@ -7,9 +7,9 @@ use std::time::Duration;
 /// Smallest number of items that is worth processing on several threads.
 const MIN_ITEMS: usize = 8;
 
-/// Time for which the calling thread works alone before more threads start. If the work finishes sooner,
-/// starting threads costs more time than it saves.
-const TIME_ALONE: Duration = Duration::from_millis(5);
+/// Delay before more threads join the calling thread. If the work finishes sooner, starting threads costs more time
+/// than it saves.
+const WORKER_START_DELAY: Duration = Duration::from_millis(5);
 
 /// The indices of the unprocessed items, as one range per worker.
 ///
@@ -56,10 +56,10 @@ pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: 
     let process_all = |worker| while process_next(worker).is_some() {};
     std::thread::scope(|scope| {
         let (working, finished) = channel::<()>();
-        // Let a separate thread wait for `TIME_ALONE` and then start the other workers. The calling thread cannot watch
+        // A separate thread starts the other workers after `WORKER_START_DELAY`. The calling thread cannot watch
         // the time, because it may spend a long time on a single item.
         scope.spawn(move || {
-            if finished.recv_timeout(TIME_ALONE) == Err(RecvTimeoutError::Timeout) {
+            if finished.recv_timeout(WORKER_START_DELAY) == Err(RecvTimeoutError::Timeout) {
                 for worker in 2..workers {
                     scope.spawn(move || process_all(worker));
                 }

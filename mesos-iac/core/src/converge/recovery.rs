@@ -2,7 +2,7 @@
 
 use super::event::{Event, RefreshOutcome};
 use super::executor::Run;
-use super::refreshes::refresh_finished;
+use super::refreshes::refresh_event;
 use super::undo::{UndoOptions, undo_log};
 use crate::model::{Catalog, Effect};
 use crate::plan::evaluate_refreshes;
@@ -29,7 +29,7 @@ impl<'c> Run<'c, '_> {
             self.emit(Event::Noted(note));
         }
         for (target, refresh) in evaluated.satisfied {
-            self.emit(refresh_finished(&target, &refresh, true, RefreshOutcome::Satisfied));
+            self.emit(refresh_event(&target, &refresh, true, RefreshOutcome::Satisfied));
         }
         self.recovered = self.store.ledger().owed.keys().cloned().collect();
     }

@@ -62,9 +62,9 @@ impl<'c> Subscribers<'c> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Returns the resource's pending refresh if the change `diff` has made that refresh unnecessary. For example, a
-    /// service that was just started needs no restart.
-    pub(super) fn satisfied(&self, entry: &Entry, diff: &Diff) -> Option<OwedRefresh> {
+    /// Returns the resource's pending refresh if the change described by `diff` has made that refresh unnecessary. For
+    /// example, a service that was just started needs no restart.
+    pub(super) fn satisfied_refresh(&self, entry: &Entry, diff: &Diff) -> Option<OwedRefresh> {
         let pending = self.store.ledger().owed.get(&entry.id)?;
         entry
             .resource
@@ -99,7 +99,7 @@ impl<'c> Run<'c, '_> {
         self.store.promise(records).ok();
     }
 
-    /// Refreshes a resource if a refresh with this timing is pending and nothing prevents it.
+    /// Performs the pending refresh of a resource, if the refresh has the given `timing` and is not blocked.
     pub(super) fn refresh_if_pending(&mut self, entry: &'c Entry, timing: Timing) {
         let Some(mut pending) = self
             .store
@@ -114,14 +114,14 @@ impl<'c> Run<'c, '_> {
         pending.action = pending.action_for(entry);
         let is_recovered = self.recovered.contains(&entry.id);
         if !self.is_refresh_selected(entry, &pending) {
-            return self.emit(refresh_finished(
+            return self.emit(refresh_event(
                 &entry.id,
                 &pending,
                 is_recovered,
                 RefreshOutcome::NotSelected,
             ));
         }
-        let Some(entry) = self.refresh_target(entry, &pending) else {
+        let Some(entry) = self.resolve_refresh_target(entry, &pending) else {
             return;
         };
         let outcome = if self.options.control.is_stopped() {
@@ -171,7 +171,7 @@ impl<'c> Run<'c, '_> {
             }
         };
         // Report the outcome, but leave the refresh pending for the next run.
-        self.emit(refresh_finished(&entry.id, &pending, is_recovered, outcome));
+        self.emit(refresh_event(&entry.id, &pending, is_recovered, outcome));
     }
 
     /// Records an upcoming refresh in the journal, together with the follow-up refreshes that it triggers. Returns the
@@ -249,7 +249,7 @@ impl<'c> Run<'c, '_> {
         let target = entry.id.clone();
         self.record(vec![LedgerRecord::Cleared { target }]);
         let is_recovered = self.recovered.remove(&entry.id);
-        self.emit(refresh_finished(&entry.id, refresh, is_recovered, outcome));
+        self.emit(refresh_event(&entry.id, refresh, is_recovered, outcome));
     }
 }
 
@@ -257,7 +257,7 @@ fn reading_record(target: &ResourceId) -> LedgerRecord {
     LedgerRecord::Reading { target: target.clone() }
 }
 
-pub(super) fn refresh_finished(
+pub(super) fn refresh_event(
     target: &ResourceId,
     refresh: &OwedRefresh,
     is_recovered: bool,

@@ -48,7 +48,7 @@ impl Schedule {
         self.ready.insert(index);
     }
 
-    /// Removes one entry from the ready entries.
+    /// Removes the entry at `index` from the set of ready entries.
     pub(super) fn take(&mut self, index: usize) {
         self.ready.remove(&index);
     }

@@ -2,7 +2,7 @@
 
 use super::coordination::{Wait, WaitReason};
 use super::event::{Event, Outcome};
-use super::executor::{Run, check, failure};
+use super::executor::{Run, check, error_outcome};
 use crate::kinds::Reboot;
 use crate::model::{Catalog, Check, Entry, Error, Result, Step};
 use crate::plan::{call_kind, describe_answer};
@@ -128,7 +128,7 @@ impl<'c> Run<'c, '_> {
             Step::Wait { timeout, interval } => self.attempt_wait(pending, timeout, interval),
             Step::EveryApply { .. } => Some(
                 self.apply_uncounted(pending.entry)
-                    .map_or_else(failure, |()| Outcome::NoChange),
+                    .map_or_else(error_outcome, |()| Outcome::NoChange),
             ),
         }
     }
@@ -147,7 +147,7 @@ impl<'c> Run<'c, '_> {
         let diff = match self.check_step(pending.entry) {
             Ok(Check::NoChange) => return Some(Outcome::NoChange),
             Ok(Check::Change(diff)) => diff,
-            Err(error) => return Some(failure(error)),
+            Err(error) => return Some(error_outcome(error)),
         };
         if pending.elapsed() >= timeout || self.system.is_simulated() {
             let (limit, answer) = (HumanDuration(timeout), describe_answer(&diff));

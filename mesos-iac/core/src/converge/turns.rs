@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::{Duration, Instant};
 
 /// Interval at which a sleeping host checks for a stop request.
-const STOP_INTERVAL: Duration = Duration::from_millis(50);
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const LONGEST_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The state of the rolling updates on a host. The default value has no updates.
@@ -80,7 +80,7 @@ impl Turns<'_> {
     }
 
     /// Returns the reason why the host waits for the scheduler, or `None` if the rolling updates are over.
-    pub(super) fn wait(&self) -> Option<Wait> {
+    pub(super) fn current_wait(&self) -> Option<Wait> {
         let own = self.updates.iter().map(|update| &update.role);
         let mut roles = self.drain_rules.iter().map(|rule| &rule.target.role).chain(own);
         let reason = match self.status.requested.first() {
@@ -339,8 +339,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// If a role gets no further turn, postpones its deferred resources to a later run. Returns whether any resource
-    /// was postponed.
+    /// Postpones the deferred resources of all abandoned roles (roles that get no further turn) to a later run. Returns
+    /// whether any resource was postponed.
     fn postpone_abandoned(&mut self) -> bool {
         let deferred = self.turns.gate.deferred.clone();
         for (&index, &entry) in &deferred {
@@ -457,7 +457,8 @@ impl<'c> Run<'c, '_> {
         self.save_unfinished_roles()
     }
 
-    /// Stores which roles are not completely installed or updated. Reports an error only as a note.
+    /// Stores which roles are not completely installed or updated. A write error is reported as a note and does not
+    /// fail the run.
     fn save_installations(&mut self) {
         if let Err(error) = self.save_unfinished_roles() {
             self.emit(Event::Noted(format!(
@@ -522,7 +523,7 @@ impl<'c> Run<'c, '_> {
             }
             self.sleep(
                 (started.elapsed() / 4)
-                    .clamp(STOP_INTERVAL, LONGEST_POLL_INTERVAL)
+                    .clamp(STOP_CHECK_INTERVAL, LONGEST_POLL_INTERVAL)
                     .min(remaining),
             );
         }
@@ -531,7 +532,7 @@ impl<'c> Run<'c, '_> {
     fn sleep(&self, duration: Duration) {
         let started = Instant::now();
         while started.elapsed() < duration && !self.options.control.is_stopped() && !self.system.is_simulated() {
-            std::thread::sleep(duration.saturating_sub(started.elapsed()).min(STOP_INTERVAL));
+            std::thread::sleep(duration.saturating_sub(started.elapsed()).min(STOP_CHECK_INTERVAL));
         }
     }
 }

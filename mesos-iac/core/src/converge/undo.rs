@@ -28,12 +28,12 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
                 // If the resource follows a symbolic link, save the link's target, because the change applies there.
                 let location = if paths == 1 { behavior.location(system)? } else { None };
                 let path = location.unwrap_or(path);
-                let before = path_before(system, &path)?;
+                let before = read_path_state(system, &path)?;
                 steps.push(UndoStep::Path { path, before });
             }
             Effect::FilePart(path, _) => {
                 let path = system.resolve(&path)?;
-                let before = path_before(system, &path)?;
+                let before = read_path_state(system, &path)?;
                 steps.push(UndoStep::Path { path, before });
             }
             Effect::Unit(name) => {
@@ -53,12 +53,12 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
         }
     }
     for path in change.map(|diff| behavior.touches(diff)).unwrap_or_default() {
-        let before = path_before(system, &path)?;
+        let before = read_path_state(system, &path)?;
         steps.push(UndoStep::Path { path, before });
     }
     if let Some(revert) = behavior.revert() {
         for path in revert.paths(system)? {
-            let before = path_before(system, &path)?;
+            let before = read_path_state(system, &path)?;
             steps.push(UndoStep::Path { path, before });
         }
         let action = RefreshAction::Reload;
@@ -71,7 +71,7 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
     Ok(steps)
 }
 
-fn path_before(system: &dyn System, path: &AbsPath) -> Result<PathBefore> {
+fn read_path_state(system: &dyn System, path: &AbsPath) -> Result<PathBefore> {
     let Some(entry) = system.entry(path)? else {
         return Ok(PathBefore::Absent);
     };
@@ -95,7 +95,7 @@ fn path_before(system: &dyn System, path: &AbsPath) -> Result<PathBefore> {
 }
 
 /// Pause between two attempts to revert a run. An attempt can fail temporarily while a unit is starting.
-const PAUSE: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// The result of reverting a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -143,7 +143,7 @@ pub fn undo(steps: &[UndoStep], system: &dyn System, options: UndoOptions) -> Un
         if !rollback.is_incomplete {
             break;
         }
-        sleep(PAUSE);
+        sleep(RETRY_DELAY);
         rollback.failed.clear();
         rollback.is_incomplete = false;
         rollback.restore_all(steps);
@@ -426,7 +426,7 @@ fn enable(system: &dyn System, name: &str, file_state: &str) -> Result<bool> {
 }
 
 fn restore(system: &dyn System, path: &AbsPath, before: &PathBefore) -> Result<bool> {
-    if path_before(system, path)? == *before {
+    if read_path_state(system, path)? == *before {
         return Ok(false);
     }
     // If the path now has another file type, remove it before restoring the original.

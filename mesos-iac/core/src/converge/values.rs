@@ -3,7 +3,7 @@
 use super::coordination::{MissingValue, Wait, WaitReason};
 use super::event::{Event, Outcome, RefreshOutcome};
 use super::executor::Run;
-use super::refreshes::refresh_finished;
+use super::refreshes::refresh_event;
 use crate::model::exchange::{Exchange, WaitError};
 use crate::model::{
     Catalog, Entry, OwedRefresh, Readings, RemoteValue, Resolution, Resource, Timing, Unavailable, ValueReader,
@@ -75,7 +75,7 @@ impl<'c> RunValues<'c> {
     }
 
     /// Describes the wait for values from other hosts. Returns `None` if no value is outstanding.
-    pub(super) fn wait(&self) -> Option<Wait> {
+    pub(super) fn current_wait(&self) -> Option<Wait> {
         let values = || self.awaited.iter().map(|(.., value)| *value);
         let names: BTreeSet<&String> = values().map(|value| &value.name).collect();
         let subject = match names.len() {
@@ -160,7 +160,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Reads the values of the observations among `resources`. Returns the other resources.
+    /// Reads the value of each entry in `resources` that observes a value. Returns the other resources.
     pub(super) fn observe(&mut self, mut resources: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
         resources.retain(|&(index, entry)| {
             let Some(reader) = entry.as_kind::<ValueReader>() else {
@@ -242,7 +242,7 @@ impl<'c> Run<'c, '_> {
 
     /// Returns the entry to refresh, with its observed values inserted. Returns `None` if the refresh was already
     /// attempted. Also returns `None`, and reports an outcome for the refresh, if the values could not be inserted.
-    pub(super) fn refresh_target(&mut self, entry: &'c Entry, pending: &OwedRefresh) -> Option<&'c Entry> {
+    pub(super) fn resolve_refresh_target(&mut self, entry: &'c Entry, pending: &OwedRefresh) -> Option<&'c Entry> {
         if self.values.refreshed_early.contains(&entry.id) {
             return None;
         }
@@ -257,7 +257,7 @@ impl<'c> Run<'c, '_> {
         } else if let Some(&root) = self.failed.get(&entry.id) {
             let outcome = RefreshOutcome::Held { because: root.clone() };
             let is_recovered = self.recovered.contains(&entry.id);
-            self.emit(refresh_finished(&entry.id, pending, is_recovered, outcome));
+            self.emit(refresh_event(&entry.id, pending, is_recovered, outcome));
         } else {
             let outcome = RefreshOutcome::Unknown("an observed value is unknown".to_owned());
             self.finish_refresh(entry, pending, outcome);
@@ -265,7 +265,7 @@ impl<'c> Run<'c, '_> {
         None
     }
 
-    /// Returns whether the `blocked` entries should keep waiting for the programs that they need. Waiting is useful
+    /// Returns whether the entries in `blocked` should keep waiting for the programs that they need. Waiting is useful
     /// while a value from another host is outstanding, because that value may unblock the resource that installs a
     /// program. Returns `false` if waiting would delay a value that this host must send to another host.
     pub(super) fn may_receive_programs(&self, blocked: &[(usize, &'c Entry)]) -> bool {

@@ -35,9 +35,8 @@ pub(super) struct HostRole {
     pub(super) group: usize,
     pub(super) target: DrainTarget,
     pub(super) drainers: BTreeSet<usize>,
-    /// Hosts in `drainers` that use a separate resource to drain only this member. Such a drain shows that this
-    /// particular member is out of service. A drain that all members share, such as one muted alert, does not show
-    /// that.
+    /// Hosts in `drainers` that use a separate resource to drain only this member. Only such a drain proves that this
+    /// member is out of service: a shared drain, such as one muted alert, may be in place for another member.
     exclusive_drainers: BTreeSet<usize>,
     /// True if this host has received a turn (permission to change) for the role during this run.
     pub(super) had_turn: bool,
@@ -74,7 +73,7 @@ impl UpdateGroup {
             .any(|limits| limits.contains(&MaxUnavailable::OneWithQuorum))
     }
 
-    /// Returns the number of hosts that may be unavailable once `batches` batches have succeeded.
+    /// Returns the number of hosts that may be unavailable. `batches` is the number of successful batches so far.
     pub(super) fn limit(&self, batches: usize) -> usize {
         let limits = self
             .limits

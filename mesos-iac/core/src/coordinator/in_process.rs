@@ -1,5 +1,5 @@
-//! Runs several sandboxes or fake hosts in this process. Only one host works at a time, and continues until it has to
-//! wait or ends.
+//! Runs several sandboxes or fake hosts in this process. Only one host works at a time. That host keeps working until
+//! it has to wait or its run ends.
 
 use super::{Action, HostFailure, Participant, Roster};
 use crate::converge::{Control, Event};

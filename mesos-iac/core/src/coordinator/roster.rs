@@ -216,8 +216,9 @@ impl<'c> Roster<'c> {
 }
 
 /// Adds a role's triggers to its rolling update, so that they change only during the role's turn. A trigger is a
-/// resource of another role whose change refreshes this role. Reverting a trigger restarts the role too. If a trigger
-/// changed on all hosts at once, a missing confirmation could therefore restart the role everywhere at once.
+/// resource that belongs to another role, but refreshes this role when it changes. Reverting a trigger restarts the
+/// role too. If a trigger changed on all hosts at once, a missing confirmation could therefore restart the role
+/// everywhere at once.
 fn include_triggers(updates: &mut HostUpdates, catalog: &Catalog) {
     let rolling: BTreeSet<_> = updates.roles.iter().flat_map(|role| role.resources.clone()).collect();
     for role in &mut updates.roles {

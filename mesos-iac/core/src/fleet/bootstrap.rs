@@ -41,8 +41,8 @@ pub(super) fn strip_script_prefix(line: &str) -> &str {
 
 /// Returns a script that reads a compressed agent from standard input, checks its digest and installs it atomically.
 ///
-/// `unique` names the temporary file, so that concurrent uploads don't collide. The script keeps the five newest
-/// agents.
+/// The argument `unique` is used in the name of the temporary file, so that concurrent uploads don't collide. The
+/// script keeps the five newest agents.
 pub(super) fn upload(digest: &str, unique: &str) -> String {
     upload_script(DIRECTORIES, digest, unique)
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
 /// Maximum number of bytes that a login may print before the agent starts.
-const MAX_BANNER: usize = 64 * 1024;
+const MAX_BANNER_BYTES: usize = 64 * 1024;
 
 /// Maximum number of characters of a host's output that an error message quotes.
 const MAX_QUOTE: usize = 200;
@@ -70,9 +70,9 @@ impl Answers {
                     return Ok(StartResponse::Missing(parse_arch(machine.trim())?));
                 }
             }
-            if self.buffer.len() > MAX_BANNER {
+            if self.buffer.len() > MAX_BANNER_BYTES {
                 return Err(HostError::Garbage(format!(
-                    "the login prints more than {MAX_BANNER} bytes: {}",
+                    "the login prints more than {MAX_BANNER_BYTES} bytes: {}",
                     quote_output(&self.buffer)
                 )));
             }
@@ -137,13 +137,13 @@ impl Answers {
 
     /// Reads the next frame. Returns `None` at the end of the stream.
     async fn read_frame(&mut self) -> Result<Option<Frame>, HostError> {
-        const HEADER: usize = 5;
+        const HEADER_SIZE: usize = 5;
         loop {
-            if let Some(header) = self.buffer.first_chunk::<HEADER>() {
+            if let Some(header) = self.buffer.first_chunk::<HEADER_SIZE>() {
                 let (is_json, length) = decode_header(*header).map_err(|error| self.invalid_frame(&error))?;
-                if self.buffer.len() >= HEADER + length {
-                    let frame = self.buffer[HEADER..HEADER + length].to_vec();
-                    self.buffer.drain(..HEADER + length);
+                if self.buffer.len() >= HEADER_SIZE + length {
+                    let frame = self.buffer[HEADER_SIZE..HEADER_SIZE + length].to_vec();
+                    self.buffer.drain(..HEADER_SIZE + length);
                     return Ok(Some(if is_json {
                         Frame::Json(frame)
                     } else {
@@ -190,8 +190,8 @@ pub(super) async fn send(channel_stdin: &mut (impl tokio::io::AsyncWrite + Unpin
 pub(super) async fn capture_failure(
     channel: Channel,
 ) -> (String, Option<u32>, Option<crate::transport::TransportError>) {
-    const WAIT: Duration = Duration::from_secs(10);
-    let captured = tokio::time::timeout(WAIT, channel.capture(&[], 4096)).await;
+    const TIMEOUT: Duration = Duration::from_secs(10);
+    let captured = tokio::time::timeout(TIMEOUT, channel.capture(&[], 4096)).await;
     match captured {
         Ok(Ok(captured)) => (last_lines(&captured.stderr), captured.status.code, None),
         Ok(Err(error)) => (String::new(), None, Some(error)),

@@ -41,7 +41,7 @@ pub(in super::super) fn apply(
         Some(saved) => saved.hosts.keys().cloned().collect(),
         None => selection::names(&cluster, target.selection.limit.as_deref())?,
     };
-    let session = limited::session(cluster, &selected, terminal, true)?;
+    let session = limited::compile_session(cluster, &selected, terminal, true)?;
     let request = RunRequest {
         command: "apply",
         mode: Mode::Apply,

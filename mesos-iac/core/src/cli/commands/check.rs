@@ -1,5 +1,5 @@
 use crate::cli::args::Format;
-use crate::cli::error::{CliError, group};
+use crate::cli::error::{CliError, format_problems};
 use crate::cli::exit_code;
 use crate::cli::session::Session;
 use crate::lint::Allowed;
@@ -36,7 +36,7 @@ pub(in super::super) fn check(session: &Session<'_>, deny_warnings: bool) -> Res
 }
 
 /// Prints the errors of a definition that does not compile, for `check --format json`.
-pub(in super::super) fn check_failed(problems: &Problems) -> Result<ExitCode, CliError> {
+pub(in super::super) fn print_compile_errors(problems: &Problems) -> Result<ExitCode, CliError> {
     writeln!(std::io::stdout().lock(), "{}", json!({ "problems": problems }))?;
     Ok(ExitCode::from(exit_code::USAGE))
 }
@@ -56,7 +56,7 @@ fn print_findings(session: &Session<'_>, errors: &Problems, warnings: &Problems)
     let mut out = std::io::stdout().lock();
     let marks = [(errors, paint.red("error:")), (warnings, paint.yellow("warning:"))];
     for (problems, mark) in marks {
-        for line in group(problems.clone()) {
+        for line in format_problems(problems.clone()) {
             match line.starts_with("  ") {
                 true => writeln!(out, "{}", visible(&line))?,
                 false => writeln!(out, "{mark} {}", visible(&line))?,

@@ -1,5 +1,5 @@
 use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, encode_requests, kinds_digest};
-use crate::cli::agents::agents;
+use crate::cli::agents::select_agents;
 use crate::cli::args::{Connection, Selection};
 use crate::cli::connection::{access, fleet_options, host_task};
 use crate::cli::environment::Environment;
@@ -36,7 +36,7 @@ pub(in super::super) fn facts(
         });
     }
     let options = FleetOptions {
-        agents: agents(session, agent, &BTreeSet::new())?,
+        agents: select_agents(session, agent, &BTreeSet::new())?,
         ..fleet_options(session.terminal.environment, connection)
     };
     let access = access(session.terminal.environment, connection, &hosts)?;

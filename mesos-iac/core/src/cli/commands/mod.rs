@@ -20,7 +20,7 @@ mod show;
 mod trust;
 
 pub(super) use apply::apply;
-pub(super) use check::{check, check_failed};
+pub(super) use check::{check, print_compile_errors};
 pub(super) use deploy::deploy;
 pub(super) use explain::{explain, explain_attribute};
 pub(super) use facts::facts;
