@@ -256,7 +256,9 @@ mod tests {
             std::fs::write(sources.join(name), other).unwrap();
             let own = AbsPath::new(format!("{DIRECTORY}/own.sources")).unwrap();
             let system = LocalSystem::with_root(directory.path()).unwrap();
-            let error = reject_conflicts(&system, &own, OWN).err().map(|error| error.to_string());
+            let error = reject_conflicts(&system, &own, OWN)
+                .err()
+                .map(|error| error.to_string());
             assert_eq!(error.is_some(), expected.is_some(), "{other}: {error:?}");
             if let (Some(error), Some(expected)) = (error, expected) {
                 assert!(

@@ -28,7 +28,7 @@ impl DeferredError {
 }
 
 /// Validates a time limit or an interval.
-pub(super) fn time_limit(noun: &str, duration: Duration) -> Result<HumanDuration> {
+pub(super) fn validate_time_limit(noun: &str, duration: Duration) -> Result<HumanDuration> {
     match (Duration::from_millis(1)..=Duration::from_secs(24 * 3600)).contains(&duration) {
         true => Ok(HumanDuration(duration)),
         false => Err(Error::message(format!(
@@ -44,7 +44,7 @@ pub(super) fn account_name(name: &str) -> Result<String> {
 }
 
 /// Validates the name of a user or group that a resource creates.
-pub(super) fn new_account_name(name: &str) -> Result<()> {
+pub(super) fn validate_new_account_name(name: &str) -> Result<()> {
     Ok(check_new_account_name(name)?)
 }
 
@@ -173,13 +173,17 @@ macro_rules! attribute_methods {
 
         /// Sets the owner, by name or numeric ID. Unmanaged by default.
         pub fn owner(mut self, user: &str) -> Self {
-            self.attributes.owner = self.deferred_error.catch(super::builder::validate_owner_name(user));
+            self.attributes.owner = self
+                .deferred_error
+                .catch(super::builder::validate_owner_name(user));
             self
         }
 
         /// Sets the group, by name or numeric ID. Unmanaged by default.
         pub fn group(mut self, group: &str) -> Self {
-            self.attributes.group = self.deferred_error.catch(super::builder::validate_owner_name(group));
+            self.attributes.group = self
+                .deferred_error
+                .catch(super::builder::validate_owner_name(group));
             self
         }
     };
@@ -304,13 +308,17 @@ macro_rules! tree_methods {
     () => {
         /// Sets the owner of all files and directories, by name or numeric ID.
         pub fn owner(mut self, user: &str) -> Self {
-            self.options.owner = self.deferred_error.catch(super::builder::validate_owner_name(user));
+            self.options.owner = self
+                .deferred_error
+                .catch(super::builder::validate_owner_name(user));
             self
         }
 
         /// Sets the group of all files and directories, by name or numeric ID.
         pub fn group(mut self, group: &str) -> Self {
-            self.options.group = self.deferred_error.catch(super::builder::validate_owner_name(group));
+            self.options.group = self
+                .deferred_error
+                .catch(super::builder::validate_owner_name(group));
             self
         }
 

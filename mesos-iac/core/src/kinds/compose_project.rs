@@ -1,4 +1,4 @@
-use super::builder::{DeferredError, engine_methods, time_limit};
+use super::builder::{DeferredError, engine_methods, validate_time_limit};
 use super::container_engine::{Engine, id_digits, short_id, text};
 use super::tool::{Call, Tool, VariableSources, is_word, read_text, render_variables, require};
 use crate::model::{
@@ -116,7 +116,7 @@ impl ComposeProjectBuilder {
 
     /// Sets the time limit of Compose. Defaults to ten minutes.
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        let timeout = self.deferred_error.catch(time_limit("timeout", timeout));
+        let timeout = self.deferred_error.catch(validate_time_limit("timeout", timeout));
         self.tool.timeout = timeout.unwrap_or(self.tool.timeout);
         self
     }

@@ -1,4 +1,4 @@
-use super::builder::{DeferredError, engine_methods, time_limit};
+use super::builder::{DeferredError, engine_methods, validate_time_limit};
 use super::container_engine::{Engine, check_name, id_digits, items, short_id, text, with_tag};
 use super::container_settings::{Settings, is_network_mode};
 use super::container_sidecars::{compare_parents, has_lost_namespace, restart_sidecars};
@@ -277,8 +277,9 @@ impl ContainerBuilder {
         self
     }
 
-    /// Runs the container until it exits with status 0, as for a database migration. It runs again only if it has failed,
-    /// is recreated or is restarted. Add `.immediately()` to `.restart_on(…)`, so that it runs before its dependents.
+    /// Runs the container until it exits with status 0, as for a database migration. It runs again only if it has
+    /// failed, is recreated or is restarted. Add `.immediately()` to `.restart_on(…)`, so that it runs before its
+    /// dependents.
     #[doc(alias = "detach")]
     pub fn one_shot(self) -> Self {
         self.set("one-shot", ["yes"])
@@ -286,13 +287,13 @@ impl ContainerBuilder {
 
     /// Sets the time limit of `.wait_until_healthy()` and `.one_shot()`. Defaults to ten minutes.
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = self.deferred_error.catch(time_limit("timeout", timeout));
+        self.timeout = self.deferred_error.catch(validate_time_limit("timeout", timeout));
         self
     }
 
     /// Sets the grace period between the request to stop the container and `SIGKILL`. Defaults to ten seconds.
     pub fn stop_timeout(mut self, timeout: Duration) -> Self {
-        self.deferred_error.catch(time_limit("stop timeout", timeout));
+        self.deferred_error.catch(validate_time_limit("stop timeout", timeout));
         self.set("stop timeout", [timeout.as_secs().max(1).to_string()])
     }
 
@@ -320,7 +321,7 @@ impl ContainerBuilder {
     }
 
     fn set_seconds(mut self, option: &str, time: Duration) -> Self {
-        self.deferred_error.catch(time_limit(option, time));
+        self.deferred_error.catch(validate_time_limit(option, time));
         self.set(option, [time.as_secs_f64().to_string()])
     }
 

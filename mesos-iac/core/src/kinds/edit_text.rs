@@ -259,7 +259,10 @@ fn invalid_pattern(text: &str, reason: &dyn std::fmt::Display) -> Error {
 fn longest_required_literal(syntax: &Hir) -> &[u8] {
     let longest = match syntax.kind() {
         HirKind::Literal(literal) => literal.0.split(is_line_break).max_by_key(|bytes| bytes.len()),
-        HirKind::Concat(parts) => parts.iter().map(longest_required_literal).max_by_key(|bytes| bytes.len()),
+        HirKind::Concat(parts) => parts
+            .iter()
+            .map(longest_required_literal)
+            .max_by_key(|bytes| bytes.len()),
         HirKind::Capture(group) => Some(longest_required_literal(&group.sub)),
         _ => None,
     };

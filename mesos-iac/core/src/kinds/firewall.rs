@@ -101,7 +101,7 @@ pub(super) fn resolve_all(system: &dyn ReadSystem, paths: &[&str]) -> Result<Vec
 }
 
 /// Validates a word that must be one of `choices`.
-pub(super) fn one_of(noun: &str, word: &str, choices: &[&str]) -> Result<String> {
+pub(super) fn validate_one_of(noun: &str, word: &str, choices: &[&str]) -> Result<String> {
     match choices.contains(&word) {
         true => Ok(word.to_owned()),
         false => Err(Error::message(format!(
@@ -112,7 +112,7 @@ pub(super) fn one_of(noun: &str, word: &str, choices: &[&str]) -> Result<String>
 }
 
 /// Validates a name that consists of letters, digits and `punctuation`.
-pub(super) fn plain_name(noun: &str, name: &str, punctuation: &str) -> Result<String> {
+pub(super) fn validate_plain_name(noun: &str, name: &str, punctuation: &str) -> Result<String> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || punctuation.contains(c);
     match name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_allowed) && name.len() <= 100 {
         true => Ok(name.to_owned()),
@@ -124,7 +124,7 @@ pub(super) fn plain_name(noun: &str, name: &str, punctuation: &str) -> Result<St
 }
 
 /// Parses a port, or a range such as `6000-6007` or `6000:6007`.
-pub(super) fn port_range(text: &str) -> Result<(u16, u16)> {
+pub(super) fn parse_port_range(text: &str) -> Result<(u16, u16)> {
     let (first, last) = text.split_once(['-', ':']).unwrap_or((text, text));
     match (first.parse(), last.parse()) {
         (Ok(first), Ok(last)) if 0 < first && first <= last => Ok((first, last)),

@@ -1,4 +1,6 @@
-use super::firewall::{format_range, network, one_of, plain_name, port_range, query, read, resolve_all, run};
+use super::firewall::{
+    format_range, network, parse_port_range, query, read, resolve_all, run, validate_one_of, validate_plain_name,
+};
 use super::firewalld_zone::{
     BUILT_IN, attribute, default_zone, find_elements, is_running, permanent_command, prerequisites, read_zone, reload,
     rules_effect, validate_zone_name, zone_effect, zone_path,
@@ -83,13 +85,13 @@ impl FirewalldRuleBuilder {
         let port = port.to_string();
         let (ports, protocol) = port.split_once('/').unwrap_or((&port, ""));
         let noun = format!("protocol after `{ports}/`:");
-        let protocol = one_of(&noun, protocol, &["tcp", "udp", "sctp", "dccp"]);
-        self.add_item(port_range(ports).and_then(|range| Ok(Item::Port(range, protocol?))))
+        let protocol = validate_one_of(&noun, protocol, &["tcp", "udp", "sctp", "dccp"]);
+        self.add_item(parse_port_range(ports).and_then(|range| Ok(Item::Port(range, protocol?))))
     }
 
     /// Opens the ports of a service that firewalld knows, such as `https`.
     pub fn service(self, name: &str) -> Self {
-        self.add_item(plain_name("firewalld service", name, "_-.").map(Item::Service))
+        self.add_item(validate_plain_name("firewalld service", name, "_-.").map(Item::Service))
     }
 
     /// Assigns the traffic from an address or network to the zone. Requires [`zone`](Self::zone).
@@ -192,7 +194,7 @@ impl Item {
             return Vec::new();
         };
         let overlap = |(ports, other): (&str, &str)| {
-            let (start, end) = port_range(ports).ok().filter(|_| other == protocol)?;
+            let (start, end) = parse_port_range(ports).ok().filter(|_| other == protocol)?;
             let range = (start.max(*first), end.min(*last));
             (range.0 <= range.1).then(|| Self::Port(range, protocol.clone()))
         };
@@ -220,7 +222,7 @@ impl Item {
         Ok(match self {
             // Look for a range that covers the ports, because firewalld merges adjacent ports into ranges.
             Self::Port((first, last), protocol) => find_elements(xml, "port").into_iter().any(|port| {
-                let range = attribute(port, "port").and_then(|range| port_range(range).ok());
+                let range = attribute(port, "port").and_then(|range| parse_port_range(range).ok());
                 range.is_some_and(|(start, end)| start <= *first && *last <= end)
                     && attribute(port, "protocol") == Some(protocol)
             }),

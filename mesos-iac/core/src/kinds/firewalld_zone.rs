@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::firewall::{FirewallReload, one_of, plain_name, query, read, resolve_all, run, setting};
+use super::firewall::{FirewallReload, query, read, resolve_all, run, setting, validate_one_of, validate_plain_name};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Revert, Shown,
     System,
@@ -60,7 +60,7 @@ pub fn firewalld_zone(name: impl Into<String>) -> FirewalldZoneBuilder {
 impl FirewalldZoneBuilder {
     /// Sets the action for packets that match no rule: `default`, `ACCEPT`, `DROP` or `REJECT`. Unmanaged by default.
     pub fn target(mut self, target: &str) -> Self {
-        let target = one_of("firewalld target", target, &["default", "ACCEPT", "DROP", "REJECT"]);
+        let target = validate_one_of("firewalld target", target, &["default", "ACCEPT", "DROP", "REJECT"]);
         self.zone.target = self.deferred_error.catch(target);
         self
     }
@@ -94,7 +94,7 @@ impl Declare for FirewalldZoneBuilder {
 }
 
 pub(super) fn validate_zone_name(name: &str) -> Result<String> {
-    plain_name("firewalld zone", name, "_-")
+    validate_plain_name("firewalld zone", name, "_-")
 }
 
 pub(super) fn default_zone(system: &dyn ReadSystem) -> Result<String> {

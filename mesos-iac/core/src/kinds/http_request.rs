@@ -1,4 +1,4 @@
-use super::builder::{DeferredError, time_limit};
+use super::builder::{DeferredError, validate_time_limit};
 use super::curl::{Answer, Request, require_network};
 use crate::model::{
     Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, ReadSystem,
@@ -187,7 +187,7 @@ impl HttpRequestBuilder {
 
     /// Sets the time limit of one request, which defaults to 30 seconds.
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        let timeout = self.deferred_error.catch(time_limit("time limit", timeout));
+        let timeout = self.deferred_error.catch(validate_time_limit("time limit", timeout));
         self.request.timeout = timeout.unwrap_or(self.request.timeout);
         self
     }
@@ -195,7 +195,7 @@ impl HttpRequestBuilder {
     /// Repeats a check until it gets the expected response, for at most this time. A request that makes a change is
     /// sent only once. Its guard is repeated instead, until the guard confirms the change.
     pub fn until(mut self, limit: Duration) -> Self {
-        self.until = self.deferred_error.catch(time_limit("time limit", limit));
+        self.until = self.deferred_error.catch(validate_time_limit("time limit", limit));
         self
     }
 

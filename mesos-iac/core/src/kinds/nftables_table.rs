@@ -1,4 +1,4 @@
-use super::firewall::{FirewallReload, one_of, plain_name, query, read, run};
+use super::firewall::{FirewallReload, query, read, run, validate_one_of, validate_plain_name};
 use super::rendered::root_file;
 use super::{File, parts};
 use crate::model::{
@@ -104,8 +104,8 @@ impl Declare for NftablesTableBuilder {
 
     fn build(self, host: &HostView<'_>) -> Result<NftablesTable> {
         let families = ["inet", "ip", "ip6", "arp", "bridge", "netdev"];
-        let family = one_of("nftables family", &self.family, &families)?;
-        let table = format!("{family} {}", plain_name("nftables table", &self.name, "_-")?);
+        let family = validate_one_of("nftables family", &self.family, &families)?;
+        let table = format!("{family} {}", validate_plain_name("nftables table", &self.name, "_-")?);
         let invalid = |expected: &str| Err(Error::message(format!("invalid nftables table {table}: {expected}")));
         let mut resource = NftablesTable {
             table: table.clone(),

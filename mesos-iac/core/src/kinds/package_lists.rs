@@ -1,4 +1,4 @@
-use super::builder::time_limit;
+use super::builder::validate_time_limit;
 use super::package::depend_on_repositories;
 use crate::model::{Check, Converge, Declare, Diff, Effect, Effects, FileWrite, HostView, ReadSystem, Result, System};
 use crate::words::{AbsPath, HumanDuration, ResourceId};
@@ -52,7 +52,7 @@ impl Declare for PackageListsBuilder {
     fn build(self, _: &HostView<'_>) -> Result<PackageLists> {
         Ok(PackageLists {
             name: "all".to_owned(),
-            max_age: time_limit("age of package lists", self.0)?,
+            max_age: validate_time_limit("age of package lists", self.0)?,
         })
     }
 }

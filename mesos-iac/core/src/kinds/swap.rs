@@ -151,17 +151,14 @@ impl Swap {
     /// Formatting changes the UUID or label that the current entry may refer to. A new entry is therefore built if the
     /// area is about to be formatted (`will_format`).
     fn desired_entry(&self, current: Option<&FstabEntry>, will_format: bool) -> Option<FstabEntry> {
-        let mut entry = current
-            .filter(|_| !will_format)
-            .cloned()
-            .unwrap_or_else(|| FstabEntry {
-                source: self.path.clone(),
-                target: "none".to_owned(),
-                fstype: "swap".to_owned(),
-                options: "sw".to_owned(),
-                dump: 0,
-                pass: 0,
-            });
+        let mut entry = current.filter(|_| !will_format).cloned().unwrap_or_else(|| FstabEntry {
+            source: self.path.clone(),
+            target: "none".to_owned(),
+            fstype: "swap".to_owned(),
+            options: "sw".to_owned(),
+            dump: 0,
+            pass: 0,
+        });
         if let Some(priority) = self.priority.map(|priority| format!("pri={priority}"))
             && !entry.options.split(',').any(|option| option == priority)
         {

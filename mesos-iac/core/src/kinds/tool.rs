@@ -1,6 +1,6 @@
 //! Helpers for the kinds that run Git, pip, npm or Compose.
 
-use super::builder::{DeferredError, account_name, time_limit};
+use super::builder::{DeferredError, account_name, validate_time_limit};
 use crate::model::{
     COMMAND_TIME_OUT, Content, ContentSource, Effect, Effects, Ended, Error, HostView, Invocation, Output,
     PathAttributes, PrivateData, Probe, ReadSystem, Result, System, SystemError, invoke, placeholders,
@@ -51,7 +51,7 @@ impl ToolOptions {
     }
 
     pub(super) fn set_timeout(&mut self, timeout: Duration) {
-        let timeout = self.deferred_error.catch(time_limit("timeout", timeout));
+        let timeout = self.deferred_error.catch(validate_time_limit("timeout", timeout));
         self.tool.timeout = timeout.unwrap_or(self.tool.timeout);
     }
 

@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::firewall::{FirewallReload, one_of, query, resolve_all, run, setting};
+use super::firewall::{FirewallReload, query, resolve_all, run, setting, validate_one_of};
 use super::settings::exists;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, HostView, ReadSystem, Resource, Result, Revert, System,
@@ -94,13 +94,13 @@ impl UfwBuilder {
 
     /// Sets the log level: `off`, `low`, `medium`, `high` or `full`.
     pub fn logging(mut self, level: &str) -> Self {
-        let level = one_of("ufw log level", level, &["off", "low", "medium", "high", "full"]);
+        let level = validate_one_of("ufw log level", level, &["off", "low", "medium", "high", "full"]);
         self.ufw.logging = self.deferred_error.catch(level);
         self
     }
 
     fn policy(mut self, direction: &str, policy: &str) -> Self {
-        let policy = one_of("ufw policy", policy, &["allow", "deny", "reject"]);
+        let policy = validate_one_of("ufw policy", policy, &["allow", "deny", "reject"]);
         let policy = self.deferred_error.catch(policy);
         self.ufw.policies.extend(policy.map(|one| (direction.to_owned(), one)));
         self

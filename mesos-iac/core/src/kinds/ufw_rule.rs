@@ -1,6 +1,7 @@
 use super::builder::DeferredError;
 use super::firewall::{
-    FirewallReload, format_range, network, one_of, plain_name, port_range, read, resolve_all, run, setting,
+    FirewallReload, format_range, network, parse_port_range, read, resolve_all, run, setting, validate_one_of,
+    validate_plain_name,
 };
 use super::rendered::one_line;
 use super::ufw::{CONFIG, DEFAULTS, RULES, all_rules, is_enabled, is_running, prerequisites};
@@ -108,7 +109,9 @@ impl UfwRuleBuilder {
 
     /// Takes the ports from an application profile, such as `OpenSSH`.
     pub fn app(mut self, name: &str) -> Self {
-        self.rule.traffic.app = self.deferred_error.catch(plain_name("ufw application", name, " _-.+"));
+        self.rule.traffic.app = self
+            .deferred_error
+            .catch(validate_plain_name("ufw application", name, " _-.+"));
         self
     }
 
@@ -126,7 +129,9 @@ impl UfwRuleBuilder {
 
     /// Limits the rule to a network interface.
     pub fn interface(mut self, name: &str) -> Self {
-        self.rule.traffic.interface = self.deferred_error.catch(plain_name("network interface", name, "_-.+"));
+        self.rule.traffic.interface = self
+            .deferred_error
+            .catch(validate_plain_name("network interface", name, "_-.+"));
         self
     }
 
@@ -169,10 +174,10 @@ impl UfwRuleBuilder {
 /// Splits a text such as `80,443/tcp` into the ports and the protocol. The ports are converted to ufw's format.
 fn parse_ports(text: &str) -> Result<(String, Option<String>)> {
     let (ports, protocol) = match text.split_once('/') {
-        Some((ports, protocol)) => (ports, Some(one_of("protocol", protocol, &["tcp", "udp"])?)),
+        Some((ports, protocol)) => (ports, Some(validate_one_of("protocol", protocol, &["tcp", "udp"])?)),
         None => (text, None),
     };
-    let mut ranges = ports.split(',').map(port_range).collect::<Result<Vec<_>>>()?;
+    let mut ranges = ports.split(',').map(parse_port_range).collect::<Result<Vec<_>>>()?;
     ranges.sort_unstable();
     let ranges: Vec<String> = ranges.into_iter().map(|range| format_range(range, ':')).collect();
     let ports = ranges.join(",");

@@ -33,7 +33,7 @@ impl AccountsInUse {
         }
     }
 
-    /// Records an entry that would change or might change.
+    /// Records the effects of a planned change: the accounts that get a new ID, and whether processes may end.
     pub(super) fn record(&mut self, entry: &Entry, diff: &Diff) {
         let behavior = entry.resource.behavior();
         let writes = behavior.effects().writes;

@@ -6,8 +6,8 @@ use crate::words::AbsPath;
 
 /// Returns whether an earlier resource (`first`) provides something that a later resource (`then`) reads or writes.
 pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
-    // A command with `.creates(path)` lists the path in `provides`, and is skipped if the path exists. So the command
-    // is affected if `first` creates that path, and the path counts as needed. An empty `writes` identifies a command.
+    // Treat a command's `.creates(path)` as needed, because the command is skipped if `first` creates that path. A
+    // command lists the path in `provides` and has no `writes`.
     let created = then.provides.iter().filter(|_| then.writes.is_empty());
     let needed: Vec<&Effect> = then.writes.iter().chain(&then.reads).chain(created).collect();
     first.provides.iter().any(|provided| {

@@ -140,7 +140,7 @@ impl AppReader<'_> {
             json["container"]["portMappings"].is_array() || json["container"]["docker"]["portMappings"].is_array();
         if has_mappings && is_from_server {
             // Before version 1.5, Marathon copies the service ports of the port mappings into `portDefinitions` and
-            // `ports`. Mark these copies as status that Marathon reports, so that they are not imported as settings.
+            // `ports`. Mark these copies as status fields, so that they are not imported as settings.
             fields.iter().for_each(|field| field.mark(&Outcome::Status));
         } else if !has_mappings && !fields.is_empty() && fields.iter().all(|field| field.is_empty()) {
             self.app = call!(self.app.clone(), no_ports());

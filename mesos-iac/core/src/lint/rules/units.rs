@@ -170,7 +170,9 @@ fn check_timers(cx: &LintCx<'_>, host: &LintHost<'_>) {
             let Some(stem) = name.strip_suffix(".timer") else {
                 continue;
             };
-            let Some(text) = find_unit_text(host, name) else { continue };
+            let Some(text) = find_unit_text(host, name) else {
+                continue;
+            };
             let has = |key: &str| text.value("Timer", key).is_some();
             let repeats = ["OnUnitActiveSec", "OnUnitInactiveSec"].iter().any(|key| has(key));
             if !repeats || INITIAL_TRIGGERS.iter().any(|key| has(key)) {

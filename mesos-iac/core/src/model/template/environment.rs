@@ -1,6 +1,6 @@
 use super::error::convert_render_error;
-use super::guard::Guard;
 use super::limits::fuel;
+use super::secret_guard::Guard;
 use super::source::SourceKey;
 use super::{TemplateError, TemplateSource, filters, render};
 use minijinja::syntax::SyntaxConfig;

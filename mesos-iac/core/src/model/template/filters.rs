@@ -2,8 +2,8 @@
 
 use super::environment::GuardSlot;
 use super::error::StopReason;
-use super::guard::Guard;
 use super::limits::{MAX_ITEMS, is_too_large, text_limit_message};
+use super::secret_guard::Guard;
 use minijinja::value::{Kwargs, Rest, ValueOrKwargs};
 use minijinja::{Environment, Error, State, Value, filters, functions, tests};
 use std::sync::LazyLock;

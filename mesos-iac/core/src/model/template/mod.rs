@@ -17,9 +17,9 @@ mod cache;
 mod environment;
 mod error;
 mod filters;
-mod guard;
 mod limits;
 mod render;
+mod secret_guard;
 mod source;
 mod stand_ins;
 

@@ -1,7 +1,7 @@
 use super::environment::with_environment;
 use super::error::{StopReason, convert_render_error};
-use super::guard::{Guard, PrintableSecret};
 use super::limits::{MAX_TEXT_BYTES, text_length, text_limit_message};
+use super::secret_guard::{Guard, PrintableSecret};
 use super::stand_ins::{numeric_stand_ins, stand_ins};
 use super::{TemplateError, TemplateSource};
 use crate::model::secret_form::FORMS_FIELD;

@@ -31,7 +31,9 @@ fn with_zero_soft_limit(original: &Rlimit) -> Rlimit {
 /// Restores the original limit for core dumps while the closure `start` spawns a child process. The caller must ensure
 /// that no other thread spawns a process in the meantime.
 pub(super) fn with_original_limit<T>(start: impl FnOnce() -> T) -> T {
-    let Some(original) = ORIGINAL_LIMIT.get() else { return start() };
+    let Some(original) = ORIGINAL_LIMIT.get() else {
+        return start();
+    };
     // Ignore errors. Both limits are within the hard limit, and a failure would only leave core dumps disabled.
     let _stricter = setrlimit(Resource::Core, *original);
     let started = start();

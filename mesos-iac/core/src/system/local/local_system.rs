@@ -474,8 +474,8 @@ impl System for LocalSystem {
 
     fn sweep(&self, directories: &[AbsPath]) -> Result<()> {
         if self.root().place().is_none() {
-            services_denied::sweep(&self.single_files)?;
-            self.rpm.iter().try_for_each(Rpm::sweep)?;
+            services_denied::remove_leftover_policy_script(&self.single_files)?;
+            self.rpm.iter().try_for_each(Rpm::remove_leftovers)?;
         }
         for directory in directories {
             if self

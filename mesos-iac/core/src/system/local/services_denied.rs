@@ -207,7 +207,7 @@ impl<'a> ServicesDenied<'a> {
 ///
 /// # Errors
 /// The transaction doesn't end, or the script can't be removed.
-pub(super) fn sweep(files: &Files) -> Result<()> {
+pub(super) fn remove_leftover_policy_script(files: &Files) -> Result<()> {
     if files.entry(&path(LOCK)?)?.is_none() {
         return Ok(());
     }

@@ -100,7 +100,10 @@ impl Systemd {
             // condition. So also check that the unit file declares a condition.
             fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
             triggers: into_texts(triggers),
-            dependents: [wanted, required, bound, upheld].into_iter().flat_map(into_texts).collect(),
+            dependents: [wanted, required, bound, upheld]
+                .into_iter()
+                .flat_map(into_texts)
+                .collect(),
             can_enable: unit_text.can_enable(),
             missing_links: directories
                 .iter()

@@ -10,7 +10,9 @@ impl Rpm {
         let tool = self.tool()?;
         let text = self.read_text(lock_file(tool)?)?;
         let name = self.without_architecture(name)?;
-        Ok(text.lines().any(|line| parse_locked_name(tool, line.trim()) == Some(&name)))
+        Ok(text
+            .lines()
+            .any(|line| parse_locked_name(tool, line.trim()) == Some(&name)))
     }
 
     pub(super) fn set_lock(&self, name: &str, is_locked: bool) -> Result<()> {

@@ -26,9 +26,9 @@ impl Rpm {
                     .and_then(read_dnf4)
                     .unwrap_or_default())
             }),
-            Some(Tool::Dnf5) => self
-                .dependencies
-                .get(root, &[DNF5_PACKAGES], || Ok(parse_dnf5(&self.read_text(DNF5_PACKAGES)?))),
+            Some(Tool::Dnf5) => self.dependencies.get(root, &[DNF5_PACKAGES], || {
+                Ok(parse_dnf5(&self.read_text(DNF5_PACKAGES)?))
+            }),
             Some(Tool::Zypper) => self.dependencies.get(root, &[ZYPPER_AUTOMATIC], || {
                 Ok(self.read_text(ZYPPER_AUTOMATIC)?.lines().map(str::to_owned).collect())
             }),

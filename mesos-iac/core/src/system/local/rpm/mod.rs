@@ -68,7 +68,7 @@ impl Rpm {
 
     /// Waits for a transaction that a killed run left in progress. If that transaction succeeded, performs the
     /// remaining cleanup.
-    pub(super) fn sweep(&self) -> Result<()> {
+    pub(super) fn remove_leftovers(&self) -> Result<()> {
         if self.files.root().has_content(journal::FILE) {
             let lock = journal::lock()?;
             if Journal::has_succeeded(&self.files) || self.interrupted_changes()?.is_empty() {
