@@ -92,7 +92,7 @@ fn login() -> Credential {
 }
 
 /// Returns whether a rolling update would drain the agent, and the text of the `UNDRAINED_AGENT` warning, if any.
-fn drain_and_warning(agent: MesosAgent, master: MesosMaster) -> (bool, String) {
+fn drain_decision_and_warning(agent: MesosAgent, master: MesosMaster) -> (bool, String) {
     let master = host("m").addr("10.0.0.2").role(master);
     let cluster = Cluster::new("updates")
         .hosts(host("a").addr("10.0.0.1").role(agent))
@@ -109,19 +109,19 @@ fn drain_and_warning(agent: MesosAgent, master: MesosMaster) -> (bool, String) {
 
 #[track_caller]
 fn assert_drained(agent: MesosAgent, master: MesosMaster) {
-    assert_eq!(drain_and_warning(agent, master), (true, String::new()));
+    assert_eq!(drain_decision_and_warning(agent, master), (true, String::new()));
 }
 
 /// Asserts that a rolling update would not drain the agent, that the warning contains both texts, and that
 /// `.without_drain()` silences the warning.
 #[track_caller]
 fn assert_warned(agent: MesosAgent, master: MesosMaster, texts: [&str; 2]) {
-    let (is_drained, warning) = drain_and_warning(agent.clone(), master.clone());
+    let (is_drained, warning) = drain_decision_and_warning(agent.clone(), master.clone());
     assert!(
         !is_drained && texts.iter().all(|text| warning.contains(text)),
         "{warning}"
     );
-    assert_eq!(drain_and_warning(agent.without_drain(), master), (false, String::new()));
+    assert_eq!(drain_decision_and_warning(agent.without_drain(), master), (false, String::new()));
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn check_warns_if_drain_requires_tls() {
     }
     // Mesos 0.24 cannot drain agents at all, so no warning is expected.
     let old = mesos(Version::new(0, 24, 1), false);
-    assert_eq!(drain_and_warning(old.agent(), old.master()), (false, String::new()));
+    assert_eq!(drain_decision_and_warning(old.agent(), old.master()), (false, String::new()));
 }
 
 /// Answers HTTP requests on the loopback interface. `respond` gets the head and the body of each request.

@@ -15,7 +15,7 @@ pub(crate) const AREAS: &[Area] = &[
             ("lists_and_upgrade", upgrade_life_cycle),
             ("diversion", diversion_life_cycle),
             ("debconf", debconf_life_cycle),
-            ("alternative", alternative_life_cycle),
+            ("alternative", update_alternatives_life_cycle),
         ],
     ),
     Area::new("packages-dnf", &["packages-2:rocky9"], RPM_TESTS).on_request(),
@@ -206,7 +206,7 @@ fn debconf_life_cycle(host: &Host<'_>) {
     assert!(!host.succeeds("grep -r hunter2 /var/lib/mesos-iac /var/cache/debconf/config.dat"));
 }
 
-fn alternative_life_cycle(host: &Host<'_>) {
+fn update_alternatives_life_cycle(host: &Host<'_>) {
     let is = |path: &str| format!("test \"$(readlink -e /usr/local/bin/tool)\" = {path}");
     host.sh("rm -rf /var/lib/mesos-iac; update-alternatives --install /usr/local/bin/tool tool /usr/bin/false 90");
     host.assert_plan_fails("select", "expected one of [/usr/bin/false]");

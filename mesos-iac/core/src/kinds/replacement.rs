@@ -43,7 +43,7 @@ impl ReplacementBuilder {
 
     verify_method!();
 
-    fn part_name(&self) -> String {
+    fn edit_label(&self) -> String {
         format!("replacement of {}", self.pattern.0)
     }
 }
@@ -52,7 +52,7 @@ impl Declare for ReplacementBuilder {
     type Out = Edit;
 
     fn identity(&self) -> Result<ResourceId> {
-        self.options.identity(&self.part_name())
+        self.options.identity(&self.edit_label())
     }
 
     fn build(mut self, host: &HostView<'_>) -> Result<Edit> {
@@ -61,7 +61,7 @@ impl Declare for ReplacementBuilder {
                 "invalid replacement: expected `.with(…)`; an empty text removes the matches",
             ));
         };
-        let part = self.part_name();
+        let part = self.edit_label();
         self.options.build(&part, Rule::Replacement(self.pattern), Some(text))
     }
 }

@@ -62,8 +62,8 @@ const FRAGMENT_STRIDE: usize = 8;
 pub(super) struct SecretIndex {
     /// Each secret value with the text that replaces it.
     values: Vec<(String, String)>,
-    /// The whole values, trimmed values and single lines, which are redacted only if they match completely. Each string
-    /// is paired with the index of its secret in `values`.
+    /// Strings that are redacted only on a full match: each secret value, its trimmed form and each of its lines. Each
+    /// string is paired with the index of its secret in `values`.
     whole: Vec<(String, usize)>,
     /// Maps each fragment to the index of its value in `values`, and to the offset of its first occurrence in that
     /// value.

@@ -453,7 +453,8 @@ impl<W: Write> RunReporter<W> {
             return Ok(());
         }
         if let Some(wait) = self.waits.get_mut(host) {
-            // Omit the elapsed time, so that hosts that wait for the same reason have identical lines, which are merged.
+            // Omit the elapsed time, so that the lines of hosts with the same wait reason are identical and can be
+            // merged.
             return match wait.progress_message().map(|_| wait.name.clone()) {
                 Some(text) => self.queue_line(host, &self.paint.cyan("waiting "), &text),
                 None => Ok(()),

@@ -323,9 +323,8 @@ pub(super) struct OutputSender {
 }
 
 impl OutputSender {
-    /// Sends a chunk as soon as the queue has room. If the caller has dropped this output, discards the chunk. Both
-    /// outputs share one SSH flow-control window, so unread data would otherwise fill that window and block the
-    /// command.
+    /// Sends a chunk as soon as the queue has room, or discards the chunk if the reader has been dropped. Stdout and
+    /// stderr share one SSH flow-control window, so unread data would fill the window and block the command.
     pub(super) async fn send(&mut self, chunk: io::Result<Vec<u8>>) {
         if let Some(chunks) = &self.chunks
             && chunks.send(chunk).await.is_err()
