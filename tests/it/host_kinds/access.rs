@@ -1,4 +1,4 @@
-//! Tests without hosts: ACLs, capabilities, known hosts, assembled files, lookups and TLS material.
+//! Tests of ACLs, capabilities, known hosts, assembled files, lookups and TLS material, without test hosts.
 
 use super::trees::apply_each_with_prune;
 use crate::compile::{compile, compile_errors, order};

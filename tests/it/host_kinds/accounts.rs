@@ -1,4 +1,4 @@
-//! Tests without hosts: memberships, SSH keys, passwords and sudo rules.
+//! Tests of memberships, SSH keys, passwords and sudo rules, without test hosts.
 
 use crate::compile::{compile, compile_errors};
 use mesos_iac::converge::{ConvergeOptions, converge};

@@ -1,4 +1,4 @@
-//! Tests without hosts: Git checkouts, Python packages and npm packages.
+//! Tests of Git checkouts, Python packages and npm packages, without test hosts.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;

@@ -1,4 +1,4 @@
-//! Tests without hosts: Docker and Podman.
+//! Tests of Docker and Podman, without test hosts.
 
 use super::code::{assert_rejected, assert_simulated};
 use crate::compile::{compile, compile_errors, edges};

@@ -1,4 +1,4 @@
-//! Tests without hosts: databases.
+//! Tests of databases, without test hosts.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;

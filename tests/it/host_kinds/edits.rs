@@ -1,4 +1,4 @@
-//! Tests without hosts: edits that manage only a part of a file.
+//! Tests of edits that manage only a part of a file, without test hosts.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::converge::{ConvergeOptions, Event, UndoOptions, converge, undo};

@@ -1,4 +1,4 @@
-//! Tests without hosts: nftables, firewalld and ufw.
+//! Tests of nftables, firewalld and ufw, without test hosts.
 
 use super::accounts::Declaration;
 use crate::compile::{compile, compile_errors, order};

@@ -1,4 +1,4 @@
-//! Tests without hosts: HTTP requests, downloads and assertions. Requests use this machine's `curl` and a local server.
+//! Tests of HTTP requests, downloads and assertions. Requests use this machine's `curl` and a local server.
 
 use crate::steps::cluster;
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};

@@ -1,4 +1,4 @@
-//! Tests without hosts: settings of the machine.
+//! Tests of settings of the machine, without test hosts.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;

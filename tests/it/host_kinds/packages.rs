@@ -1,4 +1,4 @@
-//! Tests without hosts: options of packages, diversions, debconf and alternatives.
+//! Tests of options of packages, diversions, debconf and alternatives, without test hosts.
 
 use crate::compile::{Recipe, Test, compile, compile_errors, order};
 use mesos_iac::Ledger;

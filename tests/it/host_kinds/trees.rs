@@ -1,4 +1,4 @@
-//! Tests without hosts: copies, trees and attributes of files.
+//! Tests of copies, trees and attributes of files, without test hosts.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo};

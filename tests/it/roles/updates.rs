@@ -121,7 +121,10 @@ fn assert_warned(agent: MesosAgent, master: MesosMaster, texts: [&str; 2]) {
         !is_drained && texts.iter().all(|text| warning.contains(text)),
         "{warning}"
     );
-    assert_eq!(drain_decision_and_warning(agent.without_drain(), master), (false, String::new()));
+    assert_eq!(
+        drain_decision_and_warning(agent.without_drain(), master),
+        (false, String::new())
+    );
 }
 
 #[test]
@@ -165,7 +168,10 @@ fn check_warns_if_drain_requires_tls() {
     }
     // Mesos 0.24 cannot drain agents at all, so no warning is expected.
     let old = mesos(Version::new(0, 24, 1), false);
-    assert_eq!(drain_decision_and_warning(old.agent(), old.master()), (false, String::new()));
+    assert_eq!(
+        drain_decision_and_warning(old.agent(), old.master()),
+        (false, String::new())
+    );
 }
 
 /// Answers HTTP requests on the loopback interface. `respond` gets the head and the body of each request.

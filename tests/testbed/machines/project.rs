@@ -71,7 +71,7 @@ impl Project {
             .output()
             .unwrap();
         let ran = ProgramOutput::new(&output, self.directory.path().to_str().unwrap());
-        // Detect leaked keys by the text with which all OpenSSH private keys start.
+        // Check for leaked keys: the Base64 body of every OpenSSH private key starts with this prefix.
         assert!(
             ![&ran.stdout, &ran.stderr]
                 .iter()

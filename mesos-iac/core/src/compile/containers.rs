@@ -80,7 +80,8 @@ impl<'w> Containers<'w> {
         }
     }
 
-    /// Returns the container's name for use in catalogs, with the qualified name of its role.
+    /// Returns the container's name in catalogs: `role ROLE` or `stage STAGE of role ROLE`. `ROLE` is the role's
+    /// qualified name.
     pub(super) fn qualified_name(&self, container: Container) -> String {
         match container {
             Container::Role(index) => format!("role {}", self.roles[index].role.name()),

@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::rendered::{RenderedFile, declare_rendered_file, file_name, one_line};
+use super::rendered::{RenderedFile, declare_rendered_file, file_name, validate_single_line};
 use crate::model::{Error, Result};
 use crate::words::AbsPath;
 
@@ -48,7 +48,7 @@ impl AptPinBuilder {
     /// Applies the pin to a package: a name, a pattern such as `mesos-*`, or `*` for all packages.
     pub fn package(mut self, name: &str) -> Self {
         self.packages
-            .extend(self.deferred_error.catch(one_line("apt pin package", name)));
+            .extend(self.deferred_error.catch(validate_single_line("apt pin package", name)));
         self
     }
 
@@ -88,7 +88,7 @@ impl AptPinBuilder {
     fn pin(mut self, criterion: &str, value: &str) -> Self {
         let value = self
             .deferred_error
-            .catch(one_line(&format!("apt pin {criterion}"), value));
+            .catch(validate_single_line(&format!("apt pin {criterion}"), value));
         if self.pin.is_some() {
             let conflict = Error::message(format!(
                 "invalid apt pin {}: `.{criterion}(…)` conflicts with an earlier `.version(…)`, `.origin(…)` or `.release(…)`",

@@ -3,7 +3,7 @@ use super::apt_sources;
 use super::builder::DeferredError;
 use super::openpgp_key::PublicKey;
 use super::parts;
-use super::rendered::{file_name, one_line, root_file};
+use super::rendered::{file_name, root_file, validate_single_line};
 use crate::model::{
     Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, PackageSource,
     PathAttributes, ReadSystem, Resource, Result, Shown, System,
@@ -165,7 +165,7 @@ impl AptRepositoryBuilder {
         let is_field = field.starts_with(|c: char| c.is_ascii_alphabetic())
             && field.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
         let checked = if is_field {
-            one_line(&format!("repository field {field}"), value)
+            validate_single_line(&format!("repository field {field}"), value)
         } else {
             Err(Error::message(format!(
                 "invalid repository field {field:?}: expected letters, digits and `-`, starting with a letter"
@@ -265,7 +265,7 @@ fn list_prefix(uri: &str, suite: &str) -> String {
 }
 
 fn validate_single_word(label: &str, word: &str) -> Result<String> {
-    let word = one_line(label, word)?;
+    let word = validate_single_line(label, word)?;
     match word.contains(char::is_whitespace) {
         true => Err(Error::message(format!(
             "invalid {label} {word:?}: expected a single word; call the method once for each word"

@@ -335,7 +335,7 @@ fn parse_source(volume: &str) -> Option<&str> {
     (is_source && AbsPath::new(target).is_ok()).then_some(source)
 }
 
-/// Parses `NAME=SOFT:HARD` into an object of the API. The value -1 means unlimited.
+/// Parses `NAME=SOFT:HARD` into a ulimit object for the engine's API. The value -1 means unlimited.
 fn parse_ulimit(limit: &str) -> Option<Value> {
     let (name, values) = limit.split_once('=')?;
     let (soft, hard) = values.split_once(':')?;

@@ -1,6 +1,6 @@
 use super::builder::{DeferredError, account_name};
 use super::cron_schedule::check_schedule;
-use super::rendered::{RenderedFile, declare_rendered_file, file_name, one_line};
+use super::rendered::{RenderedFile, declare_rendered_file, file_name, validate_single_line};
 use crate::model::{Error, Result};
 use crate::words::AbsPath;
 use std::collections::BTreeMap;
@@ -116,7 +116,7 @@ fn validate_user(user: &str) -> Result<String> {
 /// Validates a command and escapes it for the crontab. cron ends the command at `%`, and removes the backslash from `\%`
 /// and `\\`. cron keeps all other backslashes.
 fn escape_command(line: &str) -> Result<String> {
-    let line = one_line("cron command", line)?;
+    let line = validate_single_line("cron command", line)?;
     let mut escaped = String::with_capacity(line.len());
     let mut rest = line.as_str();
     while let Some(c) = rest.chars().next() {

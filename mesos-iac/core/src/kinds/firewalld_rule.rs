@@ -5,7 +5,7 @@ use super::firewalld_zone::{
     BUILT_IN, attribute, default_zone, find_elements, is_running, permanent_command, prerequisites, read_zone, reload,
     rules_effect, validate_zone_name, zone_effect, zone_path,
 };
-use super::rendered::one_line;
+use super::rendered::validate_single_line;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Resource, Result, Revert,
     System, SystemError,
@@ -104,7 +104,7 @@ impl FirewalldRuleBuilder {
     /// Adds a rule in the rich language of firewalld.
     pub fn rich_rule(self, rule: &str) -> Self {
         self.add_item(
-            one_line("rich rule", rule).and_then(|rule| match rule.starts_with("rule ") {
+            validate_single_line("rich rule", rule).and_then(|rule| match rule.starts_with("rule ") {
                 true => Ok(Item::RichRule(rule)),
                 false => Err(Error::message(format!(
                     "invalid rich rule {rule:?}: expected text that starts with `rule`"

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone)]
 pub struct Guard {
     pub(super) probe: Probe,
-    pub(super) private: PrivateSources,
+    pub(super) private: CommandInputSources,
 }
 
 /// A value that can be used as a guard: an array of words, a [`Probe`], or a [`command`](super::command()) without
@@ -41,7 +41,7 @@ impl IntoGuard for Probe {
     fn into_guard(self) -> Result<Guard> {
         Ok(Guard {
             probe: self,
-            private: PrivateSources::default(),
+            private: CommandInputSources::default(),
         })
     }
 }
@@ -96,14 +96,14 @@ pub(super) struct Argument {
 /// The standard input, environment variables, input file and further arguments of a command, as declared. Rendering
 /// their templates produces a [`Private`].
 #[derive(Debug, Clone, Default)]
-pub(super) struct PrivateSources {
+pub(super) struct CommandInputSources {
     pub(super) input: Option<ContentSource>,
     pub(super) variables: BTreeMap<String, ContentSource>,
     pub(super) file: Option<ContentSource>,
     pub(super) arguments: Vec<Argument>,
 }
 
-impl PrivateSources {
+impl CommandInputSources {
     /// Returns the command line for reports. Secrets and observed values appear as references, not as their values.
     pub(super) fn describe(&self, command: &CommandLine) -> String {
         let arguments = self.arguments.iter().map(|argument| match &argument.source {

@@ -57,7 +57,7 @@ impl HostsEntryBuilder {
         self
     }
 
-    fn part_name(&self, address: Option<&Content>) -> String {
+    fn edit_label(&self, address: Option<&Content>) -> String {
         let is_ipv6 = address.is_some_and(|address| address.to_string().parse::<Ipv6Addr>().is_ok());
         format!("host {}{}", self.name, if is_ipv6 { " (IPv6)" } else { "" })
     }
@@ -67,7 +67,7 @@ impl Declare for HostsEntryBuilder {
     type Out = Edit;
 
     fn identity(&self) -> Result<ResourceId> {
-        self.options.identity(&self.part_name(match &self.options.content {
+        self.options.identity(&self.edit_label(match &self.options.content {
             Some(ContentSource::Ready(address)) => Some(address),
             _ => None,
         }))
@@ -89,7 +89,7 @@ impl Declare for HostsEntryBuilder {
                 String::from_utf8_lossy(&text)
             )));
         }
-        let part = self.part_name(address.as_ref());
+        let part = self.edit_label(address.as_ref());
         let names: Vec<String> = std::iter::once(self.name).chain(self.aliases).collect();
         let is_valid = |name: &str| {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || ".-_".contains(c);

@@ -69,7 +69,7 @@ impl IniSettingBuilder {
         self
     }
 
-    fn part_name(&self) -> String {
+    fn edit_label(&self) -> String {
         match &self.rule {
             Setting { section, key, .. } if section.is_empty() => format!("setting {key}"),
             Setting { section, key, .. } => format!("setting [{section}] {key}"),
@@ -81,7 +81,7 @@ impl Declare for IniSettingBuilder {
     type Out = Edit;
 
     fn identity(&self) -> Result<ResourceId> {
-        self.options.identity(&self.part_name())
+        self.options.identity(&self.edit_label())
     }
 
     fn build(mut self, host: &HostView<'_>) -> Result<Edit> {
@@ -104,7 +104,7 @@ impl Declare for IniSettingBuilder {
                 "invalid setting: expected exactly one of `.value(…)`, `.no_value()` and `.absent()`",
             ));
         }
-        let part = self.part_name();
+        let part = self.edit_label();
         self.options.build(&part, Rule::Setting(self.rule), value)
     }
 }

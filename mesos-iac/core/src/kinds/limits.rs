@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::rendered::{RenderedFile, declare_rendered_file, file_name, one_line};
+use super::rendered::{RenderedFile, declare_rendered_file, file_name, validate_single_line};
 use crate::model::{Error, Result};
 use crate::words::AbsPath;
 use std::fmt::Write as _;
@@ -93,7 +93,7 @@ impl LimitsBuilder {
 }
 
 fn format_limit(domain: &str, kind: &str, item: &str, value: &str) -> Result<String> {
-    let domain = one_line("limit domain", domain)?;
+    let domain = validate_single_line("limit domain", domain)?;
     let is_number = value
         .strip_prefix('-')
         .unwrap_or(value)

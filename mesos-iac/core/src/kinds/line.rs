@@ -74,7 +74,7 @@ impl LineBuilder {
         self
     }
 
-    fn part_name(&self, content: Option<&Content>) -> String {
+    fn edit_label(&self, content: Option<&Content>) -> String {
         match (&self.rule.pattern, content) {
             (Some(pattern), _) => format!("line matching {}", pattern.0),
             (None, Some(content)) => {
@@ -111,7 +111,7 @@ impl Declare for LineBuilder {
     type Out = Edit;
 
     fn identity(&self) -> Result<ResourceId> {
-        self.options.identity(&self.part_name(match &self.options.content {
+        self.options.identity(&self.edit_label(match &self.options.content {
             Some(ContentSource::Ready(content)) => Some(content),
             _ => None,
         }))
@@ -122,7 +122,7 @@ impl Declare for LineBuilder {
         if let Some(mistake) = self.find_option_conflict(content.as_ref()) {
             return Err(Error::message(format!("invalid line: {mistake}")));
         }
-        let part = self.part_name(content.as_ref());
+        let part = self.edit_label(content.as_ref());
         self.options.build(&part, Rule::Line(self.rule), content)
     }
 }

@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::rendered::{RenderedFile, declare_rendered_file, file_name, one_line};
+use super::rendered::{RenderedFile, declare_rendered_file, file_name, validate_single_line};
 use super::settings::{check_word, invalid, parse_size};
 use crate::model::{Error, Result};
 use crate::words::{AbsPath, Mode};
@@ -135,8 +135,10 @@ impl LogrotateBuilder {
 
     /// Adds any other single-line directive, such as `dateext` or `maxage 30`.
     pub fn directive(mut self, line: &str) -> Self {
-        self.directives
-            .extend(self.deferred_error.catch(one_line("logrotate directive", line)));
+        self.directives.extend(
+            self.deferred_error
+                .catch(validate_single_line("logrotate directive", line)),
+        );
         let word = line.split_whitespace().next().unwrap_or_default();
         let is_valid = word.starts_with(|c: char| c.is_ascii_lowercase()) && word != "endscript";
         let expected = "a directive that neither starts nor ends a script";

@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::rendered::{file_name, one_line, root_file};
+use super::rendered::{file_name, root_file, validate_single_line};
 use super::{File, file};
 use crate::model::{Declare, Error, HostView, Result};
 use crate::words::ResourceId;
@@ -83,7 +83,7 @@ impl SudoRuleBuilder {
     /// Adds a line in the syntax of `sudoers` before the rule, such as `Defaults` or an alias.
     pub fn line(mut self, line: &str) -> Self {
         self.lines
-            .extend(self.deferred_error.catch(one_line("sudoers line", line)));
+            .extend(self.deferred_error.catch(validate_single_line("sudoers line", line)));
         self
     }
 
@@ -116,7 +116,7 @@ fn format_account(prefix: &str, name: &str) -> Result<String> {
 
 /// Escapes the characters that end a command in `sudoers`, so that an argument cannot add a second command to the rule.
 fn escape_command(command: &str) -> Result<String> {
-    let command = one_line("sudo command", command)?;
+    let command = validate_single_line("sudo command", command)?;
     if command != "ALL" && !command.starts_with('/') && !command.starts_with("sudoedit /") {
         return Err(Error::message(format!(
             "invalid sudo command {command:?}: expected an absolute path, `sudoedit PATH` or `ALL`"

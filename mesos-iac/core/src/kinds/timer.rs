@@ -1,7 +1,7 @@
 use super::File;
 use super::builder::DeferredError;
 use super::calendar::check_calendar;
-use super::rendered::one_line;
+use super::rendered::validate_single_line;
 use super::unit_file::{UnitFileBuilder, unit_file};
 use crate::model::{Declare, Error, HostView, Result};
 use crate::words::ResourceId;
@@ -45,7 +45,8 @@ pub fn timer(name: impl AsRef<str>) -> TimerBuilder {
 impl TimerBuilder {
     /// Adds a schedule in the calendar format of systemd, such as `daily`, `Mon *-*-* 04:00:00` or `*:0/5`.
     pub fn on_calendar(mut self, times: &str) -> Self {
-        let checked = one_line("timer schedule", times).and_then(|times| check_calendar(&times).map(|()| times));
+        let checked =
+            validate_single_line("timer schedule", times).and_then(|times| check_calendar(&times).map(|()| times));
         let times = self.deferred_error.catch(checked);
         self.set("OnCalendar", times.unwrap_or_default())
     }

@@ -1,5 +1,5 @@
 use super::builder::compare_attributes;
-use super::rendered::{file_name, one_line, root_file};
+use super::rendered::{file_name, root_file, validate_single_line};
 use super::settings::{create_parents, invalid, is_real, run};
 use super::{File, parts};
 use crate::model::{
@@ -97,7 +97,7 @@ fn parse_mode(field: &str) -> Option<Mode> {
 }
 
 fn check_entry(line: &str) -> Result<()> {
-    let sample = one_line("tmpfiles entry", &with_sample_values(line))?;
+    let sample = validate_single_line("tmpfiles entry", &with_sample_values(line))?;
     let fields: Vec<&str> = sample.split_whitespace().collect();
     let is_type = |field: &str| {
         let modifiers = field.strip_prefix(|c| "fFwdDevqQpLcbCxXrRzZtThHaA".contains(c));

@@ -3,7 +3,7 @@ use super::firewall::{
     FirewallReload, format_range, network, parse_port_range, read, resolve_all, run, setting, validate_one_of,
     validate_plain_name,
 };
-use super::rendered::one_line;
+use super::rendered::validate_single_line;
 use super::ufw::{CONFIG, DEFAULTS, RULES, all_rules, is_enabled, is_running, prerequisites};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, ReadSystem, Resource, Result, Revert,
@@ -149,7 +149,7 @@ impl UfwRuleBuilder {
 
     /// Sets the comment that `ufw status` shows. Unmanaged by default.
     pub fn comment(mut self, comment: &str) -> Self {
-        self.rule.comment = self.deferred_error.catch(one_line("ufw comment", comment));
+        self.rule.comment = self.deferred_error.catch(validate_single_line("ufw comment", comment));
         self
     }
 

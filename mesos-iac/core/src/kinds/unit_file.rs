@@ -1,6 +1,6 @@
 use super::File;
 use super::builder::DeferredError;
-use super::rendered::{one_line, root_file};
+use super::rendered::{root_file, validate_single_line};
 use crate::model::{ContentSource, Declare, Error, HostView, IntoContent, Result, full_unit_name};
 use crate::words::{AbsPath, ResourceId};
 use std::fmt::Write as _;
@@ -178,7 +178,7 @@ fn check_setting(section: &str, key: &str, value: &str) -> Result<(String, Strin
     if value.is_empty() {
         return Ok((key.to_owned(), String::new()));
     }
-    let value = one_line(&format!("unit setting {key}="), value)?;
+    let value = validate_single_line(&format!("unit setting {key}="), value)?;
     if value.ends_with('\\') {
         return Err(Error::message(format!(
             "invalid unit setting {key}={value}: a `\\` at the end would join it with the next line"

@@ -1,6 +1,6 @@
 use super::builder::DeferredError;
 use super::openpgp_key::PublicKey;
-use super::rendered::{file_name, one_line, root_file};
+use super::rendered::{file_name, root_file, validate_single_line};
 use super::{File, parts};
 use crate::model::{
     Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, IntoContent,
@@ -80,7 +80,9 @@ impl YumRepositoryBuilder {
     /// Sets the address of the repository. yum replaces `$releasever` and `$basearch`. The address is optional if
     /// [`option`](Self::option) sets `metalink` or `mirrorlist`.
     pub fn base_url(mut self, url: &str) -> Self {
-        self.base_url = self.deferred_error.catch(one_line("repository base URL", url));
+        self.base_url = self
+            .deferred_error
+            .catch(validate_single_line("repository base URL", url));
         self
     }
 
@@ -92,7 +94,9 @@ impl YumRepositoryBuilder {
 
     /// Sets the URL of the signing key: `https://…`, or `file:///…` for a file that another resource provides.
     pub fn signed_by_url(mut self, url: &str) -> Self {
-        let url = self.deferred_error.catch(one_line("repository key URL", url));
+        let url = self
+            .deferred_error
+            .catch(validate_single_line("repository key URL", url));
         self.key = url.map(Key::Url);
         self
     }
@@ -107,7 +111,7 @@ impl YumRepositoryBuilder {
     pub fn option(mut self, key: &str, value: &str) -> Self {
         let is_key = !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         let checked = if is_key {
-            one_line(&format!("repository setting {key}"), value)
+            validate_single_line(&format!("repository setting {key}"), value)
         } else {
             Err(Error::message(format!(
                 "invalid repository setting {key:?}: expected letters, digits and `_`"

@@ -173,8 +173,8 @@ impl Mirror {
     }
 
     fn package_origin<'w>(&self, cx: &Cx<'w>, format: PackageFormat) -> Result<PackageOrigin<'w>> {
-        let mut servers = cx.endpoints::<Served>();
-        servers.retain(|(_, Served(server))| server.mirrors.iter().any(|mirror| mirror.name == self.name));
+        let mut servers = cx.endpoints::<MirrorEndpoint>();
+        servers.retain(|(_, MirrorEndpoint(server))| server.mirrors.iter().any(|mirror| mirror.name == self.name));
         if servers.iter().any(|(host, _)| host.name() == cx.name()) {
             return Ok(PackageOrigin::Serving);
         }
@@ -192,7 +192,7 @@ impl Mirror {
         // servers could wait for each other.
         match servers.first().filter(|_| !cx.has_role::<MirrorServer>()) {
             None => Ok(PackageOrigin::Local(format)),
-            Some((host, Served(server))) if server.mirrors.contains(self) => {
+            Some((host, MirrorEndpoint(server))) if server.mirrors.contains(self) => {
                 Ok(PackageOrigin::Server(*host, server.port))
             }
             Some((host, _)) => Err(self.error(&format!(
@@ -315,9 +315,9 @@ pub struct MirrorServer {
 }
 
 #[derive(Debug, Clone)]
-struct Served(MirrorServer);
+struct MirrorEndpoint(MirrorServer);
 
-impl Endpoint for Served {}
+impl Endpoint for MirrorEndpoint {}
 
 impl MirrorServer {
     /// Creates the role for these mirrors.
@@ -337,7 +337,7 @@ impl MirrorServer {
 
 impl Declares for MirrorServer {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        cx.expose(Served(self.clone()));
+        cx.expose(MirrorEndpoint(self.clone()));
         Ok(())
     }
 

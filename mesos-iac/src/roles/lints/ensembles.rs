@@ -189,8 +189,8 @@ fn check_own_server_entry(
             format_servers(&config.servers)
         ),
         Some(server) => match members_by_address.get(server.address) {
-            // The `server` line for this host's ID has the address of another host, so the ID is wrong. Skip the case
-            // where both hosts have that address, because the lint `address-twice` reports it.
+            // The ID is wrong if its `server` line points to another host. If this host has the same address, the lint
+            // `address-twice` reports the problem instead.
             Some(other) if *other != index && host.view().addr().ok() != Some(server.address) => {
                 format!(
                     "the server on {} has the ID {id}, which belongs to {} in {}",
