@@ -93,7 +93,7 @@ fn embed_tasks_in_apps(apps: &str, tasks: &str) -> String {
             let (host, port) = server.rsplit_once(':')?;
             Some((host, port.parse().ok()?))
         });
-        // Convert the name to an app ID. The task list has one app per line, so it encodes a line break in a name as
+        // Convert the name back to an app ID. The task list writes `/` as `_`, and a line break as the two characters
         // `\n`.
         let id = format!("/{}", app.replace('_', "/").replace("\\n", "\n"));
         services.entry(id).or_default().push((port, servers.collect()));

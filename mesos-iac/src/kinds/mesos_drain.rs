@@ -82,8 +82,8 @@ struct Journal {
     format: u32,
     /// ID of the Mesos agent, if it was drained with the API call `DRAIN_AGENT`.
     agent_id: Option<String>,
-    /// The scheduled maintenance window, as the machine and the start time in Unix seconds. `None` if the drain does
-    /// not use the maintenance schedule.
+    /// Machine and start time (Unix seconds) of the scheduled maintenance window. `None` if the drain does not use the
+    /// maintenance schedule.
     window: Option<(Machine, u64)>,
 }
 

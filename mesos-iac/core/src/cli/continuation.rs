@@ -1,6 +1,6 @@
 //! Builds the command line that the user can run to continue an unfinished `apply`.
 
-use crate::words::visible::is_misleading;
+use crate::words::escape::is_misleading;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
 

@@ -193,8 +193,8 @@ fn run(
     let inputs = inputs_file::gather(&cli.global.set, &cli.global.inputs)?;
     let needs_lints = cli.command.needs_lints();
     let machines = cli.global.machines.as_path();
-    // Add the addresses and host keys of launched machines to the cluster, with two exceptions: the lab has its own
-    // addresses and keys, and `launch` and `terminate` compare the unmodified definition with the launched machines.
+    // Add the addresses and host keys of launched machines to the cluster. Skip this for the lab, which has its own.
+    // Also skip it for `launch` and `terminate`, which compare the unmodified definition with the launched machines.
     let adds_launched = !cli.global.lab
         && !matches!(
             cli.command,

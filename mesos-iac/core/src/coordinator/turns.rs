@@ -353,8 +353,8 @@ impl TurnScheduler {
             .pause_after
             .is_some_and(|batches| self.started_batches >= batches);
         let mut members = state.groups.iter().flat_map(|group| &group.members);
-        // If the run is paused and no host has failed, give the pause as the reason for the denial. A preceding update
-        // may be incomplete too, but only because of the pause.
+        // If the run is paused and no host has failed, deny the turn because of the pause. Do not blame an unfinished
+        // earlier update: the pause is the reason why it is unfinished.
         let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
         for host in state.requesters() {
             let reason = state

@@ -67,7 +67,7 @@ impl Guard {
 #[serde(deny_unknown_fields)]
 pub(super) struct RenderedGuard {
     pub(super) probe: Probe,
-    pub(super) private: Private,
+    pub(super) private: CommandInputs,
 }
 
 impl RenderedGuard {
@@ -94,7 +94,7 @@ pub(super) struct Argument {
 }
 
 /// The standard input, environment variables, input file and further arguments of a command, as declared. Rendering
-/// their templates produces a [`Private`].
+/// their templates produces a [`CommandInputs`].
 #[derive(Debug, Clone, Default)]
 pub(super) struct CommandInputSources {
     pub(super) input: Option<ContentSource>,
@@ -113,17 +113,17 @@ impl CommandInputSources {
         format_command_line(command, arguments)
     }
 
-    pub(super) fn build(self, command: &CommandLine, host: &HostView<'_>) -> Result<Private> {
+    pub(super) fn build(self, command: &CommandLine, host: &HostView<'_>) -> Result<CommandInputs> {
         let invalid = |problem: &str| Error::message(format!("invalid command `{command}`: {problem}"));
         if self.file.is_some() && !command.arguments().iter().any(|word| word.contains("{}")) {
             return Err(invalid(
                 "`.input_file(…)` requires `{}` in the arguments, as a placeholder for the file's path",
             ));
         }
-        let mut private = Private {
+        let mut private = CommandInputs {
             input: self.input.map(|input| input.resolve(host)).transpose()?,
             file: self.file.map(|file| file.resolve(host)).transpose()?,
-            ..Private::default()
+            ..CommandInputs::default()
         };
         for (name, value) in self.variables {
             private.variables.insert(name, value.resolve(host)?);
@@ -150,7 +150,7 @@ impl CommandInputSources {
 /// secrets, not their values.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Private {
+pub(super) struct CommandInputs {
     input: Option<Content>,
     variables: BTreeMap<String, Content>,
     file: Option<Content>,
@@ -158,7 +158,7 @@ pub(super) struct Private {
     arguments: Vec<Content>,
 }
 
-impl Private {
+impl CommandInputs {
     pub(super) fn is_empty(&self) -> bool {
         *self == Self::default()
     }

@@ -5,6 +5,7 @@
 mod abs_path;
 mod command_line;
 mod duration;
+pub(crate) mod escape;
 mod fold;
 mod host_pattern;
 pub(crate) mod join_list;
@@ -15,12 +16,14 @@ pub(crate) mod secret;
 mod ssh_words;
 mod system_names;
 mod value_ref;
-pub(crate) mod visible;
 
 pub(crate) use abs_path::LONGEST as LONGEST_PATH;
 pub use abs_path::{AbsPath, PathError};
 pub use command_line::{CommandLine, CommandLineError};
 pub use duration::{DurationError, HumanDuration};
+pub(crate) use escape::visible;
+#[cfg(feature = "controller")]
+pub(crate) use escape::visible_lines;
 pub use fold::fold_names;
 pub use host_pattern::{HostPattern, PatternError};
 pub(crate) use join_list::join_list;
@@ -34,6 +37,3 @@ pub(crate) use system_names::{
     check_rpm_version, check_unit_name,
 };
 pub use value_ref::ValueRef;
-pub(crate) use visible::visible;
-#[cfg(feature = "controller")]
-pub(crate) use visible::visible_lines;

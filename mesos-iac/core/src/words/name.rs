@@ -1,4 +1,4 @@
-use super::visible::is_misleading;
+use super::escape::is_misleading;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::borrow::Borrow;
 use std::fmt;

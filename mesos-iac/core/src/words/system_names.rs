@@ -1,5 +1,5 @@
 use super::NameError;
-use super::visible::is_misleading;
+use super::escape::is_misleading;
 
 /// Checks the name of an existing user or group. The check accepts names from directory services, such as `CORP\anna`,
 /// `anna@corp.example` and `domain users`.
