@@ -9,7 +9,7 @@ use std::any::Any;
 /// Returns a declared resource that still needs an object or path of the orphan. Pruning must then leave that object or
 /// path in place.
 ///
-/// That is the case if the resource:
+/// A resource needs the orphan if it:
 /// - provides the orphan's object, as when a set of SSH keys contains a key that used to be declared alone;
 /// - is a container that uses the orphan, such as an image or a network;
 /// - writes or edits the orphan's path, or a path in the orphan's tree;
