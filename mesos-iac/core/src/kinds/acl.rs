@@ -13,7 +13,8 @@ use std::sync::{Mutex, PoisonError};
 /// The key of an ACL entry: the kernel's tag for its type, and the ID of its user or group.
 type Qualifier = (u16, u32);
 
-/// An access control list: the permissions of each entry, sorted in the order that the kernel requires.
+/// An access control list, as a map from each entry's key to its permissions. The map sorts the entries in the order
+/// that the kernel requires.
 type List = BTreeMap<Qualifier, u16>;
 
 const NO_ID: u32 = u32::MAX;
@@ -58,7 +59,7 @@ pub struct AclBuilder {
     present: bool,
 }
 
-/// Ensures that the access control list of a file or directory has an entry, and keeps the other entries.
+/// Ensures that the access control list of a file or directory contains `entry`. Other entries are kept.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -70,19 +71,19 @@ pub struct AclBuilder {
 /// # }
 /// ```
 ///
-/// The entry uses the syntax of `setfacl`, but the host does not need that program. The path must exist, and a link is
-/// followed. Existing files in a directory are not changed. New files inherit the default entries of their directory,
-/// so use `.after(…)` to order the files after these entries. Sandboxes report the result as unknown.
+/// The entry uses the syntax of `setfacl`, but the host does not need that program. The path must exist. Symbolic links
+/// are followed. Existing files in a directory are not changed. New files inherit the default entries of their
+/// directory, so use `.after(…)` to create the files after those entries are set. In a sandbox, the result is reported
+/// as unknown.
 ///
 /// The permissions are `r`, `w` and `x`. The conditional `X` of `setfacl` is not supported.
 ///
-/// The group bits of the mode are the ACL mask, which limits the permissions of all named users and groups. The mask
-/// gains only the permissions that the entry needs. `check` rejects a `file` or `directory` whose mode would remove
-/// these permissions from the mask.
+/// The group bits of the path's mode act as the ACL mask, which limits the permissions of all named users and groups.
+/// Applying an entry adds only that entry's permissions to the mask. `check` rejects a `file` or `directory` whose mode
+/// would remove them from the mask again.
 ///
-/// New files ignore the umask while their directory has default entries. When the last default entry for a named user
-/// or group is removed, the remaining default entries are removed too, provided that they only repeat the mode of the
-/// directory.
+/// New files ignore the umask while their directory has default entries. Removing the last default entry for a named
+/// user or group therefore also removes the remaining default entries, unless they differ from the directory's mode.
 pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
     AclBuilder {
         path: path.into(),
@@ -92,7 +93,8 @@ pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
 }
 
 impl AclBuilder {
-    /// Ensures that the list has no entry for the user or group. The text of the entry may then omit the permissions.
+    /// Ensures that the access control list has no entry for the user or group. The permissions may then be omitted, as
+    /// in `user:anna`.
     pub const fn absent(mut self) -> Self {
         self.present = false;
         self
@@ -159,7 +161,8 @@ fn format_permissions(permissions: Option<u16>) -> Option<String> {
     })
 }
 
-/// Decodes the extended attribute: a version, followed by the tag, permissions and ID of each entry.
+/// Decodes an ACL from its extended attribute. The bytes hold a version number, followed by the tag, permissions and ID
+/// of each entry.
 fn decode(bytes: &[u8]) -> List {
     let entries = bytes.get(4..).unwrap_or_default().chunks_exact(8);
     let entry = |bytes: &[u8]| {
@@ -178,7 +181,7 @@ fn encode(list: &List) -> Vec<u8> {
     bytes
 }
 
-/// Sets an entry, or removes it if `permissions` is `None`. The mask gains only the permissions that the entry needs.
+/// Sets an entry, or removes it if `permissions` is `None`. Extends the ACL mask only as far as the entry needs.
 fn update_entry(list: &mut List, qualifier: Qualifier, permissions: Option<u16>) {
     let group = list.get(&OWNING_GROUP).copied().unwrap_or_default();
     let mask = list.get(&MASK).copied();
@@ -194,7 +197,7 @@ fn update_entry(list: &mut List, qualifier: Qualifier, permissions: Option<u16>)
 }
 
 impl Acl {
-    /// Returns the path.
+    /// Returns the path of the file or directory that the entry applies to.
     #[must_use]
     pub const fn path(&self) -> &AbsPath {
         &self.path
@@ -247,8 +250,8 @@ impl Acl {
     fn base_entries(&self, system: &dyn ReadSystem) -> Result<List> {
         let mode = system.entry(&system.resolve(&self.path)?)?.and_then(|entry| entry.mode);
         let bits = |shift: u32| u16::from(mode.map_or(0, |mode| mode.bits() >> shift & 7).to_le_bytes()[0]);
-        // If the path has an access list, take the permissions of the owning group from that list, because the group
-        // bits of the mode then hold the mask.
+        // If the path has an access ACL, the group bits of its mode hold the mask. The permissions of the owning group
+        // must then be read from the ACL.
         let access = system.extended_attribute(&self.path, "system.posix_acl_access")?;
         let group = access.and_then(|bytes| decode(&bytes).get(&OWNING_GROUP).copied());
         let base = [
@@ -300,8 +303,8 @@ impl Converge for Acl {
             name: self.name.clone().unwrap_or_default(),
         })?;
         update_entry(&mut list, qualifier, self.permissions);
-        // Remove a default list that only repeats the directory's mode. Even that list has an effect: new files ignore
-        // the umask as long as their directory has a default list.
+        // Remove the default ACL if it only repeats the directory's mode. As long as a directory has any default ACL,
+        // new files in it ignore the umask.
         let is_obsolete = self.is_default && self.permissions.is_none() && list == self.base_entries(system)?;
         let value = (!is_obsolete).then(|| encode(&list));
         Ok(system.set_extended_attribute(&self.path, self.attribute_name(), value.as_deref())?)

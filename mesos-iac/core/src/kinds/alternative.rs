@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 const UPDATE_ALTERNATIVES: &str = "update-alternatives";
 const LINK_DIRECTORY: &str = "/etc/alternatives";
 
-/// Directories in which the distributions store a file for each group of alternatives.
+/// Directories in which the various Linux distributions record alternatives, with one file per generic name.
 const DATABASES: [&str; 4] = [
     "/var/lib/dpkg/alternatives",
     "/var/lib/alternatives",
@@ -26,7 +26,7 @@ const REGISTERED: &str = "registered";
 const MODE: &str = "mode";
 const SELECTED: &str = "selected";
 
-/// One alternative for a generic name; see [`alternative()`].
+/// A choice for a generic name such as `editor`, managed with `update-alternatives`; see [`alternative()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.alternative", key = name)]
@@ -35,7 +35,7 @@ pub struct Alternative {
     path: AbsPath,
     link: Option<AbsPath>,
     priority: Option<i32>,
-    /// The links that switch together with the generic link (`--slave`): the link and its target, by name.
+    /// Links that switch together with the generic link (`--slave`). Maps each name to a link path and its target.
     followers: BTreeMap<String, (AbsPath, AbsPath)>,
     state: State,
 }
@@ -68,8 +68,9 @@ pub struct AlternativeBuilder {
 /// # }
 /// ```
 ///
-/// The selection is manual, so packages with a higher priority do not change it. The resource is applied after all
-/// declared packages. Without `.link(…)`, a package must have registered the path.
+/// The path is selected in manual mode, so an alternative with a higher priority does not replace it. The resource is
+/// applied after all declared packages. Unless you call `.link(…)`, a package must already have registered the path as
+/// an alternative.
 pub fn alternative(name: impl Into<String>, path: &str) -> AlternativeBuilder {
     let mut deferred_error = DeferredError::default();
     AlternativeBuilder {
@@ -86,19 +87,22 @@ pub fn alternative(name: impl Into<String>, path: &str) -> AlternativeBuilder {
 }
 
 impl AlternativeBuilder {
-    /// Registers the path as an alternative for this generic link, such as `/usr/bin/java`.
+    /// Registers the path as an alternative. `link` is the generic link that points to the selected alternative, such
+    /// as `/usr/bin/java`.
     pub fn link(mut self, link: &str) -> Self {
         self.alternative.link = self.deferred_error.catch(AbsPath::new(link));
         self
     }
 
-    /// Sets the priority for the automatic mode. Defaults to 50 for a new alternative.
+    /// Sets the priority. In automatic mode, the alternative with the highest priority is selected. Defaults to 50 for
+    /// a new alternative.
     pub const fn priority(mut self, priority: i32) -> Self {
         self.alternative.priority = Some(priority);
         self
     }
 
-    /// Adds a link that switches together with the generic link (`--slave`), such as a manual page.
+    /// Adds a link that switches together with the generic link (`--slave`), for example to select the matching manual
+    /// page.
     pub fn follower(mut self, name: &str, link: &str, path: &str) -> Self {
         let link = self.deferred_error.catch(AbsPath::new(link));
         let paths = link.zip(self.deferred_error.catch(AbsPath::new(path)));
@@ -149,7 +153,8 @@ impl Declare for AlternativeBuilder {
     }
 }
 
-/// A group of alternatives: the mode, the link and the registered choices of a generic name such as `editor`.
+/// The host's record of a generic name such as `editor`: its mode (manual or automatic), its link and its registered
+/// alternatives.
 #[derive(Debug, Default, PartialEq)]
 struct Group {
     is_manual: bool,
@@ -162,7 +167,7 @@ struct Group {
 #[derive(Debug, Default, PartialEq)]
 struct Choice {
     priority: i32,
-    /// The links that switch together with the generic link (`--slave`): the link and its target, by name.
+    /// Links that switch together with the generic link (`--slave`). Maps each name to a link path and its target.
     followers: BTreeMap<String, (String, String)>,
 }
 
@@ -179,7 +184,8 @@ impl Group {
         }
         let mut choices = BTreeMap::new();
         while let Some(path) = lines.next().filter(|line| !line.is_empty()) {
-            // The RedHat family writes `@FAMILY@PRIORITY INIT-SCRIPT`, where only the priority is required.
+            // On Red Hat systems, this line has the form `@FAMILY@PRIORITY INIT-SCRIPT`. The family and the init script
+            // are optional.
             let priority = lines.next()?.rsplit('@').next()?.split(' ').next()?.parse().ok()?;
             let mut followers = BTreeMap::new();
             for (name, link) in &names {
@@ -223,7 +229,7 @@ impl Alternative {
         )
     }
 
-    /// Adds the differences between a registered alternative and the declared one.
+    /// Compares the registered alternative with the declared one, and adds the differences to `diff`.
     fn compare_registration(&self, diff: &mut Diff, group: &Group, choice: &Choice) {
         diff.compare(
             "link",
@@ -300,7 +306,8 @@ impl Converge for Alternative {
         let is_selected = self.state == State::Selected;
         let mode = |is_manual| if is_manual { "manual" } else { "auto" };
         diff.compare(MODE, Some(mode(group.is_manual)), Some(mode(is_selected)));
-        // In the automatic mode, any alternative with the highest priority may be selected.
+        // If several alternatives share the highest priority, automatic mode may select any of them, so prefer the one
+        // that is already selected.
         let best = group
             .choices
             .iter()

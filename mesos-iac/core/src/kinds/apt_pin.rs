@@ -18,7 +18,7 @@ pub struct AptPinBuilder {
 /// Ensures that apt prefers certain versions of packages. Declares the [`File`](super::File)
 /// `/etc/apt/preferences.d/NAME`.
 ///
-/// The name consists of letters, digits, `-` and `_`.
+/// The name may contain only letters, digits, `-` and `_`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -13,7 +13,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
 
-/// Directory for the signing keys that a definition contains.
+/// Directory in which the signing keys from the definition are installed.
 const KEYRINGS: &str = "/etc/apt/keyrings";
 
 /// Name of the diff property for the package lists that apt downloads from the repository.
@@ -60,9 +60,9 @@ enum Signature {
 
 /// Ensures that apt uses a repository, trusts its signing key and has downloaded its package lists.
 ///
-/// Declares the file `/etc/apt/sources.list.d/NAME.sources`, and `/etc/apt/keyrings/NAME.asc` (`.gpg` for a binary key)
-/// if the key is part of the definition. Both are owned by root and readable by all users. The name consists of
-/// letters, digits, `-`, `_` and `.`.
+/// Declares the file `/etc/apt/sources.list.d/NAME.sources`. If the definition contains the key, also declares
+/// `/etc/apt/keyrings/NAME.asc` (`.gpg` for a binary key). Both files are owned by root and readable by all users. The
+/// name may contain only letters, digits, `-`, `_` and `.`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -126,7 +126,7 @@ impl AptRepositoryBuilder {
         uri, uris, "repository URI"
     }
     word_method! {
-        /// Adds a suite, such as `bookworm`. A suite that ends in `/` is a plain directory of packages without
+        /// Adds a suite, such as `bookworm`. A suite that ends in `/` names a plain directory of packages, and has no
         /// components.
         suite, suites, "repository suite"
     }
@@ -135,8 +135,8 @@ impl AptRepositoryBuilder {
         component, components, "repository component"
     }
     word_method! {
-        /// Adds an architecture whose packages apt can install, such as `amd64`. Defaults to the architectures of the
-        /// host.
+        /// Adds an architecture, such as `amd64`, for which apt can install packages. Defaults to the architectures of
+        /// the host.
         architecture, architectures, "repository architecture"
     }
 
@@ -332,7 +332,7 @@ impl Declare for AptRepositoryBuilder {
 }
 
 impl AptRepository {
-    /// Returns the name.
+    /// Returns the name of the repository.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
@@ -344,7 +344,7 @@ impl AptRepository {
         self.present
     }
 
-    /// Returns the file in `/etc/apt/sources.list.d`.
+    /// Returns the repository's `.sources` file in `/etc/apt/sources.list.d`.
     #[must_use]
     pub const fn sources(&self) -> &File {
         &self.sources
@@ -370,7 +370,7 @@ impl AptRepository {
 
     fn write(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !self.keys.is_empty() && self.present {
-            // Create the keyring directory if necessary: apt before 2.4 does not include it.
+            // apt versions before 2.4 do not ship the keyring directory, so create it if it is missing.
             let keyrings = AbsPath::new(KEYRINGS)?;
             if system.entry(&keyrings)?.is_none() {
                 system.create_directory(&keyrings, &PathAttributes::default())?;

@@ -1,4 +1,5 @@
-//! Detects repositories that two source files configure differently. Such a conflict makes every apt command fail.
+//! Detects conflicts in which two apt source files configure the same repository differently. Such a conflict makes
+//! every apt command fail.
 
 use crate::model::{Error, ReadSystem, Result};
 use crate::words::AbsPath;
@@ -6,10 +7,10 @@ use std::collections::BTreeMap;
 
 const DIRECTORY: &str = "/etc/apt/sources.list.d";
 
-/// Options for which apt accepts only one value for each repository.
+/// Options that must have the same value in all entries for a repository. apt rejects the entries otherwise.
 const UNIQUE_OPTIONS: [&str; 2] = ["trusted", "check-valid-until"];
 
-/// Entry of a source file.
+/// An entry in an apt source file.
 #[derive(Debug, PartialEq)]
 struct Source {
     /// The URI and the suite of the repository. The URI always ends in a slash, because apt appends a missing slash
@@ -183,8 +184,8 @@ mod tests {
     const OWN: &str = "Types: deb\nURIs: https://example.com/debian\nSuites: stable\nComponents: main\n\
                        Signed-By: /etc/apt/keyrings/own.asc\n";
 
-    /// Test cases: name and content of another source file, and the expected error text (`None` if apt accepts the
-    /// file).
+    /// Test cases. Each has the name and content of a second source file, and the expected error text (`None` if apt
+    /// accepts the file).
     const CASES: [(&str, &str, Option<&str>); 13] = [
         (
             "vendor.list",

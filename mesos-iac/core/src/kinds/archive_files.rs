@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 /// Directory in which archives are unpacked, each in its own subdirectory.
 const CACHE: &str = "/var/cache/mesos-iac-archives";
 
-/// The files of an archive in a shared directory; see [`archive_files()`].
+/// The files that an archive adds to a shared directory; see [`archive_files()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.archive-files", key = name)]
@@ -40,7 +40,7 @@ pub struct ArchiveFilesBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a shared directory contains the files of an archive, beside its other files.
+/// Ensures that a shared directory contains the files of an archive. Other files in the directory are kept.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -58,13 +58,13 @@ pub struct ArchiveFilesBuilder {
 /// # }
 /// ```
 ///
-/// The name identifies the resource, so several archives can share a directory. Use [`archive`](super::archive()) if
-/// the directory belongs to one archive.
+/// The resource is identified by `name` rather than by its directory, so several archives can share a directory. Use
+/// [`archive`](super::archive()) if the directory holds only one archive's files.
 ///
-/// The archive is unpacked to `/var/cache/mesos-iac-archives/NAME`, and its files are copied from there, in the same
-/// way as with [`copy`](super::copy()). Every run compares the copies with the unpacked files and repairs any
-/// differences. Existing directories keep their owner, group and mode. Nothing is ever removed: neither files that a
-/// newer archive lacks, nor the files of an orphaned resource. Sandboxes report the result as unknown.
+/// The archive is unpacked to `/var/cache/mesos-iac-archives/NAME`. Its files are then copied from there, as
+/// [`copy`](super::copy()) would copy them. Every run compares the copies with the unpacked files and repairs any
+/// differences. Existing directories keep their owner, group and mode. Copied files are never removed, even if a newer
+/// archive lacks them or the resource is removed from the definition. Sandboxes report the result as unknown.
 pub fn archive_files(name: impl Into<String>) -> ArchiveFilesBuilder {
     ArchiveFilesBuilder {
         name: name.into(),
@@ -103,8 +103,8 @@ impl ArchiveFilesBuilder {
         self
     }
 
-    /// Copies only these files and directories, such as `bin/app`. The paths are those that remain after `.strip(…)`.
-    /// Resources that use these paths are applied after this resource.
+    /// Copies only the listed files and directories, such as `bin/app`. Omit the leading directories that `.strip(…)`
+    /// removes. Resources that use the listed paths are applied after this resource.
     pub fn only<W: Into<String>>(mut self, paths: impl IntoIterator<Item = W>) -> Self {
         self.only.extend(paths.into_iter().map(Into::into));
         self

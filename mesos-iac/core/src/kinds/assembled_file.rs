@@ -11,8 +11,8 @@ use crate::words::{AbsPath, CommandLine, Mode, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// Patterns of the file names that are never fragments: hidden files, and the leftovers of editors and package
-/// managers.
+/// Name patterns of files that never count as fragments. They match hidden files, and files left behind by editors and
+/// package managers.
 const IGNORED_NAME_PATTERNS: &str = ".* *~ *.bak *.dpkg-* *.ucf-* *.rpmnew *.rpmsave *.rpmorig";
 
 /// A file that consists of the fragments in a directory; see [`assembled_file()`].
@@ -41,7 +41,7 @@ pub struct AssembledFileBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a file is the concatenation of the fragments in a directory of the host.
+/// Ensures that a file is the concatenation of fragments. The fragments are the files in a directory on the host.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -53,16 +53,17 @@ pub struct AssembledFileBuilder {
 /// # }
 /// ```
 ///
-/// Fragments are sorted by the bytes of their names, and a missing final line break is added to each fragment. Links
-/// are followed. Directories, hidden files and leftovers such as `*~`, `*.bak`, `*.dpkg-old` and `*.rpmnew` are
+/// Fragments are sorted by name, in byte order. A line break is appended to any fragment that does not end with one.
+/// Links are followed. Directories, hidden files and leftovers such as `*~`, `*.bak`, `*.dpkg-old` and `*.rpmnew` are
 /// ignored.
 ///
-/// Resources that write or remove fragments are applied first. `--prune` removes orphaned fragments at the end of a
-/// run, so the file is not updated until the next run. To avoid this delay, make the directory exclusive.
+/// Resources that write or remove fragments are applied first. However, `--prune` removes orphaned fragments only at
+/// the end of a run, so their text stays in the assembled file until the next run. To avoid this delay, make the
+/// fragment directory exclusive.
 ///
-/// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644. If the
-/// directory or a fragment is not world-readable, a new file has mode 0600 instead, and an existing world-readable file
-/// is an error unless a mode is declared. If no fragment matches, the run fails instead of emptying an existing file.
+/// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644, or 0600 if the
+/// directory or a fragment is not world-readable. With such private fragments, the run fails if the existing file is
+/// world-readable and no mode is declared. If no fragment matches, the run fails instead of emptying an existing file.
 pub fn assembled_file(path: impl Into<String>) -> AssembledFileBuilder {
     let path = path.into();
     AssembledFileBuilder {
@@ -83,7 +84,7 @@ impl AssembledFileBuilder {
         self
     }
 
-    /// Uses only the fragments whose names match a pattern with `*` and `?`.
+    /// Uses only the fragments whose names match `pattern`. The pattern may contain the wildcards `*` and `?`.
     pub fn matching(mut self, pattern: impl Into<String>) -> Self {
         self.pattern = pattern.into();
         self

@@ -51,9 +51,9 @@ pub struct AssertionBuilder {
 /// # }
 /// ```
 ///
-/// An assertion changes nothing. If one of its requirements is not met, the plan and the run fail with the message, and
-/// dependents are skipped. Other resources are still applied. If a dependency of the assertion would change, the plan
-/// reports the result as unknown.
+/// An assertion changes nothing. If one of its requirements is not met, the plan and the run fail with `message`.
+/// Resources that depend on the assertion are skipped, but all others are still applied. If the assertion depends on a
+/// resource that would change, the plan reports the result as unknown.
 pub fn assertion(message: impl Into<String>) -> AssertionBuilder {
     AssertionBuilder {
         name: None,
@@ -85,7 +85,7 @@ impl AssertionBuilder {
         self
     }
 
-    /// Requires that a command exits with status 0; plans run the command too, so it must change nothing.
+    /// Requires that a command exits with status 0. The command must change nothing, because plans run it too.
     pub fn command(mut self, command: impl IntoGuard) -> Self {
         self.commands.extend(self.deferred_error.catch(command.into_guard()));
         self

@@ -28,9 +28,9 @@ pub struct AuthorizedKeyBuilder {
 /// # }
 /// ```
 ///
-/// The key is a line of a `.pub` file. If the same key exists with other options or another comment, its line is
-/// replaced. To remove all undeclared keys, use [`authorized_keys`](super::authorized_keys()). Its documentation also
-/// describes how the key file is created.
+/// `key` is a line from a `.pub` file. If the key is already authorized with different options or a different comment,
+/// its line is replaced. To remove all undeclared keys, use [`authorized_keys`](super::authorized_keys()). That
+/// function's documentation also describes how the key file is created.
 pub fn authorized_key(user: impl Into<String>, key: impl Into<String>) -> AuthorizedKeyBuilder {
     AuthorizedKeyBuilder {
         user: user.into(),
@@ -43,7 +43,7 @@ pub fn authorized_key(user: impl Into<String>, key: impl Into<String>) -> Author
 }
 
 impl AuthorizedKeyBuilder {
-    /// Adds an option of `sshd`, such as `restrict` or `command="/usr/bin/backup"`.
+    /// Adds an `sshd` option to the key, such as `restrict` or `command="/usr/bin/backup"`.
     pub fn option(mut self, option: impl Into<String>) -> Self {
         self.options.push(option.into());
         self

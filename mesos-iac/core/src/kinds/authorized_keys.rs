@@ -9,7 +9,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Permission bits that let others change a file. `sshd` ignores the keys in such a file.
+/// Permission bits that let users other than the owner change a file. `sshd` ignores the keys in such a file.
 const WRITABLE_BY_OTHERS: u32 = 0o022;
 
 /// SSH keys of a user; see [`authorized_keys()`] and [`authorized_key()`](super::authorized_key()).
@@ -51,12 +51,13 @@ pub struct AuthorizedKeysBuilder {
 /// # }
 /// ```
 ///
-/// Each item contains lines in the format of `authorized_keys`, with or without options. All other keys are removed,
-/// except those that [`authorized_key`](super::authorized_key()) declares with a literal key. Comment lines stay.
-/// `apply --confirm` reverts a change that locks out the connecting user. `--prune` keeps the keys.
-/// A blank item, such as a truncated file, is an error. An empty list removes all keys.
+/// Each item of `keys` holds lines in the `authorized_keys` format, with or without options. All other keys are removed
+/// from the file, unless [`authorized_key`](super::authorized_key()) declares them as literal text. Comment lines are
+/// kept. `apply --confirm` reverts a change that locks out the connecting user. `--prune` keeps the keys. A blank item
+/// is an error, because it may come from a truncated file. An empty list removes all keys.
 ///
-/// The home directory must exist. `~/.ssh` and `~/.ssh/authorized_keys` are created for the user, with modes 0700 and
+/// The home directory must exist. `~/.ssh` (mode 0700) and `~/.ssh/authorized_keys` (mode 0600) are created for the
+/// user if they are missing.
 /// 0600. An existing file keeps its owner, and all other users lose write permission. A symbolic link in the path is an
 /// error, unless root owns the link.
 pub fn authorized_keys<K: AsRef<str>>(user: &str, keys: impl IntoIterator<Item = K>) -> AuthorizedKeysBuilder {
@@ -159,7 +160,8 @@ impl AuthorizedKeys {
         Ok(path.map(|path| system.resolve(&path)).transpose()?)
     }
 
-    /// Returns the path of the key file without resolving links, or `None` if the path depends on a missing user.
+    /// Returns the path of the key file without resolving links. Returns `None` if no path is declared and the user
+    /// does not exist.
     pub(crate) fn unresolved_path(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
         Ok(match (&self.path, system.user(&self.user)?) {
             (Some(path), _) => Some(path.clone()),

@@ -1,11 +1,11 @@
-//! Numbered copies of files that a run replaces or removes.
+//! Keeps numbered backups of the files that a run replaces or removes.
 
 use super::existing::create_parents;
 use crate::model::{PathAttributes, PathKind, Result, System};
 use crate::words::{AbsPath, Mode};
 
-/// Directory of all backups. A backup is not stored beside its original, because some programs read every file in a
-/// directory.
+/// Directory that holds all backups. A backup is not stored beside its original, because some programs read every file
+/// in a directory and would read the backup too.
 const BACKUP_DIRECTORY: &str = "/var/backups/mesos-iac";
 
 /// Backs up the file at `path`, runs `change`, and then removes all but the newest `limit` backups. If `path` is not an

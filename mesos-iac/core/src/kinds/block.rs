@@ -5,7 +5,7 @@ use crate::model::{Declare, Error, HostView, IntoContent, Result};
 use crate::words::ResourceId;
 use serde::{Deserialize, Serialize};
 
-/// Builder for a block of a file; see [`block()`].
+/// Builder for a marked block of lines in a file; see [`block()`].
 #[derive(Debug, Clone)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct BlockBuilder {
@@ -24,8 +24,9 @@ pub struct BlockBuilder {
 /// # }
 /// ```
 ///
-/// The markers are the lines `# BEGIN mesos-iac NAME` and `# END mesos-iac NAME`. An existing block stays in its place. If
-/// a marker is missing or repeated, the resource fails, because the extent of the block is unknown.
+/// The markers are the lines `# BEGIN mesos-iac NAME` and `# END mesos-iac NAME`. An existing block is updated in
+/// place. If the file has only one of the markers, or repeats a marker, the resource fails because the block's extent
+/// is unknown.
 pub fn block(path: impl Into<String>, name: &str) -> BlockBuilder {
     let mut options = EditOptions::new(path.into());
     options.deferred_error.catch(validate_single_line("block name", name));
@@ -75,7 +76,7 @@ fn validate_single_line(noun: &str, text: &str) -> Result<()> {
     }
 }
 
-/// Formats the indices of the lines that contain a marker, for an error message.
+/// Describes where a marker was found, for an error message. `indices` are zero-based line numbers.
 fn describe_positions(indices: &[usize]) -> String {
     let numbers: Vec<String> = indices.iter().map(|index| (index + 1).to_string()).collect();
     match &numbers[..] {
@@ -116,7 +117,7 @@ pub(super) struct Block {
 }
 
 impl Block {
-    /// Returns the indices of both markers, or `None` if the file has neither.
+    /// Returns the line indices of the begin and end markers, or `None` if the file has neither.
     fn find(&self, lines: &Lines<'_>) -> Result<Option<(usize, usize)>> {
         let markers = [&self.begin, &self.end].map(|marker| marker.as_bytes().trim_ascii());
         let (mut begins, mut ends) = (Vec::new(), Vec::new());

@@ -1,4 +1,4 @@
-//! Helpers shared by the builders of the built-in kinds.
+//! Helpers shared by the builders of the built-in resource kinds.
 
 use crate::model::{Diff, Error, PathAttributes, PathEntry, ReadSystem, Result, SystemError};
 use crate::words::{HumanDuration, check_account_name, check_new_account_name};
@@ -10,7 +10,8 @@ use std::time::Duration;
 pub(super) struct DeferredError(Option<Error>);
 
 impl DeferredError {
-    /// Returns the value, or stores the error and returns `None`.
+    /// Returns the value of `result`, or `None` if `result` is an error. Stores the error unless an earlier one is
+    /// already stored.
     pub(super) fn catch<T>(&mut self, result: Result<T, impl Into<Error>>) -> Option<T> {
         match result {
             Ok(value) => Some(value),
@@ -80,8 +81,8 @@ pub(super) fn validate_owners(attributes: &PathAttributes) -> Result<()> {
         .try_for_each(|name| validate_owner_name(name).map(drop))
 }
 
-/// Returns the user or group ID from `declared`, or else parses it from `observed`. Until the observed value has been
-/// read from a host, `observed` holds a placeholder, which yields `None`.
+/// Returns the user or group ID from `declared`, or else parses it from `observed`. Returns `None` if `observed` is
+/// still a placeholder for a value that has not been read from the host.
 pub(super) fn account_id(declared: Option<u32>, observed: Option<&str>) -> Option<u32> {
     declared.or_else(|| observed?.parse().ok())
 }
@@ -143,10 +144,10 @@ fn is_same_account(
     Ok(desired.is_some() && desired == id(current)?)
 }
 
-/// Defines the methods `podman` and `socket` of a builder with the fields `engine` and `deferred_error`.
+/// Defines the builder methods `podman` and `socket`. The builder needs the fields `engine` and `deferred_error`.
 macro_rules! engine_methods {
     () => {
-        /// Uses Podman, running as root, instead of Docker. The unit `podman.socket` must be running.
+        /// Uses Podman instead of Docker. Podman runs as root, and the systemd unit `podman.socket` must be active.
         pub fn podman(mut self) -> Self {
             self.engine.is_podman = true;
             self
@@ -162,7 +163,8 @@ macro_rules! engine_methods {
 }
 pub(super) use engine_methods;
 
-/// Defines the methods `mode`, `owner` and `group` of a builder with the fields `attributes` and `deferred_error`.
+/// Defines the builder methods `mode`, `owner` and `group`. The builder needs the fields `attributes` and
+/// `deferred_error`.
 macro_rules! attribute_methods {
     () => {
         /// Sets the permission bits, such as `0o640`. Unmanaged by default.
@@ -190,7 +192,8 @@ macro_rules! attribute_methods {
 }
 pub(super) use attribute_methods;
 
-/// Defines the methods `mode`, `owner` and `group` of a builder whose field `file` is a `FileBuilder`.
+/// Defines the builder methods `mode`, `owner` and `group`. They forward to the `FileBuilder` in the builder's field
+/// `file`.
 macro_rules! file_methods {
     () => {
         /// Sets the permission bits, such as `0o640`.
@@ -230,7 +233,7 @@ macro_rules! profile_methods {
             self
         }
 
-        /// Sets the common name of the subject. Defaults to the first of the names.
+        /// Sets the common name of the subject. Defaults to the first name passed to `.names(…)`.
         pub fn common_name(mut self, name: impl Into<String>) -> Self {
             self.profile.common_name = Some(name.into());
             self
@@ -281,13 +284,15 @@ pub(super) use create_method;
 /// Defines the methods that choose where an edit inserts new lines. The builder needs the fields `options` and `rule`.
 macro_rules! position_methods {
     () => {
-        /// Adds new lines after the last line that matches a regular expression, or else at the end of the file.
+        /// Adds new lines after the last line that matches a regular expression. If no line matches, adds them at the
+        /// end of the file.
         pub fn insert_after(mut self, pattern: &str) -> Self {
             self.rule.position = super::edit_text::Position::After(self.options.pattern(pattern));
             self
         }
 
-        /// Adds new lines before the first line that matches a regular expression, or else at the end of the file.
+        /// Adds new lines before the first line that matches a regular expression. If no line matches, adds them at the
+        /// end of the file.
         pub fn insert_before(mut self, pattern: &str) -> Self {
             self.rule.position = super::edit_text::Position::Before(self.options.pattern(pattern));
             self
@@ -337,8 +342,9 @@ macro_rules! tree_methods {
             self
         }
 
-        /// Ignores entries that match a pattern, together with their content. A pattern without `/`, such as `*.log`,
-        /// matches names at any depth. Other patterns, such as `/cache` and `a/b`, match paths from the top directory.
+        /// Ignores the files and directories that match a pattern, including everything in those directories. A pattern
+        /// without `/`, such as `*.log`, matches names at any depth. Other patterns, such as `/cache` and `a/b`, match
+        /// paths relative to the top directory.
         pub fn excluding<W: Into<String>>(mut self, patterns: impl IntoIterator<Item = W>) -> Self {
             self.options
                 .excluding
@@ -349,10 +355,10 @@ macro_rules! tree_methods {
 }
 pub(super) use tree_methods;
 
-/// Defines the method `named_on` of a builder with the field `names`.
+/// Defines the builder method `named_on`. The builder needs the field `names`.
 macro_rules! named_on_method {
     ($noun:literal) => {
-        /// Sets a different name or path for hosts of the given families.
+        /// Sets a different name or path for hosts of the given operating system families.
         ///
         #[doc = concat!("To select the ", $noun, ", every host with this resource must declare its operating system.")]
         pub fn named_on(mut self, families: impl AsRef<[crate::model::Family]>, name: impl Into<String>) -> Self {

@@ -79,7 +79,7 @@ pub struct CaCertificateBuilder {
 ///
 /// The host must declare an operating system of the Debian, Red Hat or SUSE family. The certificate is stored as
 /// `NAME.crt` in that family's directory for CA certificates. The system's CA bundle is rebuilt when the file changes,
-/// and whenever the bundle lacks the certificate. Sandboxes contain only the file.
+/// and whenever the bundle lacks the certificate. In a sandbox, the file is written but the bundle is not rebuilt.
 pub fn ca_certificate(name: impl Into<String>) -> CaCertificateBuilder {
     CaCertificateBuilder {
         name: name.into(),
@@ -89,7 +89,7 @@ pub fn ca_certificate(name: impl Into<String>) -> CaCertificateBuilder {
 }
 
 impl CaCertificateBuilder {
-    /// Sets the certificate: exactly one, in PEM format.
+    /// Sets the content, which must be exactly one certificate in PEM format.
     pub fn content(mut self, content: impl IntoContent) -> Self {
         self.content = Some(content.into_content());
         self
@@ -191,8 +191,8 @@ impl Converge for CaCertificate {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let mut update = vec![self.store.program()];
-        // On Debian, pass `--fresh` if the certificate file already exists and may be removed or replaced. Without this
-        // option, `update-ca-certificates` would keep the links to the old certificate.
+        // On Debian, an existing certificate file may be removed or replaced below. Pass `--fresh`, because
+        // `update-ca-certificates` would otherwise keep its links to the old certificate.
         if self.store == TrustStore::Debian && exists(system, self.file.path().as_str())? {
             update.push("--fresh");
         }

@@ -1,4 +1,5 @@
-//! Validation of systemd calendar events. systemd ignores an invalid timer schedule and reports the error only in its log.
+//! Validates timer schedules (systemd calendar events). systemd itself would ignore an invalid schedule and only log an
+//! error.
 
 use crate::model::{Error, Result};
 use std::ops::RangeInclusive;
@@ -144,7 +145,7 @@ fn check_part(name: &str, part: &str, range: RangeInclusive<u32>) -> std::result
     Ok(())
 }
 
-/// Parses a number and drops its decimal fraction, which systemd allows only for seconds.
+/// Parses a number and drops any decimal fraction. systemd allows a fraction in the seconds only.
 fn parse_whole_number(text: &str) -> Option<u32> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let is_number = whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());

@@ -21,7 +21,7 @@ pub struct Certificate {
     /// The path of the private key, or of the signing request if `is_requested` is set.
     source: AbsPath,
     is_requested: bool,
-    /// The certificate and the private key of the authority. `None` for a self-signed certificate.
+    /// Paths of the signing authority's certificate and private key. `None` for a self-signed certificate.
     issuer: Option<(AbsPath, AbsPath)>,
     profile: Profile,
     valid_days: u16,
@@ -59,10 +59,11 @@ pub struct CertificateBuilder {
 /// # }
 /// ```
 ///
-/// The certificate is renewed if its key, subject or names differ, if the issuer's key or subject has changed, or if it
-/// expires soon. Renewal happens only during a run, so the time between two runs must be shorter than the renewal
-/// period. The new certificate is verified before it replaces the old one. An existing file is never replaced if it
-/// contains a private key, or if it contains other data instead of a PEM certificate.
+/// The certificate is renewed if it expires soon, or if its key, subject or names differ from the declaration. It is
+/// also renewed if the issuer's key or subject has changed. Renewal happens only during a run, so the time between two
+/// runs must be shorter than the renewal period. The new certificate is verified before it replaces the old one. An
+/// existing file is never replaced if it contains a private key, or if it contains other data instead of a PEM
+/// certificate.
 ///
 /// By default, a certificate is valid for 365 days, and is renewed in its last 30 days.
 ///
@@ -93,7 +94,8 @@ impl CertificateBuilder {
         self
     }
 
-    /// Sets the paths of the certificate and the private key of the authority. By default, the certificate is self-signed.
+    /// Sets the paths of the signing authority's certificate and private key. By default, the certificate is
+    /// self-signed.
     pub fn signed_by(mut self, certificate: &str, key: &str) -> Self {
         let certificate = self.deferred_error.catch(AbsPath::new(certificate));
         self.issuer = certificate.zip(self.deferred_error.catch(AbsPath::new(key)));

@@ -45,7 +45,7 @@ impl AttributeTable {
         self.environment.as_deref()
     }
 
-    /// Returns warnings about content that is ignored, or that Stacki reads differently.
+    /// Returns warnings about content that the import ignores, or reads differently than Stacki does.
     #[must_use]
     pub fn warnings(&self) -> &Problems {
         &self.warnings
@@ -140,7 +140,7 @@ impl AttributeTable {
     }
 }
 
-/// Returns the attributes of a row by name. If `is_narrow` is set, the row holds a single attribute, in the columns
+/// Returns a row's attributes, keyed by name. If `is_narrow` is set, the row holds a single attribute, in the columns
 /// `attrName` and `attrVal`.
 fn read_attributes(mut row: Row, is_narrow: bool) -> Result<BTreeMap<String, Variable>, Problem> {
     if is_narrow {

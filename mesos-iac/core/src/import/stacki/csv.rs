@@ -30,8 +30,8 @@ impl Row {
     }
 }
 
-/// Returns the rows below the header. The header is the first line that contains the column name passed in `key`. The
-/// function `rename` normalizes column names.
+/// Parses the rows below the header. The header is the first line that has a column named `key`. Each column name is
+/// normalized with `rename`.
 pub(super) fn rows(
     source: &Source,
     key: &str,

@@ -36,7 +36,7 @@ pub struct HostTable {
 pub struct TableHost {
     /// Name of the host, in lower case.
     pub name: String,
-    /// Location of the first row.
+    /// Location of the host's first row in the table.
     pub at: Location,
     /// Non-blank cells of the host, except those in the columns `NAME` and `DEFAULT`. Each variable is named after its
     /// column in lower case, such as `rack`. Columns of the default interface keep their plain names, such as `ip`.
@@ -114,12 +114,13 @@ impl TableHost {
 }
 
 impl HostTable {
-    /// Declares all hosts with their appliances and addresses. The definition must declare the appliances.
+    /// Declares all hosts, and assigns each host its appliance and address. The appliances themselves must be declared
+    /// separately.
     pub fn all(&self) -> Hosts {
         self.declare(self.hosts.iter())
     }
 
-    /// Declares the hosts whose column `APPLIANCE` or `GROUPS` contains `name`.
+    /// Declares the hosts that have `name` in their `APPLIANCE` or `GROUPS` cell.
     #[track_caller]
     pub fn group(&self, name: &str) -> Hosts {
         fn names(host: &TableHost) -> impl Iterator<Item = &str> {
@@ -166,7 +167,7 @@ impl HostTable {
         Mapping::new(sections.collect(), usage, &self.warnings, &[])
     }
 
-    /// Returns the hosts in order of first mention.
+    /// Returns the hosts in the order in which they first appear in the table.
     #[must_use]
     pub fn hosts(&self) -> &[TableHost] {
         &self.hosts
@@ -228,8 +229,8 @@ fn cell_text<'a>(cells: &'a [Variable], column: &str) -> Option<&'a str> {
     cells.iter().find(|cell| cell.name == column)?.value.text()
 }
 
-/// Returns the row's MAC and IP addresses as texts such as `IP address 10.1.0.1`, which the caller uses to detect
-/// duplicates.
+/// Describes the row's MAC and IP addresses, for example as `IP address 10.1.0.1`. The caller compares these
+/// descriptions to detect duplicate addresses.
 fn describe_addresses(row: &Row) -> Result<Vec<String>, Problem> {
     let mut addresses = Vec::from_iter(cell_text(&row.cells, "mac").map(|mac| format!("MAC address {mac}")));
     if let Some(ip) = cell_text(&row.cells, "ip").filter(|ip| *ip != "auto") {

@@ -1,4 +1,4 @@
-//! Stacki's CSV tables: the input files of the commands `stack load hostfile` and `stack load attrfile`.
+//! Imports Stacki's CSV tables, which are the input files of `stack load hostfile` and `stack load attrfile`.
 
 mod attributes;
 mod csv;
@@ -11,7 +11,7 @@ use super::source::Source;
 use crate::model::Problems;
 use std::path::Path;
 
-/// Parses a host table. `name` is the file name in messages.
+/// Parses a host table from `text`. Errors and warnings show `name` as the file name.
 ///
 /// # Errors
 /// The table is invalid or has no hosts.
@@ -27,7 +27,7 @@ pub fn read_hosts(path: impl AsRef<Path>) -> Result<HostTable, Problems> {
     Ok(HostTable::parse(&Source::read(path.as_ref())?)?)
 }
 
-/// Parses an attribute table. `name` is the file name in messages.
+/// Parses an attribute table from `text`. Errors and warnings show `name` as the file name.
 ///
 /// # Errors
 /// The table is invalid or has no rows.
