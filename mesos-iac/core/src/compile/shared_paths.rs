@@ -8,8 +8,8 @@ use crate::model::{Effect, Problems};
 use crate::words::HostName;
 use std::any::Any;
 
-/// Finds `Acl` and `KnownHost` resources whose changes would be undone in every run by the resource that manages the
-/// whole file or directory.
+/// Finds `Acl` and `KnownHost` resources that conflict with another resource that manages the whole file or directory.
+/// The other resource would undo their changes in every run.
 pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     for node in nodes {

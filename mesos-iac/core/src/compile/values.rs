@@ -1,4 +1,4 @@
-//! Entries and edges for the observed values and conditions of one host.
+//! Adds the observed values and conditions of one host to its dependency graph.
 
 use super::graph::Graph;
 use super::node::{Label, Node, Wire};
@@ -27,8 +27,8 @@ impl KnownValues {
     }
 }
 
-/// Merges the condition of `draft` into `node`. Both declare the same resource. Returns `false` if the two
-/// declarations differ and their conditions can be true at the same time.
+/// Merges the condition of `draft` into `node`, which declares the same resource. Returns `false` if the two
+/// declarations conflict: they differ, and both conditions can be true at the same time.
 pub(super) fn merge_branch(node: &mut Node, draft: &Draft, is_identical: bool) -> bool {
     let (Some(first), Some(condition)) = (&mut node.draft.guard, &draft.guard) else {
         let is_compatible = is_identical && node.alternatives.is_empty();
@@ -168,7 +168,7 @@ impl<'g> ValueEdges<'g, '_> {
         });
     }
 
-    /// Orders a node after the values that its data refers to.
+    /// Adds an edge to the node `user` from each observed value that its resource refers to.
     fn add_value_edges(&mut self, user: usize) {
         let json = serde_json::to_value(&self.graph.nodes[user].draft.parts.resource).unwrap_or_default();
         let references: Vec<String> = observed_references(&json).map(|value| value.to_string()).collect();
@@ -209,8 +209,8 @@ impl<'g> ValueEdges<'g, '_> {
         }
     }
 
-    /// Returns the index of the node that provides a value: the node that reads it on this host, or a node that
-    /// receives it from another host. Adds the receiving node if necessary.
+    /// Returns the index of the node that provides `value`. That node either reads the value on this host or receives
+    /// it from another host. Adds the receiving node if necessary.
     fn find_or_add_provider(&mut self, value: &ValueRef, origin: &Origin) -> Option<usize> {
         let remote = RemoteValue { value: value.clone() };
         if value.host != *self.graph.host.name() {

@@ -7,7 +7,7 @@ use crate::model::{
 };
 use std::collections::BTreeMap;
 
-/// Returns the deployments sorted by scheduler name. Adds errors to `problems`.
+/// Compiles the workloads into one deployment per scheduler, sorted by scheduler name. Adds errors to `problems`.
 pub(super) fn compile(world: &World<'_>, problems: &mut Problems) -> Vec<Deployment> {
     let mut by_scheduler = BTreeMap::<&str, (&'static dyn Scheduler, Vec<&dyn Workload>)>::new();
     for workload in world.cluster.workloads() {

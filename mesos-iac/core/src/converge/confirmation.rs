@@ -1,4 +1,5 @@
-//! Confirms the changes of `apply --confirm` at the end of each turn. An interruption then reverts at most one batch.
+//! Confirms the changes of `apply --confirm` after each turn of a rolling update. If the run is interrupted, at most
+//! one batch of hosts is reverted.
 
 use super::event::Event;
 use super::executor::Run;
@@ -25,7 +26,7 @@ impl From<&UndoStep> for UndoObject {
     }
 }
 
-/// Index of the undo log. Maps each resource to the paths, units and refresh targets that the log holds for it.
+/// Index of the undo log. Maps each resource to the paths, units and refresh targets that its undo steps act on.
 #[derive(Default)]
 pub(super) struct UndoIndex(BTreeMap<ResourceId, BTreeSet<UndoObject>>);
 
@@ -42,8 +43,8 @@ impl UndoIndex {
 }
 
 impl Run<'_, '_> {
-    /// Makes the changes so far permanent if the controller can open a new connection. Later changes can still be
-    /// reverted.
+    /// Tests whether the controller can open a new connection. If it can, makes the changes so far permanent. Later
+    /// changes can still be reverted.
     pub(super) fn confirm_turn(&mut self, catalog: &Catalog) -> Result<()> {
         let options = self.options;
         let (Some(armed), Some(Ok(())), Some(log)) = (&options.confirm, &self.preparation, self.store.undo_log())
@@ -79,8 +80,9 @@ impl Run<'_, '_> {
     /// effect only after a pending refresh, such as a restart of `sshd`. Returns the ledger to restore if the untested
     /// changes are reverted.
     ///
-    /// A revert must not refresh a role with a rolling update, because that would affect all hosts of the role at once.
-    /// The returned ledger marks the refresh as pending instead, so the next run performs it in a turn.
+    /// A revert must not refresh a role that has a rolling update, because all hosts of the role would be refreshed at
+    /// once. Instead, the returned ledger marks the refresh as pending. The next run then performs it during the host's
+    /// turn.
     fn keep_untested(&mut self, catalog: &Catalog) -> Ledger {
         let mut ledger = self.store.ledger().clone();
         let pending = &self.store.ledger().owed;

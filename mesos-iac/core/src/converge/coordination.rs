@@ -1,4 +1,4 @@
-//! Data of the events about waiting hosts and rolling updates.
+//! Data types for the events that report waiting hosts and rolling updates.
 
 use crate::words::{HostName, ResourceId, fold_names};
 use serde::{Deserialize, Serialize};
@@ -15,7 +15,7 @@ pub struct Wait {
 }
 
 impl Wait {
-    /// Creates a wait that names no other hosts.
+    /// Creates a `Wait` with an empty list of hosts.
     #[must_use]
     pub const fn new(reason: WaitReason) -> Self {
         Self {
@@ -40,7 +40,7 @@ pub enum WaitReason {
     Value(String),
     /// The host waits for its turn in the rolling update of this role.
     Turn(String),
-    /// The host waits until other hosts have drained it for the update of this role.
+    /// The host waits until other hosts have taken it out of service, so that this role can be updated.
     Drain(String),
     /// The host waits until other hosts have finished the rolling update of this role.
     Update(String),
@@ -53,7 +53,7 @@ pub enum WaitReason {
 }
 
 impl fmt::Display for Wait {
-    /// Writes the words that follow "waiting": `for its turn in app, after app-1`.
+    /// Writes the text that follows the word "waiting" in a message, such as `for its turn in app, after app-1`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (subject, before_hosts) = match &self.reason {
             WaitReason::Value(value) => (format!("for {value}"), " from"),
@@ -71,7 +71,7 @@ impl fmt::Display for Wait {
     }
 }
 
-/// The period of a rolling update in which a host may change a role.
+/// The period during a rolling update in which one host may change the resources of a role.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Turn {
@@ -92,7 +92,7 @@ impl Turn {
     }
 }
 
-/// The result of a rolling update on a host that needed a turn. A turn that never started has a result too.
+/// The result of one host's turn in a rolling update. A turn that was needed but never started also has a result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TurnResult {
@@ -137,7 +137,7 @@ pub struct PlannedTurn {
     pub batch: usize,
     /// The batch is a canary: it must succeed before larger batches start.
     pub is_canary: bool,
-    /// The host is the leader, and therefore goes last.
+    /// True if the host is the leader. The leader is updated last.
     pub is_leader: bool,
     /// The hosts, such as load balancers, that take this host out of service during its turn.
     pub drained_by: Vec<HostName>,
@@ -183,7 +183,7 @@ impl Drain {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct MissingValue {
-    /// Description of the value, never its content.
+    /// Description of the value. It never includes the value itself.
     pub value: String,
     /// The host that observes the value.
     pub host: HostName,

@@ -1,4 +1,5 @@
-//! Applies the resources that accompany a turn: drains of other hosts, and the steps before and after the host's own turn.
+//! Applies the extra resources of a rolling update: the drains that take other hosts out of service, and the steps that
+//! run before and after this host's turn.
 
 use super::coordination::Drain;
 use super::event::{Event, Outcome, RefreshOutcome};
@@ -74,17 +75,17 @@ impl<'c> Run<'c, '_> {
             return false;
         }
         let is_ended = self.switch_state(rule, &rule.normal);
-        // A supporting host takes part in the run only because selected hosts need it. It stores no pending refreshes,
-        // so the next run would not know about a failed reload. If ending the drain failed there, restore the drained
-        // state. The next run then finds the drain and retries the reload.
+        // If ending the drain failed on a supporting host, restore the drained state, so that the next run finds the
+        // drain and retries the reload. A supporting host only assists the selected hosts and stores no pending
+        // refreshes, so the failed reload would otherwise be forgotten.
         if !is_ended && self.exchange.extras().is_supporting && !rule.subscribers.is_empty() {
             self.apply_standalone(&rule.drained).ok();
         }
         is_ended
     }
 
-    /// Returns whether one of the rule's subscribers has a pending refresh that is blocked by a failed dependency.
-    /// Starting or ending the drain would refresh that subscriber, which would then load incomplete files.
+    /// Returns whether a failed dependency blocks a pending refresh of one of the rule's subscribers. Starting or
+    /// ending the drain would refresh that subscriber and make it load incomplete files.
     fn has_held_refresh(&self, rule: &DrainRule) -> bool {
         rule.subscribers.iter().any(|target| {
             let root = self.root_failure(target);

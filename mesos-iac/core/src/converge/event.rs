@@ -77,18 +77,19 @@ pub enum Event {
         who: String,
         /// Time since the start of the run, in seconds.
         ago: u64,
-        /// Events of the run, without unchanged resources.
+        /// Events of the run, except for the events about unchanged resources.
         events: Vec<Self>,
     },
     /// The run is complete. If this event is missing, the run was interrupted.
     RunFinished(Summary),
-    /// The host cannot continue for now. A later `Waiting` event replaces the reason.
+    /// The host must wait before it can continue. If the reason changes, another `Waiting` event follows.
     Waiting(Wait),
     /// The host no longer waits.
     Resumed,
-    /// The turn of the host in a rolling update started.
+    /// The host started its turn in a rolling update.
     TurnStarted(Turn),
-    /// With `--confirm`, a new connection confirmed the changes so far. Later changes need a further confirmation.
+    /// The changes so far were confirmed over a new connection, as `--confirm` requires. Later changes need another
+    /// confirmation.
     TurnConfirmed {
         /// True if all changes so far are permanent. If `false`, the changes that wait for a restart or reload may
         /// still be reverted.
@@ -96,19 +97,20 @@ pub enum Event {
     },
     /// The turn of the host ended, or will not start in this run.
     TurnFinished(TurnResult),
-    /// The plan predicts in which batch of a rolling update `apply` would update the host.
+    /// A plan predicted the batch in which `apply` would update the host during a rolling update.
     TurnPlanned(PlannedTurn),
-    /// The host drained another host, or keeps the drain of an earlier run in place.
+    /// The host drained another host, or kept a drain that an earlier run left in place.
     DrainStarted(Drain),
     /// The host ended a drain. If this event is missing, the other host stays drained.
     DrainFinished(Drain),
-    /// The host is not selected. It only provides values, health checks and drains for the selected hosts.
+    /// The host is not selected for this run. It takes part only to provide values, health checks and drains for the
+    /// selected hosts.
     Supporting,
 }
 
 impl Event {
-    /// Returns whether the event must be stored for a later run if it cannot be delivered now. Progress events and
-    /// events about unchanged resources may be lost.
+    /// Returns whether the event must be stored for a later run if it cannot be delivered now. Returns `false` for
+    /// progress events and events about unchanged resources.
     #[must_use]
     pub const fn is_worth_keeping(&self) -> bool {
         !matches!(
@@ -171,7 +173,7 @@ pub enum RefreshOutcome {
     Done,
     /// No refresh was necessary: the target was started after the change, or has nothing to refresh.
     Satisfied,
-    /// The system cannot refresh the target, as in a sandbox.
+    /// The system cannot refresh the target, for example in a sandbox.
     Unknown(String),
     /// The refresh failed and stays pending.
     Failed(String),
@@ -210,7 +212,7 @@ pub struct Summary {
     pub unchanged: usize,
     /// Number of changed resources.
     pub changed: usize,
-    /// Number of necessary changes and refreshes that were not made because the saved plan does not include them.
+    /// Number of changes and refreshes that were needed, but were skipped because the saved plan does not include them.
     pub out_of_bounds: usize,
     /// Number of resources in an unknown state.
     pub unknown: usize,

@@ -1,4 +1,4 @@
-//! Tracks which resources of a host may change without a further turn, and which turn the host needs next.
+//! Decides which resources of a host may change now during a rolling update, and which turn the host must request next.
 
 use super::schedule::Schedule;
 use crate::model::turns::{RoleProgress, RoleStatus};
@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 #[derive(Default)]
 pub(super) struct TurnGate<'c> {
     updates: &'c [RoleUpdate],
-    /// Roles that contain each resource. Omits roles that are being installed for the first time, which need no turn.
+    /// Maps each resource to the roles that contain it. Roles that are being installed for the first time are omitted,
+    /// because they need no turn.
     owners: HashMap<&'c ResourceId, Vec<usize>>,
     /// Roles whose turn is in progress.
     pub(super) granted: BTreeSet<usize>,
@@ -23,8 +24,8 @@ pub(super) struct TurnGate<'c> {
 /// A turn that the host could request.
 pub(super) struct Request {
     pub(super) roles: BTreeSet<usize>,
-    /// True if a resource of these roles still waits for a value from another host, so the turn might not complete the
-    /// roles.
+    /// True if a resource of these roles still waits for a value from another host. The roles may then remain
+    /// unfinished after the turn.
     pub(super) is_partial: bool,
 }
 
@@ -53,9 +54,9 @@ impl<'c> TurnGate<'c> {
         self.is_covered(entry, &self.granted)
     }
 
-    /// Returns whether the resource may change during a turn of `roles`. A service that several roles share needs a
-    /// turn of all those roles. Other shared resources, such as packages, change in the first turn of any of their
-    /// roles, because a role is affected only when its own service restarts.
+    /// Returns whether the resource may change during a turn of `roles`. If several roles share a service, the turn
+    /// must include all of them. For other shared resources, such as packages, one of the roles is enough, because a
+    /// role is affected only when its own service restarts.
     fn is_covered(&self, entry: &Entry, roles: &BTreeSet<usize>) -> bool {
         let owners = self.owners(entry);
         let is_service = |role: &usize| self.updates[*role].services.iter().any(|(id, _)| *id == entry.id);
@@ -69,8 +70,8 @@ impl<'c> TurnGate<'c> {
         self.deferred.values().any(|entry| self.owners(entry).contains(&role))
     }
 
-    /// Returns the turn request that is needed to complete `role`. The request covers `role` and only those roles that
-    /// `role` must wait for. A host thus never has to request a second turn while it holds the first.
+    /// Builds the request for the turn that `role` needs. The request also includes the roles that `role` must wait
+    /// for, and no others. As a result, a host never has to request a second turn during the first.
     pub(super) fn request(
         &self,
         role: usize,
@@ -105,7 +106,7 @@ impl<'c> TurnGate<'c> {
         }
     }
 
-    /// Returns the positions of the unfinished resources of the roles, and of their unfinished dependencies.
+    /// Returns the catalog positions of the unfinished resources that `roles` contain or depend on.
     fn remaining_work(&self, roles: &BTreeSet<usize>, catalog: &Catalog, schedule: &Schedule) -> Vec<usize> {
         let mut needed: HashSet<&ResourceId> = roles.iter().flat_map(|role| &self.updates[*role].resources).collect();
         let mut work = Vec::new();

@@ -1,4 +1,5 @@
-//! Determines the status and health of a role on this host for a rolling update. Changes nothing.
+//! Determines the status and health of a role on this host, as input for a rolling update. This module never changes
+//! the host.
 
 use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
 use crate::model::updates::{HealthTest, HostUpdates, RoleUpdate};
@@ -39,8 +40,8 @@ impl Inspector<'_> {
     /// completed the installation, for example because another tool set up the host.
     fn is_serving(&self, was_applied: bool) -> bool {
         let services = &self.update.services;
-        // Health checks alone may also pass on a host that lacks the role. Trust them only if the role has a service,
-        // or if an earlier run has applied some of the role's resources.
+        // Health checks can pass even on a host where the role is not installed. Trust them only if the role has a
+        // service, or if an earlier run has applied some of the role's resources.
         let has_evidence = !services.is_empty() || (was_applied && !self.update.rules.health_checks.is_empty());
         has_evidence
             && services
@@ -62,7 +63,7 @@ impl Inspector<'_> {
         })
     }
 
-    /// Returns the health of the role, given whether [`Inspector::test_health`] passed.
+    /// Returns the health of the role. `is_passed` is true if [`Inspector::test_health`] succeeded.
     pub(super) fn health(&self, is_passed: bool) -> Health {
         match is_passed {
             true => Health::Healthy,
@@ -73,8 +74,8 @@ impl Inspector<'_> {
 
     /// Returns whether the role has services, and all of them are stopped.
     fn is_stopped(&self) -> bool {
-        // Count only services that are already managed. A newly declared service may be stopped while the service that
-        // it replaces is still running.
+        // A service counts as stopped only if it is already managed. A newly declared service may not have started yet,
+        // while the service that it replaces is still running.
         let is_stopped = |(id, unit): &(_, String)| {
             let state = self.system.unit(unit);
             self.ledger.owned.contains_key(id)

@@ -17,11 +17,12 @@ pub(super) struct RunLocations<'c> {
     catalog: &'c Catalog,
     /// Real path of each resource at the start of the run.
     initial: HashMap<&'c ResourceId, AbsPath>,
-    /// True if the paths in `initial` were resolved through declared symbolic links that do not exist yet.
+    /// True if the paths in `initial` are predictions: they assume symbolic links that are declared but do not exist
+    /// yet.
     is_forecast: bool,
-    /// Conflicts known at the start, with the error message for each resource.
+    /// Resources whose paths already conflict at the start of the run, each with its error message.
     conflicts: HashMap<&'c ResourceId, String>,
-    /// Resources processed so far that have a path.
+    /// Resources that have a path and were already processed.
     processed: Vec<&'c Entry>,
     /// Paths of the processed resources.
     current: Locations<'c>,
@@ -90,7 +91,8 @@ impl<'c> Run<'c, '_> {
             }
             resources.push((index, entry));
         }
-        // Look for new conflicts only if a path may have moved. All other conflicts were found at the start of the run.
+        // Look for new conflicts only if a real path may have changed since the start of the run. Otherwise all
+        // conflicts are already known.
         let mut conflicts = match may_have_moved {
             true => locations.current.conflicts_at(&paths, system),
             false => HashMap::new(),

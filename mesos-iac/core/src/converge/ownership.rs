@@ -28,8 +28,8 @@ impl<'c> Run<'c, '_> {
         entry.after.iter().any(|edge| {
             let is_provider = match edge.because {
                 Reason::Provider | Reason::Path => true,
-                // If the resource explicitly depends on a package, treat that package as a provider too. A declared
-                // edge replaces the automatic one, so the edge to that package never has `Reason::Provider`.
+                // Treat a package that the resource explicitly depends on as a provider too. The edge to such a package
+                // never has `Reason::Provider`, because a declared edge replaces the automatic one.
                 Reason::Declared | Reason::Refresh => edge.on.kind.as_str() == Package::KIND,
                 _ => false,
             };
@@ -40,8 +40,8 @@ impl<'c> Run<'c, '_> {
         })
     }
 
-    /// Prevents pruning of a file or copy that was declared with `.only_if_missing()`, by clearing the entry's stored
-    /// inverse. The inverse is the resource that pruning would apply to remove the file.
+    /// Clears the stored inverse of a file or copy that is declared with `.only_if_missing()`, so that pruning keeps
+    /// the file. The inverse is the resource that pruning would apply to remove the file.
     pub(super) fn clear_inverse_if_kept(&mut self, place: usize, entry: &Entry) {
         let is_kept = entry.as_kind().is_some_and(File::is_only_if_missing)
             || entry.as_kind().is_some_and(CopiedPath::is_only_if_missing);
@@ -65,16 +65,16 @@ impl<'c> Run<'c, '_> {
 
     /// Calls [`Self::forget_unmade_change`] if the change has failed.
     pub(super) fn forget_if_untouched(&mut self, change: &Change<'c>, result: &Result<()>) {
-        // `Unknowable` only means that the system cannot determine the result, so do not count it as a failure.
+        // `Unknowable` is not a failure. It means that the system cannot determine the result.
         let has_failed = !matches!(result, Ok(()) | Err(Error::System(SystemError::Unknowable { .. })));
         if has_failed {
             self.forget_unmade_change(change);
         }
     }
 
-    /// Stops managing a resource that has never converged, unless an attempt to change it has left something on the
-    /// host. If such an untouched resource stayed managed, it could become an orphan, and pruning could remove an
-    /// object that another program has created since.
+    /// Stops managing a resource if it was never applied successfully and has left nothing on the host. Otherwise the
+    /// resource could later become an orphan, and pruning could remove an object that another program has created in
+    /// the meantime.
     pub(super) fn forget_unmade_change(&mut self, change: &Change<'c>) {
         if matches!(self.is_untouched(change), Ok(true)) {
             let id = change.entry.id.clone();
@@ -82,7 +82,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Returns whether a resource has never converged, and no attempt to change it has left anything on the host.
+    /// Returns whether a resource was never applied successfully and has left nothing on the host.
     fn is_untouched(&self, change: &Change<'c>) -> Result<bool> {
         let (entry, system) = (change.entry, self.system);
         let owned = self.store.ledger().owned.get(&entry.id);
@@ -90,7 +90,8 @@ impl<'c> Run<'c, '_> {
         else {
             return Ok(false);
         };
-        // An earlier run may have applied a part of the resource. Pruning must still remove that part.
+        // If the inverse still has something to remove, an earlier run may have partly applied the resource. Keep the
+        // resource managed, so that pruning can remove that part.
         if let Some(inverse) = &owned.inverse {
             let inverse = inverse.resource().map_err(Error::message)?;
             if call_kind("check", || inverse.behavior().check(system))? != Check::NoChange {
@@ -101,8 +102,8 @@ impl<'c> Run<'c, '_> {
         if !matches!(&checked, Check::Change(diff) if *diff == change.diff) {
             return Ok(false);
         }
-        // If the resource is forgotten, the next run determines its ownership again. So count the resource as untouched
-        // only if that would give the same ownership as the one in the ledger.
+        // Forgetting the resource makes the next run determine its ownership again. Count the resource as untouched
+        // only if the result would match the ownership in the ledger.
         let is_provider_created = self.is_provider_created(entry);
         let creates = call_kind("check", || {
             entry
@@ -131,7 +132,8 @@ pub(super) fn ownership(entry: &Entry, creates: bool) -> Ownership {
     // must send the undo request.
     let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
     if is_maintenance(&entry.id) {
-        // Track package maintenance, so that pruning can later report why it is not undone.
+        // Track resources that maintain all packages of the host, so that pruning can later explain why it does not
+        // undo them.
         Ownership::Created
     } else if behavior.effects().writes.is_empty() && !has_undo {
         Ownership::Transient

@@ -13,9 +13,9 @@ use std::time::Instant;
 /// Removes packages in one transaction, and then installs packages in another one. `versions` contains the exact
 /// package versions that a saved plan requires.
 ///
-/// A failed transaction does not mean that its packages failed: dpkg also fails when an unrelated package cannot be
-/// configured. Each package's result is therefore read from the package database. If all packages reach the desired
-/// state despite an error, the error is returned separately.
+/// A transaction can fail even though its packages succeeded, because dpkg also fails when it cannot configure an
+/// unrelated package. Each package's result is therefore read from the package database. If all packages reach the
+/// desired state despite an error, that error is returned as the second value.
 pub(super) fn transact<'c>(
     system: &dyn System,
     changes: Vec<Change<'c>>,
@@ -79,7 +79,8 @@ pub(super) fn change_one(
     }
 }
 
-/// Returns the diff to report for a completed change. For an installed package, it contains the actual version.
+/// Returns the diff to report for a completed change. If the change installed a package, the diff shows the version
+/// that was actually installed.
 pub(super) fn applied_diff(system: &dyn System, entry: &Entry, diff: Diff) -> Diff {
     match entry.resource.behavior().work(&diff) {
         Work::Install(request) => match system.package(&request.name) {
@@ -143,7 +144,7 @@ fn still_differs_error() -> Error {
     )
 }
 
-/// Returns whether an error affects all packages, which makes retrying with fewer of them pointless.
+/// Returns whether an error affects all packages. After such an error, a retry with fewer packages would fail too.
 fn affects_all_packages(error: &SystemError) -> bool {
     if let Some(cause) = PackageFailure::of(error) {
         return cause.affects_all_packages();

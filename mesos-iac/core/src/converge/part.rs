@@ -4,7 +4,8 @@ use super::executor::Run;
 use crate::model::{Entry, OwedRefresh, Timing};
 
 impl<'c> Run<'c, '_> {
-    /// Finishes an unselected entry without checking it. A selected resource may still refresh the entry.
+    /// Marks an unselected entry as finished without checking it. A change to a selected resource may still refresh the
+    /// entry.
     pub(super) fn pass_unselected(&mut self, index: usize, entry: &'c Entry) {
         self.propagate_failure(entry);
         if self.part.may_refresh(&entry.id) {

@@ -7,14 +7,14 @@ use std::time::Duration;
 /// Smallest number of items that is worth processing on several threads.
 const MIN_ITEMS: usize = 8;
 
-/// Delay before more threads join the calling thread. If the work finishes sooner, starting threads costs more time
-/// than it saves.
+/// Time for which the calling thread works alone before more threads start. For shorter work, starting threads costs
+/// more time than it saves.
 const WORKER_START_DELAY: Duration = Duration::from_millis(5);
 
 /// The indices of the unprocessed items, as one range per worker.
 ///
-/// Separate ranges keep the workers on items that are far apart. Neighbouring resources often need the output of the
-/// same program, so workers on such resources would wait for each other.
+/// Separate ranges keep the workers far apart in the list. Neighboring resources often need the output of the same
+/// program, so workers that check them at the same time would wait for each other.
 struct Shares(Vec<Range<usize>>);
 
 impl Shares {

@@ -68,8 +68,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// With `--confirm`, saves the current state of everything that a change of this resource affects, including the
-    /// resources that the change refreshes.
+    /// With `--confirm`, saves the steps that undo a change of this resource. The steps hold the current state of
+    /// everything that the change affects, including the resources that it refreshes.
     fn record_undo_steps(
         &mut self,
         id: &ResourceId,
@@ -92,9 +92,9 @@ impl<'c> Run<'c, '_> {
         log.remember(&steps).map_err(|error| error.to_string())
     }
 
-    /// With `--confirm`, saves the undo steps for the refresh of `target`, if `target` uses observed values. Undo steps
-    /// are normally saved with the change that triggers the refresh, but observed values are still unknown at that
-    /// point.
+    /// With `--confirm`, saves the undo steps for refreshing a `target` that uses observed values. For other targets,
+    /// the steps are saved earlier, with the change that triggers the refresh. Observed values are still unknown at
+    /// that point.
     pub(super) fn record_late_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
         match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
             Some(log) if target.depends_on_values() => log
@@ -105,7 +105,7 @@ impl<'c> Run<'c, '_> {
     }
 
     fn refresh_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<Vec<UndoStep>, String> {
-        // Also saves the state of the target, because a failed restart may leave its unit stopped.
+        // Save the current state of the target too, because a failed restart may leave its unit stopped.
         let mut steps = undo_steps(self.system, &*target.resource, None).map_err(|error| error.to_string())?;
         steps.push(UndoStep::Refresh {
             target: target.resource.clone(),

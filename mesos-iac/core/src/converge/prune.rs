@@ -112,7 +112,8 @@ impl RemainingPaths {
         }
     }
 
-    /// Returns a reason to keep the orphan if it is a user or group that owns a path whose removal failed.
+    /// Returns a reason to keep the orphan, or `None`. A user or group is kept if it owns a path that could not be
+    /// removed.
     fn reason_to_keep(&self, orphan: &Orphan, system: &dyn System) -> Option<String> {
         if orphan.ownership == Ownership::Adopted || self.paths.is_empty() {
             return None;
@@ -143,8 +144,9 @@ fn owned_effects(orphan: &Orphan) -> Vec<Effect> {
 }
 
 impl Run<'_, '_> {
-    /// Prunes an orphan, then reapplies the resources that shared an object with it. Different IDs can name the same
-    /// object, such as a firewall rule with and without the default zone, or an SSH key and a line of the key file.
+    /// Prunes an orphan, then reapplies the resources that manage the same object. Different IDs can refer to one
+    /// object. For example, a firewall rule may name the default zone or omit it, and an SSH key is also a line of the
+    /// key file.
     fn prune_and_restore(&mut self, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
         let system = self.system;
         let owns_object = owned_effects(orphan)

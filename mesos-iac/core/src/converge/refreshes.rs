@@ -1,4 +1,4 @@
-//! Restarts, reloads and reruns after changes.
+//! Performs the restarts, reloads and reruns that changes require.
 
 use super::event::{Event, RefreshOutcome};
 use super::executor::Run;
@@ -26,7 +26,7 @@ impl<'c> Subscribers<'c> {
         Self(subscribers)
     }
 
-    /// Returns whether a change of `cause` requires a refresh.
+    /// Returns whether any resource must be refreshed when `cause` changes.
     pub(super) fn has(&self, cause: &ResourceId) -> bool {
         self.0.contains_key(cause)
     }
@@ -39,8 +39,8 @@ impl<'c> Subscribers<'c> {
             .collect()
     }
 
-    /// Returns the refreshes that a change of `cause` triggers. Each item is the ID of the resource to refresh, and the
-    /// journal record that marks the refresh as pending.
+    /// Returns the refreshes that a change of `cause` triggers. Each item pairs the target's ID with a journal record
+    /// that marks the refresh as pending.
     pub(super) fn new_refreshes(
         &self,
         cause: &RefreshCause,
@@ -140,7 +140,7 @@ impl<'c> Run<'c, '_> {
                 .prepare()
                 .and_then(|()| self.record_late_undo_steps(entry, pending.action));
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
-            // Restoring files cannot revert a refresh that reruns a command, or a refresh that an earlier run left
+            // A revert restores files, but it cannot undo the rerun of a command, or a refresh that an earlier run left
             // pending.
             let is_irreversible = is_recovered || pending.action == RefreshAction::Rerun;
             if preparation.is_ok() && self.options.confirm.is_some() && is_irreversible {
@@ -206,8 +206,8 @@ impl<'c> Run<'c, '_> {
         Ok(caused)
     }
 
-    /// Cancels the pending refreshes of `targets` that `cause` triggered. Called if `cause` was not changed or
-    /// refreshed after all.
+    /// Cancels the refreshes that `cause` made pending for `targets`. Called when an expected change or refresh of
+    /// `cause` did not happen.
     pub(super) fn cancel_refreshes(&mut self, cause: &ResourceId, targets: &[ResourceId]) {
         let canceled = targets.iter().map(|target| LedgerRecord::Forgiven {
             target: target.clone(),
@@ -234,7 +234,8 @@ impl<'c> Run<'c, '_> {
         !matches!(has_work, Ok(Some(false)))
     }
 
-    /// Returns the failed resource, if any, that holds back the refresh of `entry` under `policy`.
+    /// Returns the failed resource that blocks the refresh of `entry`, if there is one. `policy` determines which
+    /// failures count.
     fn blocking_failure(&self, entry: &Entry, policy: AfterFailure) -> Option<&'c ResourceId> {
         let needed = || self.failed.get(&entry.id).copied().or_else(|| self.root_failure(entry));
         match policy {
@@ -244,7 +245,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Records and reports a refresh that is no longer pending.
+    /// Records that a refresh is no longer pending, and reports its outcome.
     pub(super) fn finish_refresh(&mut self, entry: &Entry, refresh: &OwedRefresh, outcome: RefreshOutcome) {
         let target = entry.id.clone();
         self.record(vec![LedgerRecord::Cleared { target }]);

@@ -1,4 +1,5 @@
-//! Retries for resources with `.retry(…)`, such as downloads or commands that need a running daemon.
+//! Retries failed resources that are declared with `.retry(…)`. Typical examples are downloads, and commands that need
+//! a running daemon.
 
 use super::event::Event;
 use super::executor::{Change, Checked, Run, check};

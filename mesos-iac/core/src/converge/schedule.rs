@@ -1,7 +1,8 @@
 use crate::model::Catalog;
 use std::collections::{BTreeSet, HashMap};
 
-/// Selects the entries whose dependencies have finished. Entries are identified by their index in the catalog.
+/// Tracks which entries are ready to run, which means that all of their dependencies have finished. Entries are
+/// identified by their index in the catalog.
 pub(super) struct Schedule {
     /// Number of unfinished dependencies of each entry.
     unfinished: Vec<usize>,

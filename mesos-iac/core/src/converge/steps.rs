@@ -77,8 +77,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Handles a queued reboot, but only if all other queued steps have been tried and are waiting for their
-    /// conditions. Returns whether a reboot was handled.
+    /// Handles a queued reboot, and returns whether it did so. The reboot is put off until every other queued step has
+    /// been tried and is waiting for its condition.
     fn advance_reboot(&mut self, catalog: &'c Catalog) -> bool {
         let is_reboot = |pending: &PendingStep<'_>| pending.step == Step::Reboot;
         let is_due = self
@@ -108,7 +108,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Returns the outcome of a step, or `None` if the step needs another attempt.
+    /// Makes one attempt at a step. Returns its outcome, or `None` if the step needs another attempt.
     fn attempt_step(&mut self, pending: &mut PendingStep<'c>) -> Option<Outcome> {
         if pending.started.is_none() && pending.step != Step::Reboot {
             if let Some(obstacle) = self.refresh_ancestors(pending.entry) {
