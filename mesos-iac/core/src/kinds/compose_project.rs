@@ -13,11 +13,11 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The directory with one [`Record`] per project. Only root can read it, because the digests in the records are
-/// computed from data that includes secrets.
+/// Directory that holds one [`Record`] per project. Only root can read it, because each record contains a digest of
+/// data that may include secrets.
 const RECORD_DIRECTORY: &str = "/var/lib/mesos-iac-compose";
 
-/// A project of Docker Compose; see [`compose_project()`].
+/// A Docker Compose project; see [`compose_project()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.compose-project", key = key)]
@@ -30,7 +30,7 @@ pub struct ComposeProject {
     tool: Tool,
 }
 
-/// The Compose files and the options that select their services.
+/// The Compose files of a project, its enabled profiles, and the services that are allowed to exit.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Inputs {
@@ -63,8 +63,9 @@ pub struct ComposeProjectBuilder {
 
 /// Ensures that the services of a Compose project are running.
 ///
-/// Runs `up` if the resolved configuration or an image has changed, or if a container is stopped, missing or added. Compose
-/// then recreates only the affected containers. Uses `docker compose` if it is installed, and otherwise `docker-compose`.
+/// Runs `compose up` if the resolved configuration or an image has changed, or if a container has been stopped, removed
+/// or added. Compose then recreates only the affected containers. Uses `docker compose` if it is installed, and
+/// otherwise `docker-compose`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -90,13 +91,14 @@ pub fn compose_project(name: impl Into<String>) -> ComposeProjectBuilder {
 impl ComposeProjectBuilder {
     engine_methods!();
 
-    /// Adds a Compose file on the host. Later files override earlier ones; the first sets the directory of the project.
+    /// Adds a Compose file, given by its path on the host. Later files override earlier ones. The directory of the
+    /// first file is the project directory.
     pub fn file(mut self, path: &str) -> Self {
         self.inputs.files.extend(self.deferred_error.catch(AbsPath::new(path)));
         self
     }
 
-    /// Sets a variable that the files use as `${NAME}`. The value may contain secrets.
+    /// Sets a variable that the Compose files can use as `${NAME}`. The value may contain secrets.
     pub fn variable(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
         self.variables.insert(name.into(), value.into_content());
         self
@@ -114,14 +116,15 @@ impl ComposeProjectBuilder {
         self
     }
 
-    /// Sets the time limit of Compose. Defaults to ten minutes.
+    /// Sets the time limit for each Compose command. Defaults to ten minutes.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         let timeout = self.deferred_error.catch(validate_time_limit("timeout", timeout));
         self.tool.timeout = timeout.unwrap_or(self.tool.timeout);
         self
     }
 
-    /// Removes the containers and networks of the project. Needs no file, and keeps volumes and images.
+    /// Removes the containers and networks of the project, but keeps its volumes and images. No Compose file is
+    /// required.
     pub const fn absent(mut self) -> Self {
         self.present = false;
         self
@@ -194,12 +197,12 @@ impl ComposeProject {
         Ok(call)
     }
 
-    /// Returns a digest of the project's configuration, which also covers the variables and the environment files.
+    /// Returns a digest of the project's configuration, including its variables and environment files.
     fn digest(&self, system: &dyn ReadSystem) -> Result<String> {
         let call = self.compose_command(system, &["config"])?;
         let mut digest = Sha256::new_with_prefix(call.read(system)?);
-        // Hash the input files and variables too. If the output of `compose config` is long, only its end is kept, so
-        // the output alone could miss a change.
+        // Hash the Compose files and the variables too. Long output of `compose config` is truncated to its end, so
+        // hashing only that output could miss a change.
         for file in &self.inputs.files {
             digest.update(system.read(file)?.unwrap_or_default());
         }
@@ -323,8 +326,7 @@ impl Converge for ComposeProject {
                 diff.push("exists", true, Shown::Absent);
             }
         } else if containers.is_empty() {
-            // Computing the digest runs `compose config`, so an invalid Compose file already fails the plan. The digest
-            // itself is not needed.
+            // Compute the digest only to run `compose config`, so that the plan fails if a Compose file is invalid.
             self.digest(system)?;
             diff.push("exists", Shown::Absent, true);
         } else {

@@ -18,7 +18,7 @@ use std::time::Duration;
 /// Diff property that requests the restart of a running container.
 const RESTARTED: &str = "restarted";
 
-/// A container of Docker or Podman; see [`container()`].
+/// A Docker or Podman container; see [`container()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.container", key = key)]
@@ -57,7 +57,7 @@ pub struct ContainerBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a container of Docker or Podman is running.
+/// Ensures that a Docker or Podman container is running.
 ///
 /// The container is recreated only if its declaration or its image changes. If the new container does not start, the old one
 /// is restored. A missing image is pulled; [`container_image`](super::container_image()) has more options.
@@ -100,7 +100,8 @@ impl ContainerBuilder {
         self.set("image", [with_tag(image.into())])
     }
 
-    /// Replaces the command of the image. No shell interprets the words.
+    /// Overrides the image's default command. Pass the program and its arguments as separate words. No shell interprets
+    /// them.
     pub fn command<W: Into<String>>(self, words: impl IntoIterator<Item = W>) -> Self {
         self.set("command", words)
     }
@@ -110,7 +111,8 @@ impl ContainerBuilder {
         self.set("entrypoint", words)
     }
 
-    /// Sets an environment variable, whose value may contain secrets. All users with access to the engine can read the value.
+    /// Sets an environment variable. The value may contain secrets, but all users with access to Docker or Podman can
+    /// read it.
     #[doc(alias = "env")]
     pub fn variable(mut self, name: impl Into<String>, value: impl IntoContent) -> Self {
         self.variables.insert(name.into(), value.into_content());
@@ -123,8 +125,8 @@ impl ContainerBuilder {
         self.push("ports", port)
     }
 
-    /// Mounts a named volume or a path of the host, as `SOURCE:PATH[:OPTIONS]`. Docker creates a missing path as a
-    /// directory.
+    /// Mounts a named volume or a host path, given as `SOURCE:PATH[:OPTIONS]`. If the host path is missing, Docker
+    /// creates it as a directory.
     pub fn volume(self, volume: impl Into<String>) -> Self {
         self.push("volumes", volume)
     }
@@ -134,13 +136,13 @@ impl ContainerBuilder {
         self.push("volumes from", container)
     }
 
-    /// Mounts a file system in memory, as `PATH[:OPTIONS]`, such as `/tmp:size=64m`.
+    /// Mounts an in-memory file system. The format is `PATH[:OPTIONS]`, such as `/tmp:size=64m`.
     pub fn tmpfs(self, mount: impl Into<String>) -> Self {
         self.push("tmpfs", mount)
     }
 
     /// Connects the container to a network. The name `host` shares the host's network, and `container:NAME` shares the
-    /// network of another container. These two names and `none` cannot be combined with other networks.
+    /// network of another container. `host`, `container:NAME` and `none` cannot be combined with other networks.
     pub fn network(self, name: impl Into<String>) -> Self {
         self.push("networks", name)
     }
@@ -180,12 +182,12 @@ impl ContainerBuilder {
         self.push("added capabilities", capability)
     }
 
-    /// Drops a capability, or `ALL`.
+    /// Drops a capability. `ALL` drops all capabilities.
     pub fn cap_drop(self, capability: impl Into<String>) -> Self {
         self.push("dropped capabilities", capability)
     }
 
-    /// Gives the container all capabilities and the devices of the host.
+    /// Gives the container all capabilities and access to the host's devices.
     pub fn privileged(self) -> Self {
         self.set("privileged", ["yes"])
     }
@@ -205,12 +207,12 @@ impl ContainerBuilder {
         self.set("IPC mode", [mode])
     }
 
-    /// Selects the cgroup namespace, with Docker only: `host` or `private`.
+    /// Selects the cgroup namespace: `host` or `private`. Requires Docker.
     pub fn cgroupns_mode(self, mode: impl Into<String>) -> Self {
         self.set("cgroup namespace", [mode])
     }
 
-    /// Runs an init process in the container, which forwards signals and reaps child processes.
+    /// Runs an init process in the container to forward signals and reap child processes.
     pub fn init(self) -> Self {
         self.set("init", ["yes"])
     }
@@ -245,7 +247,7 @@ impl ContainerBuilder {
         self.set_entry("ulimits", name, &format!("{soft}:{hard}"))
     }
 
-    /// Replaces the health check of the image with a command that runs in the container. No shell interprets the words.
+    /// Overrides the image's health check with a command that runs in the container. No shell interprets the command.
     #[doc(alias = "healthcheck")]
     pub fn health_check<W: Into<String>>(self, words: impl IntoIterator<Item = W>) -> Self {
         self.set("health check", words)
@@ -261,7 +263,7 @@ impl ContainerBuilder {
         self.set_seconds("health timeout", timeout)
     }
 
-    /// Sets the time after a start in which failed health checks do not count.
+    /// Sets how long failed health checks are ignored after the container starts.
     pub fn health_start_period(self, period: Duration) -> Self {
         self.set_seconds("health start period", period)
     }
@@ -271,15 +273,16 @@ impl ContainerBuilder {
         self.set("health retries", [count.to_string()])
     }
 
-    /// Ensures that the container is healthy. A run waits after each start, and restarts an unhealthy container.
+    /// Ensures that the container is healthy. After each start, mesos-iac waits until the health check passes. An
+    /// unhealthy container is restarted.
     pub const fn wait_until_healthy(mut self) -> Self {
         self.waits_until_healthy = true;
         self
     }
 
-    /// Runs the container until it exits with status 0, as for a database migration. It runs again only if it has
-    /// failed, is recreated or is restarted. Add `.immediately()` to `.restart_on(…)`, so that it runs before its
-    /// dependents.
+    /// Treats the container as a job that must exit with status 0, such as a database migration. The job runs again
+    /// only after a failure, or when the container is recreated or restarted. Add `.immediately()` to `.restart_on(…)`
+    /// to rerun the job before the resources that depend on it.
     #[doc(alias = "detach")]
     pub fn one_shot(self) -> Self {
         self.set("one-shot", ["yes"])
@@ -297,7 +300,8 @@ impl ContainerBuilder {
         self.set("stop timeout", [timeout.as_secs().max(1).to_string()])
     }
 
-    /// Sets another field of `HostConfig` in the Docker API to a JSON value, as in `.host_config("PidsLimit", "100")`.
+    /// Sets a `HostConfig` field of the Docker API that has no method of its own. The value is JSON, as in
+    /// `.host_config("PidsLimit", "100")`.
     pub fn host_config(self, field: &str, json: &str) -> Self {
         self.set_entry("host config", field, json)
     }
@@ -308,7 +312,7 @@ impl ContainerBuilder {
         self
     }
 
-    /// Ensures that the container does not exist. Its volumes stay.
+    /// Ensures that the container does not exist. Its volumes are kept.
     pub const fn absent(mut self) -> Self {
         self.state = State::Absent;
         self
@@ -325,7 +329,7 @@ impl ContainerBuilder {
         self.set(option, [time.as_secs_f64().to_string()])
     }
 
-    /// Adds `NAME=VALUE` to an option, and drops an earlier value for the same name.
+    /// Adds the entry `NAME=VALUE` to an option, replacing any earlier entry with the same name.
     fn set_entry(mut self, option: &str, name: &str, value: &str) -> Self {
         let prefix = format!("{name}=");
         let entries = self.settings.0.entry(option.to_owned()).or_default();
@@ -493,7 +497,8 @@ impl Container {
             ("running", Goal::BecomeHealthy(_)) => diff.compare("health", health(current), Some("healthy")),
             _ => diff.compare("running", Some(is_running(current)), Some(must_run)),
         }
-        // Include paused containers: Docker reports them as unhealthy until the first health check after the pause.
+        // Count paused containers too. Docker reports a paused container as unhealthy until the first health check
+        // after it resumes.
         let is_unhealthy = (is_running(current) || is_paused(current)) && health(current) == Some("unhealthy");
         if matches!(goal, Goal::BecomeHealthy(_)) && is_unhealthy && !diff.has("container") {
             diff.push(RESTARTED, false, true);
@@ -507,8 +512,8 @@ impl Container {
         let body = self.settings.creation_request(&environment);
         self.engine.post(system, &target, Some(&body))?;
         self.require_memory_limit_or_remove(system)?;
-        // Connect the remaining networks separately, because Docker before version 25 creates a container with only one
-        // network.
+        // Connect the remaining networks separately, because before version 25, Docker accepts only one network when it
+        // creates a container.
         for network in self.settings.all("networks").iter().skip(1) {
             let body = json!({ "Container": self.name, "EndpointConfig": {} });
             self.engine
@@ -534,7 +539,8 @@ impl Container {
         )))
     }
 
-    /// Starts or restarts the container, and fails unless it reaches its goal.
+    /// Starts or restarts the container, as `action` specifies, and waits for it to reach its goal. Fails if the
+    /// container misses the goal.
     fn start(&self, system: &dyn System, action: &str) -> Result<()> {
         self.start_with_sidecars(system, action)?;
         self.wait(system)
@@ -588,14 +594,15 @@ impl Container {
         self.engine.act(system, &self.old_name(), &rename)
     }
 
-    /// Creates the container. If `old` is set, the new container replaces it. The old container keeps running as long
-    /// as possible. If the replacement fails, restores the old container, and starts it again if `was_running` is set.
+    /// Creates the container, replacing `old` if there is one. The old container keeps running as long as possible. If
+    /// the replacement fails, the old container is restored. It is also started again if `was_running` is true.
     fn replace(&self, system: &dyn System, old: Option<&Value>, was_running: bool) -> Result<()> {
         let (image, old_name) = (self.settings.one("image").unwrap_or_default(), self.old_name());
         if self.engine.image_id(system, image)?.is_none() {
             self.engine.pull(system, image, None)?;
         }
-        // Do not keep the old container: a one-shot container provides no service to restore.
+        // Remove an old one-shot container instead of keeping it as a fallback, because it provides no service that
+        // would need restoring.
         if self.is_one_shot() {
             old.map_or(Ok(()), |old| self.wait_for_earlier_run(system, old))?;
             self.remove(system, &self.name)?;
@@ -724,7 +731,8 @@ impl Converge for Container {
     }
 
     fn is_noticed(&self, diff: &Diff) -> bool {
-        // A difference in `health` only means waiting for the container to start, which affects no other resource.
+        // If only `health` differs, `apply` just waits for the container to become healthy. That wait affects no other
+        // resource.
         diff.changes.iter().any(|change| change.property != "health")
     }
 
@@ -737,8 +745,8 @@ impl Converge for Container {
         match self.state {
             State::Absent => self.remove(system, &self.name),
             _ if current.is_none() || is_interrupted || diff.has("container") => {
-                // An interrupted replacement may have stopped the old container, so in that case assume that the
-                // container was running before.
+                // After an interrupted replacement, assume that the old container was running, because the replacement
+                // may have stopped it.
                 let was_running =
                     current.as_ref().is_some_and(is_running) || is_interrupted && self.state == State::Running;
                 self.replace(system, current.as_ref(), was_running)
@@ -788,8 +796,8 @@ impl Converge for Container {
         let engine = &self.engine;
         let mut effects = engine.effects("container", &self.name, self.state != State::Absent);
         if self.state != State::Absent {
-            // List the container in `provides` too, so that a plan expects a change of this container to affect its
-            // sidecars (the containers that share its namespaces).
+            // List the container in `provides` too. A plan then knows that changing this container affects its sidecars
+            // (the containers that share its namespaces).
             effects.provides.push(engine.object("container", &self.name));
         }
         effects
@@ -806,8 +814,8 @@ impl Converge for Container {
             .extend(others.map(|name| engine.object("container", name)));
         for source in self.settings.volume_sources() {
             match AbsPath::new(source) {
-                // Derive no dependencies from a mount of `/`, which monitoring containers use. Otherwise the container
-                // would wait for every file of the host.
+                // Ignore a mount of `/`, which is common in monitoring containers. Otherwise the container would depend
+                // on every managed file on the host.
                 Ok(path) if path.parent().is_none() => {}
                 Ok(path) => effects.reads.extend([Effect::Path(path.clone()), Effect::Tree(path)]),
                 Err(_) => effects.reads.push(engine.object("volume", source)),

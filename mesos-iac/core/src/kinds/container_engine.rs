@@ -72,8 +72,8 @@ impl Engine {
         Effect::Object(noun.to_owned(), self.key(name))
     }
 
-    /// Returns the effects of a resource that manages an object of the engine, such as a container. The resource
-    /// depends on the packages and units of the engine.
+    /// Returns the effects of a resource that manages an engine object, such as a container. The resource depends on
+    /// the engine's packages and systemd units.
     pub(super) fn effects(&self, noun: &str, name: &str, is_present: bool) -> Effects {
         let packages: &[&str] = match self.is_podman {
             true => &["podman", "crun", "runc"],
@@ -109,7 +109,7 @@ impl Engine {
         }
     }
 
-    /// Returns the containers or networks that match a filter, including stopped containers.
+    /// Returns the containers or networks that match a filter. Stopped containers are included.
     pub(super) fn list(&self, system: &dyn ReadSystem, path: &str, filter: &str, value: &str) -> Result<Vec<Value>> {
         let filters = percent_encode(&serde_json::json!({ filter: [value] }).to_string());
         match self.get(system, &format!("{path}?all=true&filters={filters}"))? {
@@ -118,11 +118,11 @@ impl Engine {
         }
     }
 
-    /// Sends a request that must succeed.
+    /// Sends a request that makes a change. Fails if the engine reports an error.
     pub(super) fn send(&self, system: &dyn System, request: &Request<'_>) -> Result<()> {
         let (status, body) = self.send_and_receive(system, request, CHANGE_TIMEOUT)?;
-        // Check the last line of the body too, because a failed image download has status 200 and reports its error
-        // there.
+        // Check the last line of the body too. A failed image download still returns status 200, and reports its error
+        // in that line.
         let last = body.trim_end().lines().last().unwrap_or_default();
         let has_failed = serde_json::from_str::<Value>(last).is_ok_and(|line| line["error"].is_string());
         match status {
@@ -145,8 +145,8 @@ impl Engine {
 
     /// Returns the details of the container with this name.
     pub(super) fn inspect(&self, system: &dyn ReadSystem, name: &str) -> Result<Option<Value>> {
-        // Verify that the returned container has the requested name, because the API also treats a name such as `db` as
-        // the prefix of a container ID.
+        // Verify the name of the returned container. The API also matches ID prefixes, so a name such as `db` could
+        // find a different container.
         let container = self.get(system, &format!("/containers/{name}/json"))?;
         Ok(container.filter(|container| text(&container["Name"]).trim_start_matches('/') == name))
     }
@@ -213,7 +213,8 @@ impl Engine {
             login.unwrap_or_default(),
             body.len()
         );
-        // Resolve the path first, so that root does not follow a link that another user has put in place of the socket.
+        // Resolve the socket path first. Another user may have replaced the socket with a symbolic link, and root must
+        // not follow that link.
         let socket = system.resolve(&AbsPath::new(self.socket())?)?;
         let reply = system.socket_request(&SocketRequest {
             address: SocketAddress::Unix(socket),
@@ -270,7 +271,7 @@ pub(super) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// Returns an ID without the prefix `sha256:`, which Podman omits in some responses.
+/// Strips the prefix `sha256:` from an ID. Podman omits this prefix in some responses.
 pub(super) fn id_digits(id: &Value) -> &str {
     text(id).trim_start_matches("sha256:")
 }

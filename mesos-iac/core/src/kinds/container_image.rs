@@ -12,7 +12,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-/// An image of Docker or Podman; see [`container_image()`].
+/// A Docker or Podman image; see [`container_image()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.container-image", key = key)]
@@ -74,8 +74,8 @@ impl ContainerImageBuilder {
         self
     }
 
-    /// Queries the registry in each plan and run, and pulls the image if its tag now points to another image. Requires
-    /// Docker.
+    /// Keeps the image up to date with its tag. Every plan and every run queries the registry. If the tag points to a
+    /// different image, a run pulls that image. Requires Docker.
     pub const fn follow_tag(mut self) -> Self {
         self.follows_tag = true;
         self
@@ -87,7 +87,8 @@ impl ContainerImageBuilder {
         self
     }
 
-    /// Ensures that no image has this name. Fails if removing the name would delete an image that a container uses.
+    /// Ensures that no local image has this name. Fails if removing the name would delete an image that is in use by a
+    /// container.
     pub const fn absent(mut self) -> Self {
         self.present = false;
         self
@@ -147,8 +148,8 @@ impl ContainerImage {
     }
 
     /// Returns whether an archive contains the image with this ID. Depending on the engine's image store, the ID is the
-    /// digest of either the image's configuration or its manifest. The manifest's digest is in `index.json`, which only
-    /// newer archives contain.
+    /// digest of the image configuration or of the manifest. Only newer archives record the manifest digest, in
+    /// `index.json`.
     fn is_in_archive(system: &dyn ReadSystem, archive: &AbsPath, id: &str) -> Result<bool> {
         let words = ["tar", "-xOf", archive.as_str(), "manifest.json", "index.json"];
         let call = Self::tool_with_long_timeout().call(system, "tar", &words)?;
@@ -160,8 +161,7 @@ impl ContainerImage {
     }
 
     fn load(&self, system: &dyn System, archive: &AbsPath) -> Result<()> {
-        // Use the command-line client instead of the API, because the archive may not fit in memory and the client
-        // streams it.
+        // Use the command-line client instead of the API. The archive may not fit in memory, and the client streams it.
         let program = self.engine.program();
         let address = format!(
             "--{}=unix://{}",

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// A network of Docker or Podman; see [`container_network()`].
+/// A Docker or Podman network; see [`container_network()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.container-network", key = key)]
@@ -44,7 +44,7 @@ pub struct ContainerNetworkBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a network of Docker or Podman exists.
+/// Ensures that a Docker or Podman network exists.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -81,19 +81,20 @@ impl ContainerNetworkBuilder {
         self
     }
 
-    /// Makes this address the gateway of the subnet that contains it. Defaults to the first address of the subnet.
+    /// Sets the gateway of the subnet that contains `address`. By default, the gateway is the first address of the
+    /// subnet.
     pub fn gateway(mut self, address: impl Into<String>) -> Self {
         self.settings.gateways.push(address.into());
         self
     }
 
-    /// Gives the network no route to other networks.
+    /// Isolates the network, so that it has no route to other networks.
     pub const fn internal(mut self) -> Self {
         self.settings.is_internal = true;
         self
     }
 
-    /// Sets an option of the driver, such as `parent`.
+    /// Sets a driver option, such as `parent`.
     pub fn option(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.settings.options.insert(name.into(), value.into());
         self
@@ -127,7 +128,7 @@ impl Declare for ContainerNetworkBuilder {
     }
 }
 
-/// Returns the network address of `address` for the prefix length `length`, as a number.
+/// Returns the network address as a number: the first `length` bits of `address`, followed by zeros.
 fn network_address(address: IpAddr, length: u32) -> Option<u128> {
     let (bits, width) = match address {
         IpAddr::V4(address) => (u128::from(address.to_bits()), 32_u32),
@@ -136,7 +137,7 @@ fn network_address(address: IpAddr, length: u32) -> Option<u128> {
     Some(bits & u128::MAX.checked_shl(width.checked_sub(length)?)?)
 }
 
-/// Parses a subnet, whose host bits must be zero.
+/// Parses `ADDRESS/LENGTH`. Returns `None` if the text is malformed or the address has host bits set.
 fn parse_subnet(subnet: &str) -> Option<(IpAddr, u32)> {
     let (address, length) = subnet.split_once('/')?;
     let (address, length): (IpAddr, u32) = (address.parse().ok()?, length.parse().ok()?);
@@ -193,8 +194,8 @@ impl Converge for ContainerNetwork {
             let expected = "the first address and a prefix length, such as `172.30.0.0/24`";
             require(parse_subnet(subnet).is_some(), "subnet", subnet, expected)?;
         }
-        // The loop above has rejected invalid subnets, so a subnet that cannot be parsed here is a placeholder for an
-        // observed value. Accept any gateway for such a subnet.
+        // Accept any gateway for a subnet that cannot be parsed. Such a subnet is a placeholder for an observed value,
+        // because the loop above has already rejected invalid subnets.
         let may_contain = |subnet: &str, gateway| parse_subnet(subnet).is_none() || subnet_contains(subnet, gateway);
         gateways.iter().try_for_each(|gateway| {
             let is_valid = subnets.iter().any(|subnet| may_contain(subnet, gateway));
@@ -204,8 +205,8 @@ impl Converge for ContainerNetwork {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        // Verify that the returned network has the requested name, because the API also treats a name such as `db` as
-        // the prefix of a network ID.
+        // Verify the name of the returned network. The API also matches ID prefixes, so a name such as `db` could find
+        // a different network.
         let network = self.engine.get(system, &format!("/networks/{}", self.name))?;
         match (network.filter(|network| network["Name"] == *self.name), self.present) {
             (None, true) => diff.push("exists", Shown::Absent, true),

@@ -1,4 +1,4 @@
-//! The declared options of a container: their validation, and their translation to the Docker API.
+//! Validates the declared options of a container and translates them to Docker API fields.
 
 use super::container_engine::{check_image, items, text};
 use super::tool::{is_word, require};
@@ -9,22 +9,22 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// The container label that records the declared settings. A check compares the definition with this label. The
-/// settings that the engine reports are unsuitable, because they include defaults that would show up as differences.
+/// Container label that stores the declared settings. A check compares the definition with this label, not with the
+/// settings that the engine reports. The reported settings include defaults, which would show up as differences.
 pub(super) const DECLARATION_LABEL: &str = "mesos-iac.declaration";
 
 /// The resource limits that Docker and Podman accept.
 const ULIMITS: &str = "core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack";
 
-/// The options that set the timing of a health check, with their fields in the API.
+/// The timing options of a health check, each paired with its API field.
 const HEALTH_TIMES: [(&str, &str); 3] = [
     ("health interval", "Interval"),
     ("health timeout", "Timeout"),
     ("health start period", "StartPeriod"),
 ];
 
-/// A map from option names to their declared values. The names appear in diffs. They must not change, because existing
-/// containers store them in a label.
+/// A map from option names to their declared values. The names appear in diffs. Do not rename an option, because
+/// existing containers store the names in a label.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(super) struct Settings(pub(super) BTreeMap<String, Vec<String>>);
@@ -47,7 +47,7 @@ impl Settings {
         self.one(option)?.parse().ok()
     }
 
-    /// Returns a JSON object with the values of an option, each split into a name and a value at `separator`.
+    /// Splits each value of an option at `separator`, and returns the resulting name-value pairs as a JSON object.
     fn pairs(&self, option: &str, separator: char) -> Map<String, Value> {
         let values = self.all(option).iter();
         let pairs = values.map(|pair| pair.split_once(separator).unwrap_or((pair, "")));
@@ -67,7 +67,8 @@ impl Settings {
         self.one("CPUs").and_then(billionths)
     }
 
-    /// Returns the containers whose namespaces this container joins, each with its field in `HostConfig`.
+    /// Returns the containers whose namespaces this container joins. Each name is paired with the `HostConfig` field
+    /// for that namespace, such as `PidMode`.
     pub(super) fn joined_containers(&self) -> impl Iterator<Item = (&str, &'static str)> {
         let modes = [
             ("networks", "NetworkMode"),
@@ -85,7 +86,7 @@ impl Settings {
         self.joined_containers().map(|(name, _)| name).chain(with_volumes)
     }
 
-    /// Checks each value of an option.
+    /// Fails if `is_valid` rejects any value of `option`.
     fn require(&self, option: &str, noun: &str, expected: &str, is_valid: impl Fn(&str) -> bool) -> Result<()> {
         let mut values = self.all(option).iter();
         values.try_for_each(|value| require(is_valid(value), noun, value, expected))
@@ -107,8 +108,8 @@ impl Settings {
         self.require("restart retries", "number of restarts", expected, |_| {
             self.one("restart policy") == Some("on-failure")
         })?;
-        // Reject a field that is set both by its own option and in the host config. A check compares the field with the
-        // option, so a different value in the host config would recreate the container in every run.
+        // Reject a `.host_config(…)` field if a dedicated option, such as `.memory(…)`, sets it too. A check compares
+        // the field with the dedicated option, so two different values would recreate the container in every run.
         for (option, field) in [
             ("CPUs", "NanoCpus"),
             ("memory", "Memory"),
@@ -132,7 +133,7 @@ impl Settings {
         })
     }
 
-    /// Rejects settings that older versions of Podman change or ignore without an error.
+    /// Rejects settings that older versions of Podman silently change or ignore.
     pub(super) fn validate_for_podman(&self) -> Result<()> {
         let expected = "a word without spaces, because older versions of Podman split it; use a script";
         self.require("health check", "word of the health check", expected, |word| {
@@ -293,7 +294,8 @@ impl Settings {
     }
 }
 
-/// Converts a decimal number to billionths, which is the API's unit for times and CPUs.
+/// Converts a decimal number to billionths. The API expects times in nanoseconds, and CPU limits in billionths of a
+/// CPU.
 fn billionths(number: &str) -> Option<u64> {
     let number: f64 = number.parse().ok()?;
     format!("{:.0}", number * 1e9).parse().ok()

@@ -1,4 +1,5 @@
-//! Sidecars: containers that join a namespace of another container, which is called the parent.
+//! Keeps sidecars in sync with their parents. A sidecar is a container that joins a namespace of another container, its
+//! parent.
 //!
 //! The engine binds a sidecar to the ID of its parent, and the parent gets new namespaces each time it starts. A sidecar
 //! must therefore be recreated and restarted together with its parent.
@@ -9,7 +10,7 @@ use super::container_watch::is_running;
 use crate::model::{Diff, ReadSystem, Result, System};
 use serde_json::Value;
 
-/// Returns the ID or name of the parent that a field of `HostConfig` refers to.
+/// Returns the ID or name of a sidecar's parent, read from the given `HostConfig` field.
 fn parent_in<'c>(sidecar: &'c Value, field: &str) -> Option<&'c str> {
     text(&sidecar["HostConfig"][field]).strip_prefix("container:")
 }
@@ -33,7 +34,8 @@ pub(super) fn compare_parents(
     Ok(())
 }
 
-/// Returns whether a running sidecar still uses outdated namespaces, because a parent started later than the sidecar.
+/// Returns whether a running sidecar uses outdated namespaces. This happens when a parent has started after the
+/// sidecar.
 pub(super) fn has_lost_namespace(
     system: &dyn ReadSystem,
     engine: &Engine,

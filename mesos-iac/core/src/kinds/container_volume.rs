@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// A volume of Docker or Podman; see [`container_volume()`].
+/// A Docker or Podman volume; see [`container_volume()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.container-volume", key = key)]
@@ -32,7 +32,7 @@ pub struct ContainerVolumeBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a volume of Docker or Podman exists.
+/// Ensures that a Docker or Podman volume exists.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -43,7 +43,7 @@ pub struct ContainerVolumeBuilder {
 /// ```
 ///
 /// Only [`absent`](ContainerVolumeBuilder::absent) deletes a volume. `--prune` keeps the volume. The resource fails if
-/// an existing volume has another driver or other options.
+/// the driver or options of an existing volume differ from the declared ones.
 pub fn container_volume(name: impl Into<String>) -> ContainerVolumeBuilder {
     ContainerVolumeBuilder {
         name: name.into(),
@@ -64,7 +64,7 @@ impl ContainerVolumeBuilder {
         self
     }
 
-    /// Sets an option of the driver, such as `type` or `device`.
+    /// Sets a driver option, such as `type` or `device`.
     pub fn option(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.options.insert(name.into(), value.into());
         self

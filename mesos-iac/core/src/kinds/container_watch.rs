@@ -16,13 +16,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Goal {
     KeepRunning,
-    /// Pass its health check within the time limit.
+    /// The container must pass its health check within the time limit.
     BecomeHealthy(HumanDuration),
-    /// Exit with status 0 within the time limit.
+    /// The container must exit with status 0 within the time limit.
     Finish(HumanDuration),
 }
 
-/// The result of a wait. If the container has missed its goal, the error describes the problem.
+/// The result of waiting for a container to reach its goal. The error describes why the container missed the goal.
 pub(super) type Verdict = std::result::Result<(), String>;
 
 pub(super) fn is_running(container: &Value) -> bool {
@@ -42,7 +42,7 @@ pub(super) fn health(container: &Value) -> Option<&str> {
     Some(text(&container["State"]["Health"]["Status"])).filter(|status| !status.is_empty())
 }
 
-/// Returns the exit status and the last line of output of the most recent health check.
+/// Describes the most recent health check: its exit status and its last line of output.
 fn describe_last_check(container: &Value) -> String {
     let Some(check) = items(&container["State"]["Health"]["Log"]).last() else {
         return "no health check has finished yet".to_owned();
@@ -55,7 +55,7 @@ fn describe_last_check(container: &Value) -> String {
 }
 
 impl Goal {
-    /// Waits for the verdict on a container that has been started.
+    /// Polls a started container until it has either reached or missed this goal.
     pub(super) fn watch(self, system: &dyn ReadSystem, engine: &Engine, name: &str) -> Result<Verdict> {
         let inspect = || Ok::<_, Error>(engine.inspect(system, name)?.unwrap_or_default());
         let (first, started) = (inspect()?, Instant::now());
@@ -71,7 +71,8 @@ impl Goal {
         }
     }
 
-    /// Returns `None` if it is too early for a verdict. `first` is the state of the container when the wait began.
+    /// Decides whether the container has reached or missed this goal. Returns `None` if it is too early to tell.
+    /// `first` is the state of the container when the wait began.
     fn judge(self, first: &Value, current: &Value, elapsed: Duration) -> Option<Verdict> {
         let status = &current["State"]["ExitCode"];
         let keeps_running = is_running(current) && current["State"]["StartedAt"] == first["State"]["StartedAt"];

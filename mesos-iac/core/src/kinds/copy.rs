@@ -10,7 +10,7 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// A copy of a file or directory of the same host; see [`copy()`].
+/// A copy of a file or directory on the same host; see [`copy()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.copy", key = path)]
@@ -45,12 +45,12 @@ pub struct CopyBuilder {
 /// # }
 /// ```
 ///
-/// The path is the name of the copy, not the directory that receives it. A trailing slash is ignored. The parent
+/// `path` is the full path of the copy, not the directory to copy into. A trailing slash is ignored. The parent
 /// directory must exist. Resources that write the source are applied first.
 ///
 /// New entries belong to root and have the mode of their source, without set-ID bits. Existing entries keep their
-/// attributes, but a file is executable only if its source is. Links inside the source are copied as links. Paths that
-/// other resources declare are left to those resources. Devices, FIFOs and sockets in the source are skipped.
+/// attributes, but a file is executable only if its source is executable. Symbolic links inside the source are copied
+/// as links. The copy skips paths that other resources declare. It also skips devices, FIFOs and sockets in the source.
 ///
 /// Each file is replaced atomically. Plans name the files but never show their content, which may be secret. A
 /// directory may have at most 50,000 entries.
@@ -66,7 +66,7 @@ pub fn copy(path: impl Into<String>) -> CopyBuilder {
 }
 
 impl CopyBuilder {
-    /// Sets the file or directory on the host to copy. A link at this path is followed.
+    /// Sets the source, which is a file or directory on the host. If `path` is a symbolic link, it is followed.
     pub fn from(mut self, path: &str) -> Self {
         self.from = self.deferred_error.catch(AbsPath::new(path));
         self
@@ -74,13 +74,15 @@ impl CopyBuilder {
 
     tree_methods!();
 
-    /// Removes all entries that the source lacks, unless they are excluded or declared by other resources.
+    /// Removes entries from the copy that do not exist in the source. Excluded entries and entries that other resources
+    /// declare are kept.
     pub const fn exclusive(mut self) -> Self {
         self.is_exclusive = true;
         self
     }
 
-    /// Copies only missing entries, and never changes the content of existing ones. `--prune` keeps such a copy.
+    /// Copies only missing entries, and never changes the content of existing ones. With this option, `--prune` does
+    /// not remove the copy.
     pub const fn only_if_missing(mut self) -> Self {
         self.only_if_missing = true;
         self
@@ -142,8 +144,8 @@ impl CopiedPath {
         self.existing == Existing::Keep
     }
 
-    /// Returns whether the copy will contain `path`. That is the case if the source has a matching entry that is not
-    /// excluded. A source entry that cannot be read counts as present.
+    /// Returns whether the copy will contain `path`: the corresponding source entry must exist and must not be
+    /// excluded. An unreadable source entry counts as existing.
     pub(crate) fn contains(&self, path: &AbsPath, system: &dyn ReadSystem) -> bool {
         tree::name_in(path, &self.path).is_some_and(|name| {
             let is_missing = |source: AbsPath| matches!(system.entry(&source), Ok(None));

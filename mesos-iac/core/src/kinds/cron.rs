@@ -6,7 +6,7 @@ use crate::words::AbsPath;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-/// Maximum length of a command in a crontab. cron ignores the whole file if a command is longer.
+/// Maximum length of a crontab command, in bytes. If a command is longer, cron ignores the whole file.
 const MAX_COMMAND: usize = 998;
 
 /// Builder for a cron job; see [`cron_job()`].
@@ -70,8 +70,8 @@ impl CronJobBuilder {
         self
     }
 
-    /// Sets the command: a single line, which `/bin/sh` runs exactly as it is written here. `%` and `\` are escaped for
-    /// cron. The escaped line must not exceed 998 bytes.
+    /// Sets the command, which must be a single line. `/bin/sh` runs it exactly as written, because mesos-iac escapes
+    /// `%` and `\` for cron. The escaped line must not exceed 998 bytes.
     pub fn command(mut self, line: &str) -> Self {
         self.command = self.deferred_error.catch(escape_command(line));
         self
@@ -113,8 +113,8 @@ fn validate_user(user: &str) -> Result<String> {
     account_name(user)
 }
 
-/// Validates a command and escapes it for the crontab. cron ends the command at `%`, and removes the backslash from `\%`
-/// and `\\`. cron keeps all other backslashes.
+/// Validates a command and escapes it for the crontab. cron treats an unescaped `%` as the end of the command. It reads
+/// `\%` as `%` and `\\` as `\`, and keeps all other backslashes.
 fn escape_command(line: &str) -> Result<String> {
     let line = validate_single_line("cron command", line)?;
     let mut escaped = String::with_capacity(line.len());

@@ -1,5 +1,5 @@
-//! Validation of cron schedules. cron skips a file with an invalid line and reports the error only in its own log, so
-//! an invalid schedule has to be rejected in the definition.
+//! Validates cron schedules before they reach a host. On the host, an error is easy to miss: cron skips a file that has
+//! an invalid line, and reports this only in its own log.
 
 use crate::model::{Error, Result};
 
@@ -8,7 +8,7 @@ struct Field {
     name: &'static str,
     min: u8,
     max: u8,
-    /// Names that may replace numbers, such as `jan`. The first name has the value `min`.
+    /// Names that can be used instead of numbers, such as `jan`. The first name has the value `min`.
     names: &'static [&'static str],
 }
 
@@ -57,7 +57,7 @@ impl Field {
         }
     }
 
-    /// Expands the field to the numbers that it matches.
+    /// Parses the text of this field, such as `1,5-9`, and returns all the numbers that it matches.
     fn parse(&self, text: &str) -> std::result::Result<Vec<u8>, String> {
         let mut numbers = Vec::new();
         for part in text.split(',') {
@@ -139,8 +139,8 @@ pub(super) fn check_schedule(text: &str) -> Result<String> {
         parsed.push(field.parse(text).map_err(invalid)?);
     }
     let (days, months) = (&parsed[2], &parsed[3]);
-    // An impossible date, such as February 30, is an error only if the day of week starts with `*`. Otherwise, cron
-    // still runs the job on the given weekdays.
+    // Reject an impossible date, such as February 30, only if the day-of-week field starts with `*`. If that field
+    // selects weekdays, cron still runs the job on those days.
     let any_weekday = fields[4].starts_with('*');
     let date_occurs = (1_u8..)
         .zip(DAYS_IN_MONTH)

@@ -1,4 +1,4 @@
-//! HTTP requests through the host's `curl`. Headers, passwords and bodies never appear on the command line of `curl`.
+//! Sends HTTP requests with the host's `curl`. Headers, passwords and bodies never appear on its command line.
 
 use crate::model::{
     Content, Effect, Effects, Ended, Error, HttpQuestion, Invocation, Output, PROXY_FILE, PrivateData, ReadSystem,
@@ -12,7 +12,7 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-/// Maximum number of response bytes that are searched for the expected text. Applies to read-only requests.
+/// Maximum number of bytes to search for the expected text in the response to a read-only request.
 const MAX_CHECKED_BYTES: usize = 16 * 1024 * 1024;
 
 /// Maximum number of response bytes for a request that makes a change. [`System::run_with`] keeps only this much output.
@@ -44,8 +44,8 @@ pub(super) struct Request {
 /// The result of a request.
 pub(super) enum Answer {
     Expected,
-    /// A response that differs from the expected one. `is_error` is true unless the status is 200-299, 404 or 410.
-    /// `is_success` is true if the status is 200-299.
+    /// A response that differs from the expected one. `is_success` is true for a status of 200-299. `is_error` is true
+    /// for all other statuses except 404 and 410.
     Unexpected {
         description: String,
         is_error: bool,
@@ -137,8 +137,8 @@ impl Request {
         Err(Error::message(format!("invalid request {self}: {problem}")))
     }
 
-    /// Returns the header values and the password, which must not contain line breaks. Each value is paired with a name
-    /// that error messages can show.
+    /// Returns the values that must be a single line: the header values and the password. Each value is paired with a
+    /// label for error messages.
     fn single_line_values(&self) -> impl Iterator<Item = (&str, &Content)> {
         let headers = self.headers.iter().map(|(name, value)| (name.as_str(), value));
         headers.chain(self.login.iter().map(|(_, password)| ("the password", password)))
@@ -162,12 +162,12 @@ impl Request {
         }
     }
 
-    /// Creates the error for an answer that is not the expected one.
+    /// Creates the error for an unexpected or missing response. `answer` describes the actual result.
     pub(super) fn failure(&self, answer: &str) -> Error {
         Error::message(format!("{self}: expected {}, got {answer}", self.expectation()))
     }
 
-    /// Sends a request that changes nothing.
+    /// Sends a read-only request and compares the response with the expected one.
     pub(super) fn ask(&self, system: &dyn ReadSystem) -> Result<Answer> {
         require_network(&self.url, system)?;
         match self.to_local_question().and_then(|local| system.http_get_once(&local)) {
@@ -182,8 +182,8 @@ impl Request {
         }
     }
 
-    /// Converts the request for use with the built-in HTTP client, which is much faster than starting `curl`. Returns
-    /// `None` unless the request is a plain `GET` to a loopback address.
+    /// Converts the request for the built-in HTTP client, which is much faster than starting `curl`. Only a plain `GET`
+    /// to a loopback address can be converted. Returns `None` for all other requests.
     fn to_local_question(&self) -> Option<HttpQuestion> {
         let server = host_and_port(&self.url);
         let target = self.url.strip_prefix("http://")?.strip_prefix(server)?;
@@ -220,8 +220,8 @@ impl Request {
         options.extend(self.body.iter().flat_map(|_| ["--data-binary", "@{}"]));
         options.extend(self.follows_redirects.then_some("--location"));
         options.extend((!self.verifies_server).then_some("--insecure"));
-        // Bypass the proxy for a loopback address. A proxy would see the secrets, and would forward the request to the
-        // proxy's own machine.
+        // Bypass the proxy for a loopback address. The proxy would see the secrets, and would connect to its own
+        // loopback address instead of the host's.
         options.extend(
             loopback_host(&self.url)
                 .into_iter()
@@ -238,7 +238,8 @@ impl Request {
         let mut options = Vec::new();
         for (name, value) in &self.headers {
             let value = value.reveal(system)?;
-            // curl omits a header with an empty value unless its name ends with a semicolon.
+            // To send a header with an empty value, end its name with a semicolon. With a colon, curl would omit the
+            // header.
             let separator = if value.is_empty() { ";" } else { ": " };
             options.push(("header", [name.as_bytes(), separator.as_bytes(), &value].concat()));
         }
@@ -320,8 +321,8 @@ impl Request {
         })
     }
 
-    /// Hides the Base64-encoded credentials in a response body. A server may echo them, and the redaction of secrets
-    /// does not recognize the encoded form.
+    /// Hides the Base64-encoded credentials in a response body. A server may echo them, and the normal redaction of
+    /// secrets does not recognize Base64.
     fn hide_credentials(&self, body: &str, system: &dyn ReadSystem) -> Result<String> {
         let Some((user, password)) = &self.login else {
             return Ok(body.to_owned());
@@ -349,7 +350,8 @@ fn loopback_host(url: &str) -> Option<&str> {
     (is_loopback || host.eq_ignore_ascii_case("localhost")).then_some(host)
 }
 
-/// Removes anything that may be a user name and password from a URL, so that an error message can show the URL.
+/// Makes a URL safe to show in an error message. Removes everything before the last `@`, because that part may contain
+/// a user name and password.
 pub(super) fn without_login(url: &str) -> String {
     url.rsplit_once('@')
         .map_or_else(|| url.to_owned(), |(_, rest)| format!("…@{rest}"))
@@ -359,8 +361,8 @@ fn has_line_break_or_nul(value: &[u8]) -> bool {
     value.iter().any(|byte| matches!(byte, b'\n' | b'\r' | 0))
 }
 
-/// Builds a `curl` command for `url`. Also returns the host's proxy settings, as environment variables in the private
-/// data of the command.
+/// Builds a `curl` command for `url`. Also returns the command's private data, which holds the host's proxy settings as
+/// environment variables.
 pub(super) fn curl(
     url: &str,
     options: &[&str],
@@ -369,7 +371,7 @@ pub(super) fn curl(
 ) -> Result<(Invocation, PrivateData)> {
     require_network(url, system)?;
     let seconds = format!("{:.3}", timeout.as_secs_f64());
-    // `--disable` ignores `.curlrc`, and works only as the first option.
+    // `--disable` makes curl ignore `.curlrc`. It must be the first option.
     let mut words = vec!["curl", "--disable", "--silent", "--show-error", "--globoff"];
     words.extend(["--proto", "=http,https", "--max-time", &seconds]);
     words.extend(options);
@@ -400,8 +402,8 @@ pub(super) fn reason(output: &Output, system: &dyn ReadSystem) -> String {
     stderr.lines().next().map_or_else(|| output.ended.to_string(), visible)
 }
 
-/// Formats `text` as a suffix for an error message. The suffix is a colon, followed by the start of `text` on one line.
-/// Returns `""` for an empty text.
+/// Returns a colon followed by the start of `text` on one line, for appending to an error message. Returns `""` if
+/// `text` is empty.
 pub(super) fn quote(text: &str, system: &dyn ReadSystem) -> String {
     let text = system.redacted(text.to_owned());
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");

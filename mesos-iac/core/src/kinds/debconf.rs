@@ -12,7 +12,7 @@ use std::sync::Arc;
 const ANSWERS_FILE: &str = "/var/cache/debconf/config.dat";
 const PASSWORDS_FILE: &str = "/var/cache/debconf/passwords.dat";
 
-/// The answers to the questions of a package; see [`debconf()`].
+/// The debconf answers for a Debian package; see [`debconf()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.debconf", key = package)]
@@ -36,7 +36,8 @@ struct Answer {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct DebconfBuilder(Debconf);
 
-/// Ensures that debconf has answers to the questions of a Debian package, before the package is installed.
+/// Ensures that debconf has answers to a Debian package's questions. The answers are stored before the package is
+/// installed.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -78,8 +79,8 @@ impl DebconfBuilder {
         self.add_answer(question, "multiselect", choices.collect::<Vec<_>>().join(", "))
     }
 
-    /// Answers a question with a secret. If the installed package has erased the password, the resource does not store
-    /// it again.
+    /// Answers a password question with a secret. Packages may erase the password from debconf after using it. While
+    /// the package is installed, an erased password is not stored again.
     pub fn password(mut self, question: &str, password: Secret) -> Self {
         self.0.passwords.push((question.to_owned(), password));
         self
