@@ -11,7 +11,7 @@ use crate::words::fold_names;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// The value of `--ssh-config` that selects no file.
+/// Value of `--ssh-config` that turns off reading the SSH configuration.
 const NO_CONFIG: &str = "none";
 
 /// Returns a task that contains the SSH target of a host, but no requests yet.
@@ -31,8 +31,8 @@ pub(super) fn host_task(host: &Host, connection: &Connection) -> HostTask {
     }
 }
 
-/// Returns the fleet options from the command line and the environment. The options contain no agents yet. The default
-/// key files and known-hosts files are also missing: they are added to each host's route later.
+/// Builds the fleet options from the command line and the environment. The result contains no agent programs yet. It
+/// also omits the default key files and known-hosts files, which are added to each host's route later.
 pub(super) fn fleet_options(environment: &Environment, connection: &Connection) -> FleetOptions {
     FleetOptions {
         method: connection.transport.into(),
@@ -54,8 +54,8 @@ pub(super) fn fleet_options(environment: &Environment, connection: &Connection) 
 
 /// Returns the route to each host. `file` is the path of the SSH configuration, as given to `--ssh-config`.
 ///
-/// If `file` is `None`, an unusable `~/.ssh/config` only causes a warning, because the first release did not read that
-/// file, and existing programs must keep working.
+/// If `file` is `None`, an unusable `~/.ssh/config` causes a warning instead of an error. The first release did not
+/// read `~/.ssh/config`, and existing programs must keep working.
 pub(super) fn routes(
     environment: &Environment,
     connection: &Connection,
@@ -113,8 +113,8 @@ pub(super) fn access(environment: &Environment, connection: &Connection, hosts: 
     access_unchecked(environment, connection, hosts)
 }
 
-/// Finds the routes and gets the sudo password like [`access`], but also accepts lab machines, and launched machines
-/// that have not had their first login yet.
+/// Finds the routes and gets the sudo password. Unlike [`access`], accepts lab machines and machines that still await
+/// their first login.
 pub(super) fn access_unchecked(
     environment: &Environment,
     connection: &Connection,

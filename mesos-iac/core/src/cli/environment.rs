@@ -6,8 +6,8 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
 use tracing_subscriber::EnvFilter;
 
-/// Environment variables and terminal state of this process. The rest of the crate reads them only through this type.
-/// The exception is clap, which reads the variables that set options.
+/// Environment variables and terminal state of this process. The rest of the crate must read them through this type.
+/// Only clap reads variables directly, to set command-line options.
 #[derive(Debug)]
 pub(super) struct Environment {
     home: Option<PathBuf>,
@@ -67,12 +67,12 @@ impl Environment {
         LocalUser::new(name, self.home.clone(), |name| std::env::var(name).ok())
     }
 
-    /// Returns the style for standard output: coloured on a terminal, and plain otherwise.
+    /// Returns the style for standard output: colored on a terminal, and plain otherwise.
     pub(super) fn stdout_style(&self) -> Paint {
         Paint::new(!self.no_color && std::io::stdout().is_terminal())
     }
 
-    /// Returns the style for standard error: coloured on a terminal, and plain otherwise.
+    /// Returns the style for standard error: colored on a terminal, and plain otherwise.
     pub(super) fn stderr_style(&self) -> Paint {
         Paint::new(!self.no_color && std::io::stderr().is_terminal())
     }

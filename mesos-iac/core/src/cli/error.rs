@@ -30,7 +30,7 @@ enum ErrorCategory {
     Locked,
     /// The user interrupted the program.
     Stopped,
-    /// The program that reads the output has closed the pipe. The command then exits silently, with code 0.
+    /// The reader of standard output has closed the pipe. The command then exits silently, with code 0.
     BrokenPipe,
 }
 

@@ -2,13 +2,14 @@
 
 use std::process::ExitCode;
 
-/// Success. With `--detailed-exitcode`, this code also means that no changes were made, planned or possible.
+/// Success. With `--detailed-exitcode`, this code also means that nothing changed and nothing would change.
 pub const SUCCESS: u8 = 0;
 
-/// Success, with changes that were made, are planned or are possible. Returned only with `--detailed-exitcode`.
+/// Success, and something changed, will change or may change. Returned only with `--detailed-exitcode`.
 pub const CHANGED: u8 = 2;
 
-/// The command is incomplete: a rolling update was paused, or manual work remains, for example after a partial import.
+/// The command is incomplete. Either a rolling update was paused, or manual work remains (for example after a partial
+/// import).
 pub const INCOMPLETE: u8 = 3;
 
 /// The definition or the command line is invalid. No host was contacted.
@@ -23,7 +24,7 @@ pub const FAILED: u8 = 4;
 /// A host was unreachable, or its connection was lost.
 pub const UNREACHABLE: u8 = 5;
 
-/// The run was stopped by a signal. Each host stops by itself after its current resource.
+/// The run was stopped by a signal. Each host finishes its current resource and then stops.
 pub const STOPPED: u8 = 130;
 
 /// Category of the result of a run. The variants are ordered from best to worst.
@@ -32,7 +33,7 @@ pub enum Grade {
     /// Success without changes.
     #[default]
     Unchanged,
-    /// Success, with changes that were made, are planned or are possible.
+    /// Success, and something changed, will change or may change.
     Changed,
     /// A host was locked by another run.
     Locked,

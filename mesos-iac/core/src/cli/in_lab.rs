@@ -1,4 +1,4 @@
-//! The option `--lab`, which redirects a command to the lab of the cluster.
+//! Implements `--lab`, which runs a command against the cluster's lab instead of its real hosts.
 
 use super::args::{Command, Connection, Selection};
 use super::environment::Environment;
@@ -38,7 +38,7 @@ impl From<LabError> for CliError {
     }
 }
 
-/// Returns the value of an environment variable, unless the value is empty.
+/// Returns the value of an environment variable, or `None` if the variable is unset or empty.
 pub(super) fn variable(name: &str) -> Option<String> {
     let value = Environment::variable(name).filter(|value| !value.is_empty())?;
     Some(String::from_utf8_lossy(&value).into_owned())
@@ -114,8 +114,8 @@ pub(super) fn outside<T>(work: impl FnOnce() -> T) -> Result<T, CliError> {
     }
 }
 
-/// Returns the connection and host selection arguments, or `None` if the command connects to no host. Rejects commands
-/// and options that do not work in a lab.
+/// Returns the command's connection options and host selection, or `None` if the command does not connect to hosts.
+/// Rejects commands and options that do not work in a lab.
 fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection, &Selection)>, CliError> {
     let conflict = |other: &str| {
         CliError::usage(format!("`--lab` cannot be used with {other}"))
@@ -173,8 +173,8 @@ fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection)
     Ok(())
 }
 
-/// Lets the lab's hosts set the kernel parameters of their `sysctl` resources. Warns about parameters that are only
-/// simulated.
+/// Allows each lab host to set the kernel parameters that its `sysctl` resources declare. Warns about parameters that
+/// the lab can only simulate.
 fn allow_sysctls(lab: &Lab, hosts: &[CompiledHost]) -> Result<(), CliError> {
     let mut simulated = BTreeSet::new();
     for CompiledHost { catalog, .. } in hosts {
@@ -196,7 +196,8 @@ fn allow_sysctls(lab: &Lab, hosts: &[CompiledHost]) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Returns the servers in the URLs of all package repositories and downloads that the hosts declare.
+/// Returns the servers that the hosts download from. Takes them from the URLs in package repository and download
+/// resources.
 fn download_servers(hosts: &[CompiledHost]) -> BTreeSet<Destination> {
     let entries = hosts.iter().flat_map(|host| &host.catalog.entries);
     let downloads = entries.filter(|entry| DOWNLOADING_KINDS.contains(&entry.id.kind.as_str()));

@@ -43,7 +43,7 @@ pub(super) fn gather(set: &[String], files: &[PathBuf]) -> Result<Inputs, CliErr
 /// Path of keys from the top of the TOML file to a value, such as `["host", "web-0", "address"]`.
 type KeyPath = Vec<String>;
 
-/// Inputs file with the line number of each key.
+/// Name of an inputs file and the line number of each key in that file.
 struct Source {
     file: String,
     lines: BTreeMap<KeyPath, usize>,
@@ -286,7 +286,7 @@ mod tests {
             ),
             ("host.a.port = \"ssh\"", "`host.a.port` must be a number, such as 22"),
             ("a = 1\n[set", "lab.toml:2: "),
-            // The next input is valid syntax, but its number is too large. That error must have a line number too.
+            // This input has valid syntax, but the integer is too large. The error must still include a line number.
             ("[set]\nn = 99999999999999999999", "lab.toml:2: "),
             ("[set]\na = 1\nb = '\0'", "lab.toml:3: this line contains a NUL byte"),
             (

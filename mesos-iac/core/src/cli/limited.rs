@@ -1,4 +1,4 @@
-//! Compiles the cluster for a run on selected hosts, so that errors of unselected hosts do not prevent the run.
+//! Compiles the cluster for a run on selected hosts. Errors on the other hosts do not prevent the run.
 
 use super::environment::Environment;
 use super::error::CliError;
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 /// Compiles the cluster for a run on the selected hosts. The session omits unselected hosts that do not compile.
 ///
 /// # Errors
-/// An error concerns a selected host, or the cluster as a whole.
+/// The definition has an error that affects a selected host or the whole cluster.
 pub(super) fn compile_session<'e>(
     cluster: Cluster,
     selected: &BTreeSet<HostName>,
@@ -73,8 +73,9 @@ pub(super) fn compile_session<'e>(
 
 /// Removes the lint errors that do not involve a selected host, and returns the hosts of the removed errors.
 ///
-/// A lint reports a conflict between two hosts, such as a duplicate ID, on only one of them. An error therefore counts
-/// as unrelated only if the lints still find it after the selected hosts are removed from the cluster.
+/// If two hosts conflict, for example by sharing an ID, a lint reports the error on only one of them. The other host
+/// may be a selected one. An error therefore counts as unrelated only if the lints still find it without the selected
+/// hosts.
 fn remove_unrelated_errors(
     findings: &mut Findings,
     cluster: &Cluster,

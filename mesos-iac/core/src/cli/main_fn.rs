@@ -35,7 +35,7 @@ use std::process::ExitCode;
 /// ```
 ///
 /// Parses the command line, builds the cluster, adds the inputs and executes the command. `--help` lists the commands,
-/// and [`exit_code`] lists the exit codes. On a host, where the program runs as the agent, `cluster` is not called.
+/// and [`exit_code`] lists the exit codes. When the program runs as the agent on a host, it does not call `cluster`.
 pub fn main(cluster: impl FnOnce() -> Result<Cluster>) -> ExitCode {
     let environment = Environment::read();
     if let Some(status) = crate::agent_main::run_as_agent() {
@@ -44,7 +44,7 @@ pub fn main(cluster: impl FnOnce() -> Result<Cluster>) -> ExitCode {
     parse_and_run(Cli::command(), cluster, &environment)
 }
 
-/// Runs a program that has no definition. The program offers only the commands that crates add with
+/// Runs a command-line program without a cluster definition. The program offers only the commands registered with
 /// [`program_command!`](crate::program_command).
 pub fn main_without_cluster() -> ExitCode {
     let program = Global::augment_args(clap::Command::new("mesos-iac"))
@@ -111,8 +111,8 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
         return report_result(printed.map(|()| ExitCode::SUCCESS), environment);
     }
     // clap's error message quotes the user's arguments without escaping control characters. If an argument contains
-    // any, escape the whole message. Escaping only the user's control characters is impossible, because they look like
-    // clap's colour codes.
+    // one, escape the whole message, because the user's control characters cannot be distinguished from clap's color
+    // codes.
     let arguments = message.context().map(|(_, value)| value.to_string());
     if arguments.into_iter().any(|value| visible_lines(&value) != value) {
         Environment::print_error(&visible_lines(&message.render().to_string()));
@@ -163,7 +163,8 @@ fn compile(cluster: Cluster, terminal: Terminal<'_>, needs_lints: bool) -> std::
     })
 }
 
-/// Returns the host and the subject of `explain`. With `--limit HOST`, the first positional argument is the subject.
+/// Returns the `HOST` and `SUBJECT` arguments of `explain`. If `--limit` names the host, the first positional argument
+/// is the subject.
 fn explain_arguments(
     host: Option<String>,
     subject: Option<String>,
@@ -193,8 +194,9 @@ fn run(
     let inputs = inputs_file::gather(&cli.global.set, &cli.global.inputs)?;
     let needs_lints = cli.command.needs_lints();
     let machines = cli.global.machines.as_path();
-    // Add the addresses and host keys of launched machines to the cluster. Skip this for the lab, which has its own.
-    // Also skip it for `launch` and `terminate`, which compare the unmodified definition with the launched machines.
+    // Add the addresses and host keys of launched machines to the cluster, with two exceptions. The lab has its own
+    // addresses and keys. `launch` and `terminate` need the unmodified definition, to compare it with the launched
+    // machines.
     let adds_launched = !cli.global.lab
         && !matches!(
             cli.command,

@@ -1,4 +1,4 @@
-//! The option `--only`, which selects a part of each catalog.
+//! Implements `--only`, which restricts a command to some of each host's resources.
 
 use super::error::CliError;
 use super::plan_file::PlanFile;
@@ -16,7 +16,7 @@ pub(super) struct OnlyArgument {
 }
 
 /// Returns the resources that `--only` selects on each host. Removes a host from `hosts` if none of its resources is
-/// selected. Returns an empty map if the run covers whole catalogs.
+/// selected. Returns an empty map if the run is not restricted by `--only`.
 pub(super) fn select_for_run(
     session: &Session<'_>,
     hosts: &mut Vec<&CompiledHost>,
@@ -35,8 +35,8 @@ pub(super) fn select_for_run(
             let error = CliError::usage("cannot use `--only` with a saved plan: the plan determines the resources");
             return Err(error.with_hint("pass `--only` to `plan -o FILE`, then run `apply FILE` without it"));
         }
-        // Select from all hosts of the plan, ignoring `--limit`. A host may be in the plan only because another host
-        // needs a value from it, and that other host may be outside the limit.
+        // Select resources on all hosts of the saved plan, ignoring `--limit`. Host A may be in the plan only to
+        // provide a value to host B, and `--limit` may exclude B.
         PlanFile::Obey(saved) => {
             let planned = session.compiled.hosts.iter();
             let planned: Vec<_> = planned.filter(|host| saved.hosts.contains_key(host.name())).collect();

@@ -9,7 +9,8 @@ use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 
-/// Returns the sudo password from the source that the options name. Reads it on the first call and caches it.
+/// Returns the sudo password, or `None` if no command-line option provides one. Reads the password on the first call
+/// and caches it.
 pub(super) fn sudo_password(connection: &Connection) -> Result<Option<SudoPassword>, CliError> {
     if let Some(password) = connection.sudo_password.get() {
         return Ok(Some(password.clone()));
@@ -46,7 +47,8 @@ fn read_hidden_line(prompt: &str) -> io::Result<Option<SecretText>> {
     hidden.local_modes.insert(LocalModes::ICANON);
     hidden.special_codes[SpecialCodeIndex::VEOL] = original.special_codes[SpecialCodeIndex::VINTR];
     tcsetattr(&terminal, OptionalActions::Flush, &hidden)?;
-    // In canonical mode, one read returns a whole line, and Linux limits a line to 4096 bytes.
+    // This buffer is large enough: in canonical mode, one read returns one whole line, and Linux limits a line to 4096
+    // bytes.
     let mut line = [0; 4096];
     let length = terminal
         .write_all(prompt.as_bytes())

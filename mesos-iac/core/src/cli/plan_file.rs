@@ -1,4 +1,4 @@
-//! Plan files: written by `plan -o`, printed by `show` and applied by `apply FILE`.
+//! Reads, writes and validates plan files. `plan -o` writes such a file, `show` prints it and `apply FILE` applies it.
 
 use super::error::CliError;
 use super::session::Session;
@@ -16,7 +16,7 @@ pub(super) enum PlanFile<'f> {
     None,
     /// Write the plan to the file.
     Write(&'f Path),
-    /// Make only the changes of this plan.
+    /// Make only the changes that this saved plan lists.
     Obey(SavedPlan),
 }
 
@@ -71,11 +71,11 @@ pub(super) fn kinds_of(catalog: &Catalog) -> BTreeMap<String, u32> {
     kinds.into_iter().map(|kind| (kind.to_owned(), version(kind))).collect()
 }
 
-/// Checks that a plan was made from this definition and with the same versions of the resource kinds, so that the run
-/// makes no unreviewed changes. A rebuilt program with the same definition and kinds is accepted.
+/// Checks that the definition and the resource kind versions have not changed since the plan was saved. This keeps the
+/// run from making unreviewed changes. Rebuilding the program does not by itself invalidate the plan.
 ///
-/// Release 0.1.0 ordered some resources differently. If the plan is from that release, this function compiles the
-/// affected hosts again in the old order and returns them, so that the run follows the reviewed plan.
+/// Release 0.1.0 ordered some resources differently. For a plan from that release, returns the affected hosts
+/// recompiled in the old order, so that the run follows the reviewed plan.
 pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Result<Vec<CompiledHost>, CliError> {
     let current = session.cluster.name();
     if saved.cluster != current {

@@ -39,7 +39,7 @@ macro_rules! program_command {
 }
 
 impl ProgramCommand {
-    /// Creates a command from the function that describes it and the function that runs it.
+    /// Creates a command. `describe` defines its name and arguments, and `run` executes it.
     #[must_use]
     pub const fn new(
         describe: fn() -> clap::Command,
@@ -66,7 +66,7 @@ impl ProgramCommand {
     }
 }
 
-/// Adds all registered commands to a command line, sorted by name.
+/// Adds all registered commands to `program` as subcommands, sorted by name.
 pub(super) fn add_commands(mut program: clap::Command) -> Result<clap::Command, CliError> {
     let mut commands: Vec<_> = inventory::iter::<ProgramCommand>()
         .map(|command| (command.describe)())

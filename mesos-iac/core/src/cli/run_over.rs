@@ -43,7 +43,7 @@ pub(super) struct RunRequest<'f> {
     pub(super) settings: RunSettings,
     pub(super) view: View,
     pub(super) plan: PlanFile<'f>,
-    /// Lists the planned changes that `apply --confirm` could not revert.
+    /// True if the report should list the planned changes that `apply --confirm` cannot revert.
     pub(super) list_irreversible: bool,
     /// Values of `--only` on the command line.
     pub(super) only: &'f [String],
@@ -90,8 +90,8 @@ pub(super) fn execute(
     })
 }
 
-/// Installs the signal handlers and returns the handle through which they stop the run. A read-only run gets no
-/// handlers, because it is safe to kill.
+/// Installs signal handlers that stop the run, and returns the `Stop` handle that they trigger. Installs no handlers
+/// for a read-only run, which is safe to kill.
 pub(super) fn stop_on_interrupt(mode: Mode) -> Stop {
     let stop = Stop::new();
     if !mode.only_looks() && stop_on_signals(&stop).is_err() {
@@ -112,7 +112,7 @@ pub(super) struct HostRun<'r> {
     pub(super) secrets: &'r Secrets,
 }
 
-/// All hosts of a run, with their secrets. Includes the supporting hosts: unselected hosts that provide values or take
+/// All hosts of a run, with their secrets. Includes supporting hosts, which are not selected but provide values or take
 /// part in a rolling update.
 struct RunHosts<'r> {
     roster: Roster<'r>,
@@ -349,8 +349,8 @@ impl HostRun<'_> {
         }
     }
 
-    /// Returns a note that lists the planned changes that `apply --confirm` could not revert. Returns `None` unless the
-    /// request asks for that list.
+    /// Returns a note listing the planned changes that `apply --confirm` cannot revert. Returns `None` unless
+    /// `list_irreversible` is set.
     fn irreversible_changes(&self, host: &HostName, plan: &Plan) -> Option<FleetEvent> {
         if !self.request.list_irreversible {
             return None;
@@ -374,8 +374,8 @@ impl HostRun<'_> {
     }
 }
 
-/// Raises the limit of open files to make room for `hosts` more connections. There can be more connections than
-/// `--parallel` allows, because hosts stay connected while they wait for other hosts.
+/// Raises the open file limit to allow one more connection for each of `hosts` hosts. Connections can exceed
+/// `--parallel`, because a host stays connected while it waits for other hosts.
 fn reserve_connections(hosts: usize) {
     /// File descriptors per connection: an OpenSSH client needs three pipes and a process handle.
     const FILES_PER_HOST: u64 = 4;
@@ -388,8 +388,8 @@ fn reserve_connections(hosts: usize) {
     setrlimit(Resource::Nofile, limit).ok();
 }
 
-/// Filter for the events of supporting hosts: unselected hosts that the selected hosts depend on. The report shows
-/// only a few of their events, and the totals and the exit code ignore them.
+/// Filter that hides most events of supporting hosts. A supporting host is not selected, but a selected host depends on
+/// it. Supporting hosts affect neither the totals nor the exit code.
 #[derive(Default)]
 struct SupportFilter {
     /// Supporting hosts that are currently retrying a health check and thereby delay the update of the selected hosts.
@@ -531,7 +531,8 @@ pub(super) fn load_secrets(hosts: &[&CompiledHost], mode: Mode) -> Result<Secret
     add_secrets(Secrets::new(), &hosts.map(|host| &host.catalog).collect::<Vec<_>>())
 }
 
-/// Reads each secret that the catalogs use and that is not yet in `secrets`. Returns the extended map.
+/// Reads the secrets that the catalogs use, skipping those already in `secrets`. Returns `secrets` with the new values
+/// added.
 fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, CliError> {
     let mut sources = BTreeSet::new();
     for catalog in catalogs {
@@ -554,7 +555,7 @@ fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, C
     }
 }
 
-/// Checks that each secret value is valid in every format in which a resource writes it.
+/// Checks that each secret value can be written in all formats that the resources use for it, such as a single word.
 fn check_secret_values(catalogs: &[&Catalog], secrets: &Secrets) -> Result<(), CliError> {
     let mut invalid = BTreeMap::<UnfitSecret, SecretUsers<'_>>::new();
     for catalog in catalogs {

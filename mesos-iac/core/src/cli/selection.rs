@@ -41,7 +41,7 @@ pub(super) fn names(cluster: &Cluster, limit: Option<&str>) -> Result<BTreeSet<H
     Ok(matching(cluster, limit)?.into_iter().map(Host::name).cloned().collect())
 }
 
-/// Returns the host with this name.
+/// Returns the host with this name, in both its declared and its compiled form.
 pub(super) fn host<'s>(session: &'s Session<'_>, name: &str) -> Result<(&'s Host, &'s CompiledHost), CliError> {
     let declared = session
         .cluster

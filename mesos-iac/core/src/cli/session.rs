@@ -16,7 +16,7 @@ pub(super) struct Terminal<'e> {
 }
 
 impl Terminal<'_> {
-    /// Returns the style for standard output: coloured on a terminal, and plain otherwise.
+    /// Returns the style for standard output: colored on a terminal, and plain otherwise.
     pub(super) fn paint(&self) -> Paint {
         self.environment.stdout_style()
     }
@@ -32,7 +32,7 @@ pub(super) struct Session<'e> {
 }
 
 impl Session<'_> {
-    /// Prints a short warning about lint findings. Returns an error if there are findings that block a run.
+    /// Returns an error if a lint found an error. Otherwise, prints the names of the lints that found warnings.
     pub(super) fn check_lints(&self) -> Result<(), CliError> {
         let errors = self.findings.errors();
         if !errors.is_empty() {

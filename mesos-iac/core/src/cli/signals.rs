@@ -15,7 +15,7 @@ const FIRST_SIGNAL_MESSAGE: &str =
 const SECOND_SIGNAL_MESSAGE: &str =
     "\nexited: each host still finishes its current resource, and the next run reports the results\n";
 
-/// Stops the run at the first signal and ends the program at the second.
+/// Installs signal handlers. The first signal stops the run, and the second signal exits the program.
 ///
 /// # Errors
 /// The thread that listens for signals cannot be started. In that case, a signal ends the program at once.
@@ -56,7 +56,7 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
         .map(drop)
 }
 
-/// Waits for the signal. Never returns if the signal is ignored.
+/// Waits for the signal. Never returns if `signal` is `None`, which represents an ignored signal.
 async fn wait_for_signal(signal: &mut Option<Signal>) {
     match signal {
         Some(signal) => drop(signal.recv().await),

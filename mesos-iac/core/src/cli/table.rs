@@ -72,7 +72,7 @@ impl Row {
     }
 }
 
-/// Converts the name of a column to its heading in the text table. JSON output uses the column name as the key instead.
+/// Converts a column name to its heading in the text table. JSON output does not use headings.
 fn heading(name: &str) -> String {
     match name {
         "what for" => "DESCRIPTION".to_owned(),

@@ -14,7 +14,8 @@ pub(super) fn find_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             if let Some(other) = owners.insert(effect, node).filter(|other| other.id() != node.id()) {
                 let message = format!("{effect} is also declared by {}", other.id());
                 let hint = match effect {
-                    // One resource removes the path and the other creates it. The user probably wants a replacement.
+                    // One resource removes the path and the other creates it, so the user probably wants to replace the
+                    // existing entry.
                     Effect::Path(_) if node.effects.removes != other.effects.removes => {
                         "declare it in one resource only; to replace a link by a file, or a file by a link, add \
                          `.replace_existing()`"
@@ -52,7 +53,7 @@ pub(super) fn conflict(node: &Node, other: &Node, message: String, host: &HostNa
 /// Lists the fields in which two resources differ, as a suffix for a message: `: mode, owner`. Values are omitted,
 /// since they may be long.
 pub(super) fn format_differing_fields(one: Option<&Value>, two: Option<&Value>) -> String {
-    // A resource is serialised as a map from its kind to its fields.
+    // A serialized resource has the form `{kind: {field: value}}`.
     let fields = |data: Option<&Value>| data?.as_object()?.values().next()?.as_object().cloned();
     let (Some(one), Some(two)) = (fields(one), fields(two)) else {
         return String::new();

@@ -89,7 +89,7 @@ impl<'w> Containers<'w> {
         }
     }
 
-    /// Returns the container's name for use in messages, with the short name of its role.
+    /// Returns the container's name for messages. Uses the short role name instead of the qualified one.
     pub(super) fn name(&self, container: Container) -> String {
         match container {
             Container::Role(_) => format!("role {}", short_role_name(self.role_name(container))),
@@ -123,7 +123,7 @@ impl<'w> Containers<'w> {
         }
     }
 
-    /// Returns the drafts of the container itself, without those of included roles.
+    /// Returns the indices of the container's own drafts (declared resources). Omits the drafts of included roles.
     pub(super) fn own_drafts(&mut self, container: Container) -> &[usize] {
         let drafts = self.drafts.get_or_insert_with(|| {
             let mut drafts = BTreeMap::<Container, Vec<usize>>::new();

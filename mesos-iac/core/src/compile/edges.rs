@@ -5,7 +5,8 @@ use crate::words::AbsPath;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// Derives automatic edges from what resources read, own and provide. `edges.md` contains the rules.
+/// Builder for the automatic edges, which follow from what the resources read, own and provide. See `edges.md` for the
+/// rules.
 pub(super) struct AutomaticEdges<'a> {
     nodes: &'a [Node],
     owners: HashMap<&'a Effect, usize>,
@@ -72,8 +73,8 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Orders the resource at `index` after the owner of the nearest managed directory above `path`. Also orders it
-    /// after the providers of `path`. If `path` has no provider, uses the nearest directory above it that has one.
+    /// Orders the resource at `index` after the owner of the nearest managed ancestor of `path`. Also orders it after
+    /// the providers of `path` (such as packages), or else after those of the nearest ancestor that has providers.
     fn add_parent_edges(&mut self, index: usize, path: &AbsPath) {
         let owner = path
             .ancestors()
@@ -96,9 +97,9 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// If the node is an `Assertion` or `WaitFor` that needs a path to be absent, orders it after the resources that
-    /// remove that path or a directory above it. Adds no edge for a resource that creates the path, because that
-    /// resource may itself depend on the node.
+    /// Adds edges for an `Assertion` or `WaitFor` node that needs a path to be absent. Orders the node after each
+    /// resource that removes the path or one of its ancestors. A resource that creates the path gets no edge, because
+    /// it may depend on the node.
     fn add_removal_edges(&mut self, index: usize) {
         let nodes = self.nodes;
         let resource: &dyn Any = &*nodes[index].draft.parts.resource;
@@ -128,8 +129,8 @@ impl<'a> AutomaticEdges<'a> {
                     self.add(owner, index, Reason::Path);
                 }
                 self.add_parent_edges(index, path);
-                // Order a reader of the file after the file's edits, unless the reader itself owns or edits the file.
-                // The owner comes before the edits, and `edit_edges` orders the edits among themselves.
+                // Order this resource after all edits of the file that it reads. Skip this if the resource itself owns
+                // or edits the file: the owner must precede the edits, and `edit_edges` orders the edits.
                 let is_written = |written: &Effect| match written {
                     Effect::Path(own) | Effect::FilePart(own, _) => own == path,
                     _ => false,
@@ -159,8 +160,8 @@ impl<'a> AutomaticEdges<'a> {
                 for repository in self.repositories.clone() {
                     self.add(repository, index, Reason::Repository);
                 }
-                // Order this resource after the download of the package lists, unless it writes a repository.
-                // Repositories must come before that download.
+                // Order this resource after the download of the package lists. Skip this if the resource defines a
+                // repository, because repositories must precede that download.
                 let writes = &self.nodes[index].effects.writes;
                 if !writes.iter().any(|one| matches!(one, Effect::Repository(_))) {
                     for lists in self.providers.get(effect).cloned().unwrap_or_default() {
@@ -185,10 +186,10 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Orders `reader` after `owner`. The order is reversed if `owner` removes the object that `reader` reads. An edge
-    /// that contradicts the definition is dropped later.
+    /// Orders `reader` after `owner`. Reverses the order if `owner` removes the object that `reader` reads. If the edge
+    /// contradicts a declared dependency, a later step drops it.
     ///
-    /// The order is not reversed if `reader` reads all repositories: obsolete settings of the package manager must be
+    /// Exception: a `reader` of all repositories stays after the removal. Obsolete package manager settings must be
     /// removed first, because an old repository may conflict with a new one.
     fn add(&mut self, owner: usize, reader: usize, reason: Reason) {
         let (owned, read) = (&self.nodes[owner].effects, &self.nodes[reader].effects);
@@ -208,7 +209,7 @@ impl<'a> AutomaticEdges<'a> {
     }
 }
 
-/// Returns the values of the map whose paths are below `directory`.
+/// Returns the map's values for all paths below `directory`.
 fn values_below<'m, T>(paths: &'m BTreeMap<&AbsPath, T>, directory: &'m AbsPath) -> impl Iterator<Item = &'m T> {
     paths
         .range::<&AbsPath, _>(directory..)

@@ -1,4 +1,4 @@
-//! Order and conflicts of the edits of one file.
+//! Orders the edits of each file and detects conflicts between them.
 
 use super::conflicts::conflict;
 use super::node::{Node, Wire};
@@ -13,8 +13,8 @@ fn as_edit(node: &Node) -> Option<&Edit> {
     resource.downcast_ref()
 }
 
-/// Finds edits that undo each other, expose a secret, or change a file whose content another resource manages. Call
-/// this function before `values::connect`, which removes the conditions from the nodes.
+/// Finds edits that undo each other, expose a secret, or change a file that another resource manages entirely. Must run
+/// before `values::connect`, which removes the nodes' conditions.
 pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     let mut files = BTreeMap::<&AbsPath, Vec<&Node>>::new();
@@ -37,8 +37,8 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         }
     }
     for (path, edits) in &files {
-        // Skip the next two checks if a resource manages the file itself. That resource sets the file's mode, and
-        // keeps a synchronized directory from overwriting the file.
+        // Skip the next two checks if a resource owns this path. The owner sets the file's mode, and a synchronized
+        // directory does not overwrite an owned file.
         let file = Effect::Path((*path).clone());
         if !nodes.iter().any(|node| node.effects.writes.contains(&file)) {
             if let Some((edit, tree)) = find_overwritten_edit(path, edits, nodes) {
@@ -77,7 +77,8 @@ fn find_overwritten_edit<'n>(path: &AbsPath, edits: &[&'n Node], nodes: &'n [Nod
     })
 }
 
-/// Returns an edit that writes a secret, and an edit that may create the same file with read access for all users.
+/// Finds two edits that together expose a secret. The first writes the secret, and the second may create the file as
+/// world-readable.
 fn find_exposed_secret<'n>(edits: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     let with = |test: fn(&Edit) -> bool| {
         edits
@@ -91,7 +92,7 @@ fn find_exposed_secret<'n>(edits: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     })
 }
 
-/// Returns whether two resources may apply in the same run, because their conditions do not exclude each other.
+/// Returns whether two resources may apply in the same run. They may unless their conditions are mutually exclusive.
 pub(super) fn may_coincide(one: &Node, two: &Node) -> bool {
     let guards = one.draft.guard.as_ref().zip(two.draft.guard.as_ref());
     !guards.is_some_and(|(one, two)| one.excludes(two))

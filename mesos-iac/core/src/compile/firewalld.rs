@@ -5,11 +5,11 @@ use super::node::Node;
 use crate::kinds::{FirewalldDefaultZone, FirewalldRule};
 use std::any::Any;
 
-/// Assigns the declared default zone to each rule that has no zone, so that the rules can be applied before that zone
-/// becomes the default.
+/// Assigns the declared default zone to each rule that has no zone. The rules can then be applied even before firewalld
+/// switches to that default zone.
 ///
-/// A conditional default zone is ignored, because it may not take effect. In that case, the rules are applied after the
-/// resource that sets the default zone, and use whichever zone is the default at that point.
+/// Ignores a default zone that is declared under a condition, because it may not take effect. The rules then run after
+/// the default zone resource, and use firewalld's default zone at that time.
 pub(super) fn assign_default_zone(nodes: &mut [Node], effects_of: EffectsOf) {
     let declared = nodes.iter().filter(|node| node.draft.guard.is_none()).find_map(|node| {
         let resource: &dyn Any = &*node.draft.parts.resource;

@@ -1,13 +1,13 @@
-//! Compiles catalogs in the order that release 0.1.0 used, because a plan saved by that release contains digests that
-//! depend on this order.
+//! Compiles catalogs with the resource order of release 0.1.0. The digests in plans saved by that release depend on
+//! this order.
 
 use super::compiled::Compiled;
 use super::phases::compile_with;
 use crate::kinds::{Package, YumRepository};
 use crate::model::{Cluster, Effect, Effects, RPM_DIRECTORIES, RPM_FILES, Resource};
 
-/// Compiles the valid hosts as release 0.1.0 did: without the automatic dependencies on the configuration files of
-/// rpm-based package managers.
+/// Compiles the valid hosts as release 0.1.0 did. That release added no automatic dependencies on the configuration
+/// files of rpm-based package managers.
 pub(crate) fn compile_as_first_release(cluster: &Cluster) -> Option<Compiled> {
     let (compiled, _) = compile_with(cluster, first_release_effects).ok()?;
     Some(compiled)

@@ -7,7 +7,7 @@ use crate::model::{Code, Entry, Kind as _, Problem, Reason, RemoteValue, ValueRe
 use crate::words::HostName;
 use std::collections::{BTreeSet, HashMap};
 
-/// Node of the dependency graph that spans hosts: a catalog entry and its host.
+/// Node in the cross-host dependency graph: a host and one of its catalog entries.
 type Member<'c> = (&'c CompiledHost, &'c Entry);
 
 /// Removes the hosts that are part of a cycle. Returns one problem for each group of hosts that wait for each other.

@@ -6,8 +6,8 @@ use std::collections::HashMap;
 /// Maximum number of nested links, as on Linux.
 const MAX_NESTED_LINKS: usize = 40;
 
-/// Finds conflicts caused by the symbolic links in the definition. A link can give two resources the same actual path,
-/// or put a resource into a directory whose unmanaged files are deleted.
+/// Finds conflicts caused by the symbolic links in the definition. Through a link, two declared paths can lead to the
+/// same file. A path can also lead into a directory whose unmanaged files are deleted.
 ///
 /// Links that exist only on the host are checked during the run.
 pub(super) fn find_link_conflicts(nodes: &[Node], host: &HostName) -> Problems {
@@ -81,8 +81,8 @@ fn written_paths(nodes: &[Node]) -> impl Iterator<Item = (&Node, &AbsPath)> {
         })
 }
 
-/// Resolves the declared links in a path. Returns the resulting path. If links were followed, also returns the resource
-/// that declares the last of them.
+/// Follows the declared links in a path. Returns the resolved path, and the resource that declares the last link
+/// followed, if any.
 fn resolve<'a>(path: &AbsPath, links: &Links<'a>) -> (AbsPath, Option<&'a Node>) {
     let (mut path, mut last) = (path.clone(), None);
     for _ in 0..MAX_NESTED_LINKS {

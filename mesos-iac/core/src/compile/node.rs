@@ -2,14 +2,15 @@ use crate::model::{Branch, Draft, Effects, Reason, Subscription};
 use crate::words::{Location, ResourceId};
 use std::collections::BTreeSet;
 
-/// Resource or anchor of a host, identified by its index in the order of declaration.
+/// Node in a host's dependency graph: a resource, or an anchor that only orders other nodes. Nodes are indexed in
+/// declaration order.
 pub(super) struct Node {
     pub(super) draft: Draft,
     pub(super) effects: Effects,
     pub(super) also: Vec<(Location, String)>,
     pub(super) subscriptions: BTreeSet<Subscription>,
-    /// Other desired states of the same resource. Each applies under a condition that cannot be true together with the
-    /// condition of `draft`.
+    /// Other desired states of the same resource. Each has a condition that is mutually exclusive with the condition of
+    /// `draft`.
     pub(super) alternatives: Vec<Branch>,
     /// Description of an anchor. `None` for a resource.
     pub(super) anchor: Option<Label>,

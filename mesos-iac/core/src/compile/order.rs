@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::hash_map::Entry::Vacant;
 use std::collections::{BinaryHeap, HashMap, VecDeque};
 
-/// Hint for a cycle that contains an exposed value.
+/// Hint for a dependency cycle that involves a value exposed by a role.
 pub(super) const VALUE_CYCLE_HINT: &str = "by default, an exposed value is read after all resources of its role; name only \
                                      the resources that it needs with `.after(…)`, or add `.early()`";
 
@@ -59,9 +59,9 @@ pub(super) struct Dropped {
 
 /// Drops the automatic edges that would create a cycle. Returns the kept edges and the dropped edges.
 ///
-/// Takes linear time if there are no cycles. Otherwise, the automatic edges of each cycle are removed and then added
-/// back one by one. Edges based on a guess about a package's contents are added last, so they are the first to be
-/// dropped.
+/// Takes linear time if there are no cycles. Otherwise, removes the automatic edges of each cycle, then adds each one
+/// back unless it closes a cycle. Edges guessed from a package's contents are tried last, so they are the most likely
+/// to be dropped.
 pub(super) fn drop_cycles(count: usize, declared: &[Wire], automatic: Vec<Wire>) -> (Vec<Wire>, Vec<Dropped>) {
     let knots = cyclic_groups(count, declared.iter().chain(&automatic));
     if knots.is_empty() {
@@ -117,8 +117,8 @@ pub(super) fn shortest_path(next: &HashMap<usize, Vec<usize>>, from: usize, to: 
     None
 }
 
-/// Sorts the nodes topologically, breaking ties by declaration order. `resources` is the number of resource nodes. The
-/// nodes after them are anchors, which are placed as early as possible.
+/// Sorts the nodes topologically, breaking ties by declaration order. The first `resources` nodes are resources. The
+/// remaining nodes are anchors, which are placed as early as possible.
 pub(super) fn sort_topologically<'a>(
     count: usize,
     resources: usize,

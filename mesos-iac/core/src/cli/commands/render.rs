@@ -18,7 +18,8 @@ struct RenderedFile<'s> {
     text: String,
     /// Condition for writing the file. Set only if the condition depends on values observed on the host.
     condition: Option<String>,
-    /// Index of this variant, if the file is declared several times under mutually exclusive conditions.
+    /// Index of this declaration among those of the same file. A file can be declared several times under mutually
+    /// exclusive conditions.
     branch: usize,
 }
 
@@ -59,8 +60,8 @@ impl RenderedWorkload<'_> {
         Ok(serde_json::to_string_pretty(&self.workload.json)? + "\n")
     }
 
-    /// Returns the path of the output file below `workloads`. Omits `..`, so that the path cannot leave the output
-    /// directory.
+    /// Returns the relative path of the output file, starting with `workloads/`. Omits `..` components, so that the
+    /// path cannot leave the output directory.
     fn path(&self) -> PathBuf {
         let name = self.workload.name.trim_start_matches('/');
         let parts = name.split('/').filter(|part| !matches!(*part, "" | "." | ".."));
@@ -83,7 +84,7 @@ pub(in super::super) fn render(
         files.extend(RenderedFile::from_catalog(&host.catalog));
     }
     let mut workloads = Vec::new();
-    // Render no workloads if `--limit` is given, because `--limit` selects hosts and workloads belong to no host.
+    // Render no workloads if `--limit` is given. That option selects hosts, and a workload does not belong to a host.
     for deployment in session
         .compiled
         .deployments

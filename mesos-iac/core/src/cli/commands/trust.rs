@@ -11,7 +11,7 @@ use crate::words::visible;
 use std::io::Write;
 use std::process::ExitCode;
 
-/// Runs `trust`: prints the SSH host keys and adds those that the user accepts to the known-hosts file.
+/// Runs `trust`: prints each SSH host key, and adds it to the known-hosts file if the user accepts it.
 pub(in super::super) fn trust(
     terminal: &Terminal<'_>,
     cluster: &Cluster,
@@ -56,8 +56,8 @@ pub(in super::super) fn trust(
     Ok(verdict.exit(false))
 }
 
-/// Fetches the host key at the end of a route and lets the user review it. Returns whether the host is trusted. For an
-/// untrusted host, records the failure in `verdict`.
+/// Fetches the key of the last host on `route` and lets the user review the key. Returns whether the host is trusted.
+/// If it is not, records a failure in `verdict`.
 fn scan_and_review_key(
     out: &mut impl Write,
     route: &Route,
@@ -79,7 +79,7 @@ fn scan_and_review_key(
     Ok(false)
 }
 
-/// Prints one key and adds it if the user accepts it. Returns whether the host is trusted.
+/// Prints a host key, and adds it to the known-hosts file if the user accepts it. Returns whether the host is trusted.
 fn review_key(out: &mut impl Write, route: &Route, key: &HostKey, yes: bool) -> Result<bool, CliError> {
     let (target, files) = (&route.target(), &route.options().known_hosts);
     let file = files
@@ -102,8 +102,8 @@ fn review_key(out: &mut impl Write, route: &Route, key: &HostKey, yes: bool) -> 
             writeln!(out, "{}  already trusted", target.host)?;
             return Ok(true);
         }
-        // The host has a recorded key, but verification failed: the key has changed or is revoked. Never replace the
-        // recorded key automatically, because the user must find out the reason first.
+        // The host's key differs from the recorded one or is revoked. Never replace the recorded key automatically,
+        // because the user must investigate the cause first.
         Err(error) if !records.known_types(target).is_empty() => {
             writeln!(out, "{}  {}", target.host, visible(&error.to_string()))?;
             writeln!(out, "{}  hint: {}", target.host, visible(&error.hint()))?;
