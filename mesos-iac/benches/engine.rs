@@ -1,5 +1,5 @@
-//! Benchmark of the engine in memory: compiling a large cluster and checking its lints, and compiling and converging
-//! large resource graphs.
+//! In-memory benchmark of the engine. It times compiling and linting a large cluster. It also times compiling and
+//! converging large resource graphs.
 //!
 //! Run it with `cargo bench -p mesos-iac --bench engine`. The last lines of the output contain the results.
 #![expect(clippy::print_stdout, reason = "benchmarks print their results")]
@@ -88,7 +88,7 @@ fn measure_median(
     took.get(took.len() / 2).copied()
 }
 
-/// Attributes for the template from which the benchmark's files are rendered.
+/// Attributes that the benchmark's file template uses.
 #[derive(Attributes)]
 #[attributes(prefix = "bench")]
 struct Bench {
@@ -119,8 +119,7 @@ impl Declares for Daemon {
         }
         let host = cx.host().name().to_string();
         let mut files = Vec::new();
-        // Add files until the host has `RESOURCES` resources. That total includes the seven resources added above and
-        // the service added below.
+        // Add files until the host has `RESOURCES` resources, counting the seven above and the service below.
         for number in 7..RESOURCES - 1 {
             let flag = FlagFile {
                 cluster_name: cx.get(Bench::MESOS_CLUSTER_NAME)?,
@@ -148,7 +147,7 @@ fn cluster() -> Cluster {
         .expect("the definition is in order")
 }
 
-/// Measures the time to run all lints on all hosts. Every host has a mistake, so the time includes creating findings.
+/// Measures the time to run all lints on all hosts. Every host triggers a lint, so the time includes creating findings.
 #[cfg(feature = "roles")]
 fn measure_lints(criterion: &mut Criterion) -> Option<String> {
     let cluster = cluster();
@@ -212,8 +211,7 @@ impl fmt::Display for Shape {
     }
 }
 
-/// Resource that leaves the system unchanged. It declares that it writes `path`, but writes nothing. If `differs` is
-/// set, each check reports a change.
+/// Resource that claims to write `path`, but changes nothing. If `differs` is set, each check reports a change.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "bench.node", key = path)]
 struct Node {
@@ -247,7 +245,7 @@ impl Converge for Node {
 
 impl Rerun for Node {}
 
-/// Declares a [`Node`].
+/// Builder for a [`Node`].
 struct NodeBuilder(Node);
 
 impl Declare for NodeBuilder {
@@ -308,8 +306,8 @@ impl Graph {
     }
 }
 
-/// Measures the time to compile a graph and to change all of its resources. The changes are no-ops, and the journal is
-/// in memory.
+/// Measures how long a graph takes to compile and to converge. Every resource reports a change, but applying that
+/// change does nothing. The journal is kept in memory.
 fn measure_graph(criterion: &mut Criterion, shape: Shape) -> [Option<String>; 2] {
     let [mut compiles, mut runs] = [[None; 2]; 2];
     for (place, count) in [HALF_GRAPH, LARGE_GRAPH].into_iter().enumerate() {

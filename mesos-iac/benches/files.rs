@@ -1,6 +1,6 @@
-//! Benchmark that writes a thousand files on this machine, and compares the duration with that of `cf-agent` from
-//! Debian's package `cfengine3`. It measures the whole run: definition, compilation, checks, journal, synced files and
-//! state.
+//! Benchmark that compares how long mesos-iac and `cf-agent` (Debian package `cfengine3`) take to write a thousand
+//! files on this machine. It times the whole run: building and compiling the definition, checking resources, writing
+//! the journal, and syncing files and state to disk.
 //!
 //! The two programs run alternately. Start the benchmark as root, because `cf-agent` requires it:
 //! `cargo bench -p mesos-iac --bench files`. The last lines of the output contain the results.
@@ -33,7 +33,7 @@ const ROUNDS: usize = 15;
 /// Target for the duration of mesos-iac, as a fraction of the duration of `cf-agent`.
 const GOAL: f64 = 0.5;
 
-/// Directory of the files, relative to the root of the host.
+/// Directory to which the files are written, relative to the host's root directory.
 const DIRECTORY: &str = "etc/bench";
 
 const USAGE: &str = "files:
@@ -58,7 +58,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Returns the content of a file, which is as long as a typical configuration file.
+/// Returns the content of the file with the given number. The content is as long as a typical configuration file.
 fn content(number: usize) -> String {
     (0..20).fold(String::new(), |mut text, line| {
         // Writing to a `String` cannot fail.
@@ -81,7 +81,7 @@ impl Declares for Files {
     }
 }
 
-/// Compiles the definition and applies it to a directory.
+/// Compiles the definition and applies it, using `root` as the host's root directory.
 fn apply(root: &Path) -> BenchResult<()> {
     let cluster = Cluster::new("bench").hosts(host("one").role(Files)).build()?;
     let compiled = cluster.compile()?;
@@ -113,7 +113,7 @@ fn apply(root: &Path) -> BenchResult<()> {
     Ok(())
 }
 
-/// Returns a policy for `cf-agent` that writes the same files.
+/// Returns a policy that makes `cf-agent` write the same files as mesos-iac.
 fn cfengine_policy(root: &Path) -> String {
     let mut text = String::from(
         "body common control { bundlesequence => { \"main\" }; }\nbody perms m(mode) { mode => \"$(mode)\"; }\n\
@@ -145,7 +145,7 @@ fn run_timed(command: &mut Command) -> BenchResult<(Duration, String)> {
     Err(format!("files: {command:?}: {}: {printed}\n{why}", output.status).into())
 }
 
-/// Creates the root directory of a host whose only user and group is `root`.
+/// Creates the root directory of a fake host. The host has only the user `root` and the group `root`.
 fn create_host_root(root: &Path) -> BenchResult<()> {
     fs::create_dir_all(root.join(DIRECTORY))?;
     fs::write(root.join("etc/passwd"), "root:x:0:0:root:/root:/bin/bash\n")?;
@@ -169,8 +169,8 @@ fn compare_with_cfengine() -> BenchResult<()> {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let program = std::env::current_exe()?;
     let (mut own_times, mut cfengine_times) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
-    // The first round only warms the disk cache and is not counted. No files are deleted between rounds, because recent
-    // deletions slow down file creation on ext4 without a journal.
+    // The first round only warms the disk cache and is not counted. Keep all files between rounds: on an ext4 file
+    // system that has no journal, recent deletions slow down file creation.
     for round in 0..=ROUNDS {
         let root = directory.path().join(format!("ours-{round}"));
         create_host_root(&root)?;

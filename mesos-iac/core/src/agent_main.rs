@@ -22,7 +22,8 @@ use std::process::ExitCode;
 pub struct AgentCommand {
     /// Name of the subcommand, such as `haproxy-bridge`.
     pub name: &'static str,
-    /// Runs the subcommand with the arguments after its name. Core dumps are disabled first.
+    /// Runs the subcommand. Receives the arguments that follow the subcommand's name. The agent disables core dumps
+    /// before calling this function.
     pub run: fn(&[OsString]) -> ExitCode,
     /// Path of the module that adds the subcommand.
     pub module: &'static str,
@@ -30,7 +31,7 @@ pub struct AgentCommand {
 
 inventory::collect!(AgentCommand);
 
-/// Digest of the source code of a library that runs on hosts as part of the agent.
+/// Source code digest of a library that is part of the agent.
 #[derive(Debug, Clone, Copy)]
 pub struct LibrarySource {
     /// Name of the crate.
@@ -75,7 +76,7 @@ pub(crate) fn agent_code() -> Option<u64> {
     Some(hasher.finish())
 }
 
-/// Adds an [`AgentCommand`] to every agent that contains the crate.
+/// Adds an [`AgentCommand`] to every agent that links the calling crate.
 ///
 /// ```
 /// use std::process::ExitCode;
@@ -95,15 +96,15 @@ macro_rules! agent_command {
     };
 }
 
-/// Runs the agent command that the program's arguments name. Returns `None` if the arguments name no agent command.
+/// Runs the agent command given on the command line. Returns `None` if there is no such command.
 ///
 /// * `agent` serves a controller over standard input and output.
-/// * `guard` and `undo` are started by the host itself: they revert a run that is not confirmed.
+/// * `guard` and `undo` revert an unconfirmed run. The host starts these commands by itself.
 /// * `kinds` prints the resource kinds of the agent with their versions, as JSON.
-/// * An [`AgentCommand`] is called by its name.
+/// * The name of a registered [`AgentCommand`] runs that command.
 pub(crate) fn run_as_agent() -> Option<ExitCode> {
-    // Keep the optimizer from removing the digests. A cluster program searches the agent's executable for these
-    // digests, to check that the agent was built from the same sources as the program.
+    // Keep the optimizer from removing the digests. A cluster program searches the agent's executable for them to check
+    // that both were built from the same sources.
     std::hint::black_box(source_digests());
     let mut arguments = std::env::args_os().skip(1);
     let first = arguments.next()?;
@@ -159,7 +160,7 @@ fn exit_code(result: Result<(), String>) -> ExitCode {
 
 /// Runs a standalone agent, which supports the resource kinds of all linked crates.
 ///
-/// To build an agent with custom resource kinds, link their crate and call this function:
+/// To build an agent with custom resource kinds, link the crate that defines them and call this function:
 ///
 /// ```no_run
 /// use my_kinds as _;

@@ -13,10 +13,11 @@ const MAX_BLOB: usize = (MOST_BYTES as usize).div_ceil(3) * 4;
 /// Size of a frame header in bytes. The header contains the length and the type of the frame.
 const HEADER_SIZE: usize = 5;
 
-/// A frame of a message. The header is a four-byte big-endian length, followed by a one-byte type.
+/// A unit of data that the controller and the agent exchange. Each frame starts with a header: a four-byte big-endian
+/// length, followed by a one-byte type.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Frame {
-    /// An externally tagged JSON message.
+    /// A JSON message in serde's externally tagged enum format.
     Json(Vec<u8>),
     /// Raw bytes. Before a run, a blob is a large text of the catalog, identified by its SHA-256 digest. During a run,
     /// a blob is either the agent's request for a file or a part of the requested file.
@@ -33,10 +34,10 @@ impl fmt::Debug for Frame {
     }
 }
 
-/// An invalid frame.
+/// An error in encoding, decoding or transferring a frame.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// The frame's length, either actual or declared in its header, exceeds the limit.
+    /// The frame is longer than the limit, or its header declares such a length.
     #[error("frame too long: {length} bytes, expected at most {most}")]
     TooLong {
         /// Length of the frame in bytes.
@@ -50,7 +51,7 @@ pub enum FrameError {
     /// The stream ended in the middle of a frame.
     #[error("incomplete frame: the stream ended")]
     Truncated,
-    /// The stream failed.
+    /// An I/O error occurred on the stream.
     #[error("cannot transfer a frame: {0}")]
     Io(String),
 }
@@ -79,10 +80,10 @@ pub fn encode(frame: &Frame) -> Result<Vec<u8>, FrameError> {
     Ok(encoded)
 }
 
-/// Decodes a header. Returns whether the frame is JSON, and its length.
+/// Decodes a header into a pair: whether the frame is JSON, and the length of the frame.
 ///
 /// # Errors
-/// The length exceeds the limit, or the type is unknown. This is checked before any memory is allocated.
+/// The length exceeds the limit, or the type is unknown. Both are checked before any memory is allocated for the frame.
 pub fn decode_header(header: [u8; HEADER_SIZE]) -> Result<(bool, usize), FrameError> {
     let [a, b, c, d, frame_type] = header;
     let length = u32::from_be_bytes([a, b, c, d]) as usize;
@@ -101,7 +102,7 @@ impl Frame {
     /// Reads the next frame. Returns `None` at the end of the stream.
     ///
     /// # Errors
-    /// The frame is invalid, or the stream fails or ends within it.
+    /// The frame is invalid, an I/O error occurs, or the stream ends in the middle of the frame.
     pub fn read(stream: &mut impl Read) -> Result<Option<Self>, FrameError> {
         let mut header = [0; HEADER_SIZE];
         if read_fully(stream, &mut header)? == 0 {

@@ -9,17 +9,17 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// Time between two checks for the confirmation.
+/// Time between two checks of whether the confirmation has arrived.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Number of attempts to revert all changes.
+/// Maximum number of attempts to revert the changes of a run.
 const MAX_ATTEMPTS: u32 = 5;
 
 /// Waits until the run has ended, then waits for its confirmation. Reverts the run if the confirmation does not arrive
 /// in time.
 ///
 /// # Errors
-/// The state cannot be read or written. The caller tries again.
+/// The state cannot be read or written. The caller then retries.
 pub(crate) fn guard(machinery: &dyn Machinery) -> Result<(), String> {
     let Some(state) = machinery.state_directory() else {
         return Ok(());
@@ -29,8 +29,7 @@ pub(crate) fn guard(machinery: &dyn Machinery) -> Result<(), String> {
     let Some(own) = armed()? else { return Ok(()) };
     // Take the guard lock. This blocks while the guard process of an earlier run is still running.
     let _waiting = log.wait_for_confirmation().map_err(|error| error.to_string())?;
-    // Wait for the end of the run by taking the host's lock, which the run holds until it ends. A killed run releases
-    // that lock too.
+    // The run holds the host's lock until it ends or is killed. Take that lock to wait for the end of the run.
     drop(Hold::wait(state).map_err(|error| error.to_string())?);
     let ended = Instant::now();
     while armed()?.is_some_and(|armed| armed.token == own.token) {
@@ -40,7 +39,7 @@ pub(crate) fn guard(machinery: &dyn Machinery) -> Result<(), String> {
         sleep(CHECK_INTERVAL);
     }
     let _hold = Hold::wait(state).map_err(|error| error.to_string())?;
-    // Remove the systemd unit that reverts at boot, unless a newer unconfirmed run now needs that unit.
+    // Remove the systemd unit that would revert the run at boot. Keep the unit if a newer run now awaits confirmation.
     match armed()? {
         Some(_) => Ok(()),
         None => open_system(machinery)?.end_guard().map_err(|error| error.to_string()),

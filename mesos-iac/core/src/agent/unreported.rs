@@ -43,8 +43,8 @@ impl Unreported {
                     events: report.events,
                 }),
                 Err(error) => {
-                    // Rename a damaged report, so that the next run doesn't report the same error again. A report in
-                    // the format of a newer release stays in place, so that the newer release can still read it.
+                    // Rename a damaged report, so that the next run does not hit the same error. Do not rename a report
+                    // in a newer format, because a newer release can still read it.
                     if matches!(error, StateError::Damaged { .. }) {
                         self.reports.set_aside(&name).ok();
                     }
@@ -97,8 +97,8 @@ impl Unreported {
     pub(super) fn save(mut self) {
         self.shorten();
         if !self.events.is_empty() {
-            // Ignore errors, because the controller has disconnected and cannot receive them. Even without the report,
-            // the journal records all changes and pending refreshes.
+            // Ignore errors, because the controller has disconnected and cannot receive them. If the report is lost,
+            // the journal still lists all changes and pending refreshes.
             self.reports
                 .keep(&KeptReport::new(self.who, self.started, self.events))
                 .ok();

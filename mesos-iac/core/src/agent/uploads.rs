@@ -1,8 +1,8 @@
-//! Files that the agent requests during a run, because they are too large for a catalog.
+//! Transfer of files that are too large for a catalog. The agent requests these files during a run.
 //!
-//! The agent sends a blob with the digest of a file. The controller responds with one blob for each part of the file. A
-//! final blob contains an error message, or no message on success. The first byte of each response is its type: `PART`
-//! or `END`.
+//! The agent requests a file by sending its digest in a blob. The controller responds with one `PART` blob for each
+//! part of the file, followed by an `END` blob. The first byte of each response is its type. The rest of the `END` blob
+//! is an error message, or is empty on success.
 
 use super::frame::{Frame, encode};
 use super::serve::{Answers, RESPONSE_TIMEOUT};

@@ -29,14 +29,15 @@ pub(super) struct AgentCache {
 
 #[derive(Serialize, Deserialize)]
 struct Record {
-    /// File metadata of the agent and source digests of this program. The record is valid only while this key is unchanged.
+    /// Combination of the agent's file metadata and this program's source digests. The record is valid only while this
+    /// key is unchanged.
     key: String,
     digest: Sha256Digest,
     has_same_sources: bool,
 }
 
 impl AgentCache {
-    /// Opens the cache below the user's cache directory. If `user_cache` is `None`, nothing is cached.
+    /// Opens the cache inside `user_cache`, the user's cache directory. If `user_cache` is `None`, nothing is cached.
     pub(super) fn new(user_cache: Option<PathBuf>) -> Self {
         Self {
             directory: user_cache.map(|directory| directory.join("mesos-iac/agent-digests-1")),
@@ -50,8 +51,8 @@ impl AgentCache {
         let mut file = File::open(path).map_err(unreadable)?;
         let entry = self.record_path(path).zip(self.key(&file));
         if let Some(record) = entry.as_ref().and_then(|(path, key)| read_record(path, key)) {
-            // Try `with_digest` first, which reads only the start of the file. If the ELF headers are not there, that
-            // call fails and the code below reads the whole file.
+            // `with_digest` reads only the start of the file, and fails if that part lacks the ELF headers. In that
+            // case, fall back to reading the whole file.
             if let Ok(program) = AgentProgram::with_digest(path, file.try_clone().map_err(unreadable)?, record.digest) {
                 return Ok(Agent {
                     program,
@@ -61,8 +62,8 @@ impl AgentCache {
             file.rewind().map_err(unreadable)?;
         }
         let program = AgentProgram::read_from(path, &file)?;
-        // Look for the source digests in the bytes of the executable. Running the executable to ask for the digests
-        // could fail, because it may be built for another architecture.
+        // Search the executable's bytes for the source digests. Running the executable to get them would fail if it was
+        // built for another architecture.
         let has_same_sources = source_digests().into_iter().all(|digest| program.contains(digest));
         if let Some((path, key)) = entry
             && let Ok(digest) = program.digest().parse()
@@ -124,7 +125,8 @@ mod tests {
     use super::*;
     use std::io::Write as _;
 
-    /// Creates a temporary directory with an agent, and a cache whose clock makes the agent appear `age` old.
+    /// Creates a temporary directory that contains an agent. Also creates a cache and advances its clock, so that the
+    /// agent's age appears to be `age`.
     fn set_up(age: Duration) -> (tempfile::TempDir, PathBuf, AgentCache) {
         let directory = tempfile::tempdir().unwrap();
         let agent = directory.path().join("agent");

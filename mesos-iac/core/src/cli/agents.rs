@@ -1,6 +1,7 @@
 //! Selection of the agent executable to upload.
 //!
-//! A kinds-only agent is the program `mesos-iac-agent`. It contains the resource kinds, but no definition of a cluster.
+//! The standalone program `mesos-iac-agent` is called a kinds-only agent: it contains the resource kinds, but no
+//! cluster definition.
 
 use super::agent_cache::{Agent, AgentCache};
 use super::environment::Environment;
@@ -19,7 +20,7 @@ use std::time::Duration;
 /// Marker in the file name of a stripped copy that is still being written: `PROGRAM.agent-new-PID`.
 const UNFINISHED_MARKER: &str = "new-";
 
-/// Age at which an unfinished copy counts as the leftover of a killed process.
+/// Age after which an unfinished copy is assumed to have been left behind by a killed process.
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
 /// Returns the agents to upload. Agents named on the command line take precedence. The next choice is a kinds-only
@@ -47,17 +48,17 @@ pub(super) fn select_agents(
             return Ok(AgentPrograms::new([agent.program]));
         }
     }
-    // Use a stripped copy of this program as the agent. If the copy cannot be opened, for example because another build
-    // has just removed it, use the unstripped program.
+    // Use a stripped copy of this program as the agent. Fall back to the unstripped program if the copy cannot be
+    // opened, for example because another build has just removed it.
     let copy = ensure_stripped_copy(&own, session.cluster.name()).and_then(|copy| cache.open(&copy).ok());
     let agent = copy.map_or_else(|| cache.open(&own), Ok)?.program;
     tracing::debug!(agent = %agent.path().display(), "using this program as the agent");
     Ok(AgentPrograms::new([agent]))
 }
 
-/// Returns whether an automatically found agent was built from the same sources as this program. Warns only about an
-/// outdated agent in this program's directory. The agent that `cargo agent` builds causes no warning, because that
-/// agent becomes outdated with every edit of the library.
+/// Returns whether an automatically found agent was built from the same sources as this program. Warns about an
+/// outdated agent only if it is in this program's directory. A warning about the output of `cargo agent` would appear
+/// after every edit of the library.
 fn is_up_to_date(agent: &Agent, own: &Path) -> bool {
     if agent.has_same_sources {
         return true;
@@ -84,7 +85,7 @@ fn find_agents_with_kinds(own: &Path, kinds: &BTreeSet<&str>) -> impl Iterator<I
     agents.filter(|agent| agent.is_file() && has_kinds(agent, kinds))
 }
 
-/// Returns the paths at which a kinds-only agent may exist: next to this program, and where `cargo agent` writes it.
+/// Returns the possible paths of a kinds-only agent: a path next to this program, and the output path of `cargo agent`.
 fn agent_paths(own: &Path) -> Vec<PathBuf> {
     const NAME: &str = "mesos-iac-agent";
     let mut paths: Vec<PathBuf> = own.parent().map(|directory| directory.join(NAME)).into_iter().collect();
@@ -95,8 +96,8 @@ fn agent_paths(own: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// Returns whether an agent supports all required kinds. Runs the agent to find out, so an agent for another
-/// architecture yields `false`.
+/// Runs an agent to check whether it supports all required kinds. Returns `false` for an agent that cannot run on this
+/// machine's architecture.
 fn has_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
     let Ok(output) = Command::new(agent).arg("kinds").output() else {
         return false;
@@ -113,7 +114,7 @@ fn has_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
     kinds.iter().all(is_supported)
 }
 
-/// Returns the path of a copy of this program without debugging symbols, which would add fifty megabytes to each
+/// Creates a stripped copy of this program and returns its path. Debugging symbols would add fifty megabytes to each
 /// upload. Returns `None` if the copy cannot be made, for example because `strip` is not installed.
 ///
 /// Reuses an existing copy as long as the agent code is unchanged, so editing the definition causes no new upload. The
@@ -150,16 +151,17 @@ fn ensure_stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     None
 }
 
-/// Returns an identifier for this build of the program, made of the size and modification time of the executable. The
-/// identifier shows which build a stripped copy belongs to. Comparing the ages of the two files would not work, because
-/// a program restored from a build cache may be older than the copy of another build.
+/// Returns an identifier for this build, made of the executable's size and modification time. The identifier links a
+/// stripped copy to its build. Checking that the copy is newer than the program is not enough: a program restored from
+/// a build cache may be older than another build's copy.
 fn build_identifier(own: &Path) -> Option<String> {
     let metadata = std::fs::metadata(own).ok()?;
     let built = metadata.modified().ok()?.duration_since(std::time::UNIX_EPOCH).ok()?;
     Some(format!("{:x}-{:x}", metadata.len(), built.as_nanos()))
 }
 
-/// Reads the `Cargo.lock` next to the `target` directory, which identifies the versions of the program's dependencies.
+/// Reads the `Cargo.lock` next to the `target` directory. That file identifies the versions of the program's
+/// dependencies.
 fn read_cargo_lock(own: &Path) -> Option<Vec<u8>> {
     std::fs::read(target_directory(own)?.with_file_name("Cargo.lock")).ok()
 }
@@ -188,9 +190,9 @@ fn remove_old_stripped_copies(own: &Path, stem: &str, current: &Path) {
 mod tests {
     use super::*;
 
-    /// Creates a fake agent that prints `kinds`. A child process writes the file. If this process wrote it, processes
-    /// started by concurrent tests could inherit the open descriptor, and running the agent would fail with "text file
-    /// busy".
+    /// Creates a fake agent that prints `kinds`. A child process writes the file, so this process never opens it.
+    /// Otherwise, the child processes of concurrent tests could inherit the descriptor, and running the agent would
+    /// fail with "text file busy".
     fn create_agent(path: &Path, kinds: &str) {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         let script = "printf '#!/bin/sh\\ncat <<END\\n%s\\nEND\\n' \"$1\" >\"$0\" && chmod 755 \"$0\"";

@@ -71,7 +71,8 @@ pub(in super::super) fn apply(
     Ok(verdict.exit(exit_code.detailed_exitcode))
 }
 
-/// Returns the settings of `--confirm` with a random token. A host reverts the run unless it receives the token.
+/// Builds the settings for `--confirm` and generates their random token. A host reverts the run unless it receives that
+/// token in time.
 fn confirmation_settings(within: HumanDuration) -> Result<Confirm, CliError> {
     const MIN: HumanDuration = HumanDuration(Duration::from_secs(5));
     const MAX: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));

@@ -35,7 +35,7 @@ pub(in super::super) fn check(session: &Session<'_>, deny_warnings: bool) -> Res
     }))
 }
 
-/// Prints the errors of a definition that does not compile, for `check --format json`.
+/// Prints the definition's compile errors as JSON, for `check --format json`.
 pub(in super::super) fn print_compile_errors(problems: &Problems) -> Result<ExitCode, CliError> {
     writeln!(std::io::stdout().lock(), "{}", json!({ "problems": problems }))?;
     Ok(ExitCode::from(exit_code::USAGE))

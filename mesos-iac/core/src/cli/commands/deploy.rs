@@ -86,7 +86,7 @@ fn choose_hosts<'s>(
     Ok(chosen)
 }
 
-/// Deployment of the workloads of one scheduler.
+/// A run that deploys the workloads of one scheduler.
 struct DeployRun<'d> {
     session: &'d Session<'d>,
     target: &'d TargetArguments,
@@ -118,8 +118,8 @@ impl DeployRun<'_> {
             let events = self.run(&[&host], &deploy_request(Mode::Plan)).collect_events()?;
             let is_last = index + 1 == candidates.len();
             match find_connection_error(&events) {
-                // This host cannot reach the scheduler, so warn and try the next host. A connection error fails the run
-                // only on the last host.
+                // This host cannot reach the scheduler, so warn and try the next host. A connection error is fatal only
+                // if no other host is left.
                 Some(error) if !is_last => {
                     let name = &candidate.catalog.host;
                     let scheduler = &self.deployment.scheduler;
@@ -135,7 +135,7 @@ impl DeployRun<'_> {
         Ok(())
     }
 
-    /// Plans or applies the workloads from one host. `events` are the result of the plan that was just made on that host.
+    /// Plans or deploys the workloads from one host. `events` come from the plan run that just finished on that host.
     fn deploy_from(
         &self,
         candidate: &DeploymentCatalog,
@@ -171,7 +171,7 @@ impl DeployRun<'_> {
         }
         if !prune && !removed.is_empty() {
             self.print_removed(&candidate.catalog.host, &removed)?;
-            // If a workload was removed from the definition but still runs, report a difference, even without
+            // A workload that still runs after its removal from the definition counts as a difference, even without
             // `--prune`.
             verdict.add(Grade::Changed);
         }
@@ -225,7 +225,7 @@ fn to_compiled_host(candidate: &DeploymentCatalog) -> CompiledHost {
     }
 }
 
-/// Returns the catalog as a compiled host, with an additional last resource that removes orphaned workloads.
+/// Converts the catalog to a compiled host, and appends a resource that removes orphaned workloads.
 fn with_prune_resource(candidate: &DeploymentCatalog) -> CompiledHost {
     let mut host = to_compiled_host(candidate);
     if let Some(leftovers) = &candidate.leftovers {
@@ -289,7 +289,7 @@ fn removed_workloads(plan: &Plan, leftovers: Option<&ResourceId>) -> Vec<String>
     }
 }
 
-/// Removes a resource from the plan in an event.
+/// Removes the resource `id` from the event's plan. Returns an event without a plan unchanged.
 fn without_resource(event: FleetEvent, id: &ResourceId) -> FleetEvent {
     match event {
         FleetEvent::HostFinished {

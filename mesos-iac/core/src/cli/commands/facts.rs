@@ -85,7 +85,7 @@ pub(in super::super) fn facts(
     Ok(verdict.exit(false))
 }
 
-/// Encodes the requests for the facts of a host. The catalog in the request is empty, so the agent checks no resources.
+/// Encodes the requests that ask a host for its facts. They contain an empty catalog, so the agent checks no resources.
 fn facts_request(of: &Catalog) -> Result<Vec<u8>, CliError> {
     let catalog = Catalog {
         format: CATALOG_FORMAT,

@@ -48,7 +48,7 @@ pub(in super::super) fn fetch(
     let options = fleet_options(session.terminal.environment, connection);
     let access = access(session.terminal.environment, connection, &hosts)?;
     let results = capture_command(tasks, &command, &options, access, TIME_LIMIT, 2 * MAX_BYTES)?;
-    // Save all files before printing anything, because printing to a closed standard output ends the command at once.
+    // Save all files before printing anything. If standard output is closed, the first print ends the command.
     let (mut verdict, mut lines) = (Verdict::new(), Vec::new());
     for result in &results {
         let host = &result.host;

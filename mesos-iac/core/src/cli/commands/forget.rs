@@ -16,7 +16,7 @@ use std::process::ExitCode;
 
 /// Runs `forget`: stops managing orphaned resources without removing them from the hosts.
 ///
-/// Queries all hosts first. Makes changes only if each given resource is orphaned on at least one host.
+/// Queries all hosts first. Changes nothing unless every given resource is orphaned on at least one host.
 pub(in super::super) fn forget(
     session: &Session<'_>,
     target: &TargetArguments,
@@ -47,7 +47,7 @@ pub(in super::super) fn forget(
                 result: HostResult::Planned(plan),
                 ..
             } => orphans.extend(plan.orphans.into_iter().map(|orphan| orphan.id)),
-            // The host returned no plan. Only record its name here, because `execute` prints the host's error later.
+            // The host returned no plan. Its name is enough here, because `execute` prints the host's error later.
             FleetEvent::HostFinished { host, .. } => unavailable.push(host),
             _ => {}
         }

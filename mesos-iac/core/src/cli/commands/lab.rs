@@ -96,7 +96,8 @@ pub(in super::super) fn lab(
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns the selected hosts. A lab host that was removed from the definition can still be selected by its exact name.
+/// Returns the hosts that match `patterns`. A lab host that is no longer in the definition can still be selected by its
+/// exact name.
 fn select_in_lab(lab: &Lab, cluster: &Cluster, patterns: &HostPatterns) -> Result<Vec<HostName>, CliError> {
     let existing: Vec<HostName> = lab.hosts()?.into_iter().map(|host| host.name).collect();
     if patterns.hosts.is_empty() {
@@ -190,8 +191,8 @@ fn parse_mount(text: &str) -> Result<(PathBuf, PathBuf), CliError> {
     }
 }
 
-/// Chooses each host's image, in order of preference: `supplied`, the host's current image, or the recipe for its
-/// declared operating system.
+/// Chooses an image for each host. The first choice is `supplied`, and the second is the host's current image.
+/// Otherwise, uses the recipe for the host's declared operating system.
 fn choose_images(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<Vec<ImageSource>, CliError> {
     let existing = lab.hosts()?;
     let own_arch = rustix::system::uname().machine().to_string_lossy().into_owned();
@@ -246,8 +247,8 @@ fn print_hosts(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
 
 /// Runs a command on a lab host by replacing this process (`exec`). Returns only if the command cannot be started.
 fn exec(lab: &Lab, cluster: &Cluster, host: &HostName, arguments: &[OsString]) -> Result<ExitCode, CliError> {
-    // If the cluster has no host with this name, replace the lab's error with the "matches no host" error of
-    // `selection::names`, which suggests valid names.
+    // For a host that is not in the cluster, prefer the error from `selection::names` to the lab's error, because it
+    // suggests valid names.
     let explain = |error: LabError| {
         selection::names(cluster, Some(host.as_str()))
             .err()

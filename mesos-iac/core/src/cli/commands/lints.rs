@@ -8,7 +8,7 @@ use serde_json::json;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-/// Runs `lints`: lists all lints, or explains one. Needs no definition.
+/// Runs `lints`: lists all lints, or explains one. Does not need a cluster definition.
 pub(in super::super) fn lints(terminal: &Terminal<'_>, name: Option<&str>) -> Result<ExitCode, CliError> {
     let all = lint::all();
     let Some(name) = name else {

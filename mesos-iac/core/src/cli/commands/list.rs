@@ -10,9 +10,9 @@ use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 
-/// Runs `list attributes`. Also works while required attributes are unset.
+/// Runs `list attributes`. Works even if some required attributes are unset.
 ///
-/// Lists the attributes of the role library only if the definition uses them or `all` is set.
+/// Omits the role library's unused attributes, unless `all` is set.
 pub(in super::super) fn list_attributes(
     terminal: &Terminal<'_>,
     cluster: &Cluster,
@@ -69,7 +69,7 @@ fn host_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
     hosts.iter().filter_map(row).collect()
 }
 
-/// Hosts and update settings of a role, collected from all hosts. The settings may differ between hosts.
+/// Summary of a role: the hosts that have it, and their update settings. The settings may differ between hosts.
 #[derive(Default)]
 struct RoleSummary<'h> {
     hosts: Vec<&'h HostName>,
@@ -100,8 +100,8 @@ fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
             ("qualified name", Cell::text(role)),
             ("rolling update", joined(summary.updates)),
         ];
-        // Keep the `rollout` field in JSON for programs written for the first release. The table omits the field,
-        // because the `rolling update` column already shows the effect of the rollout settings.
+        // Keep the JSON field `rollout`, because programs written for the first release may read it. The table omits
+        // the field, because the `rolling update` column already shows the effect of the rollout settings.
         if session.terminal.format == Format::Json {
             cells.push(("rollout", joined(summary.rollouts)));
         }

@@ -149,7 +149,7 @@ fn describe_caller(global: &Global) -> Result<Caller<'_>, CliError> {
     })
 }
 
-/// Opens the lab of the cluster, and changes `connection` to use the lab's SSH key and no SSH configuration file.
+/// Opens the cluster's lab. Also changes `connection` to use the lab's SSH key and to ignore SSH configuration files.
 fn open_lab(cluster: &Cluster, connection: &mut Connection) -> Result<Lab, CliError> {
     if connection.user.is_some() {
         let error = CliError::usage("`--user` cannot be used to launch machines in the lab");
@@ -319,8 +319,8 @@ fn wait_for_logins(
     }
 }
 
-/// Prints one line in the selected format. Ignores a broken pipe, so that a closed output cannot end the command early
-/// with exit code 0.
+/// Prints one line in the selected format. Ignores a broken pipe, which would otherwise end the unfinished command with
+/// exit code 0.
 fn print_event(terminal: &Terminal<'_>, text: &str, event: Json) -> Result<(), CliError> {
     let written = match terminal.format {
         Format::Human => writeln!(std::io::stdout(), "{}", visible(text)),

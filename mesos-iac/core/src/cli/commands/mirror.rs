@@ -86,7 +86,7 @@ impl Changes {
     }
 }
 
-/// Runs `mirror`: locks, verifies or exports a directory of packages. Needs no definition.
+/// Runs `mirror`: locks, verifies or exports a directory of packages. Does not need a cluster definition.
 pub(in super::super) fn mirror(terminal: &Terminal<'_>, command: &MirrorCommand) -> Result<ExitCode, CliError> {
     let (MirrorCommand::Lock { packages, .. }
     | MirrorCommand::Verify(packages)
@@ -148,8 +148,8 @@ fn read_lock_file(file: &Path) -> Result<Lock, CliError> {
 }
 
 fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Result<(Lock, Changes), CliError> {
-    // Treat an empty lock file as missing. A program that embeds the file with `include_str!` needs an empty
-    // placeholder to compile before `mirror lock` has ever run.
+    // Treat an empty lock file as missing, because it is a placeholder. It lets a program that embeds the file with
+    // `include_str!` compile before the first `mirror lock`.
     let has_content = fs::metadata(file).is_ok_and(|metadata| metadata.len() > 0 || !metadata.is_file());
     let old = has_content.then(|| read_lock_file(file)).transpose()?;
     let new = directory::lock(directory)?;

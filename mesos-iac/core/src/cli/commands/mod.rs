@@ -1,4 +1,5 @@
-//! Commands, one per file. Most need a compiled [`Session`](super::session::Session).
+//! The commands of the command line, one per file. Most of them need a [`Session`](super::session::Session), which
+//! holds the compiled definition.
 
 mod apply;
 mod check;
