@@ -1,4 +1,5 @@
-//! A small HTTP/1.1 client for programs on a private network: no TLS, one connection per request, bounded size and time.
+//! A small HTTP/1.1 client for programs on a private network. It does not support TLS, opens one connection per
+//! request, and enforces size and time limits.
 
 use crate::words::{HumanDuration, SecretText};
 use base64::Engine as _;
@@ -25,15 +26,16 @@ pub struct Request<'a> {
     pub target: &'a str,
     /// Value of the `Accept` header.
     pub accept: &'a str,
-    /// User name and password, separated by a colon. They are sent without waiting for a challenge.
+    /// Credentials for basic authentication, in the form `USER:PASSWORD`. They are sent without waiting for a challenge
+    /// from the server.
     pub credentials: Option<&'a SecretText>,
-    /// JSON to send.
+    /// Request body in JSON format.
     pub body: Option<&'a [u8]>,
     /// Maximum size of the response body in bytes.
     pub max_body: u64,
 }
 
-/// A response with any status.
+/// An HTTP response, which may have an error status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Response {
     /// Status code, such as 200.
@@ -186,12 +188,12 @@ impl Head {
     }
 }
 
-/// A connection that is read piece by piece until the deadline.
+/// A buffered TCP connection whose reads and writes time out at the deadline.
 struct Connection<'d> {
     stream: TcpStream,
     deadline: &'d Deadline,
     buffer: Vec<u8>,
-    /// Number of bytes of `buffer` that were consumed.
+    /// Number of bytes at the start of `buffer` that have already been consumed.
     position: usize,
 }
 
@@ -204,8 +206,8 @@ impl Connection<'_> {
                 Ok(0) => return Err("disconnected before the request was sent".into()),
                 Ok(written) => bytes = &bytes[written..],
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                // The server may have rejected the request early and closed the connection. Stop sending but report no
-                // error, so that the caller reads the server's response, which gives the reason.
+                // The server may have rejected the request early and closed the connection. Stop sending, but return
+                // `Ok` so that the caller still reads the response, which explains the rejection.
                 Err(error) if matches!(error.kind(), ErrorKind::BrokenPipe | ErrorKind::ConnectionReset) => {
                     return Ok(());
                 }
@@ -215,7 +217,7 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Reads more bytes into the buffer. Returns `false` at the end of the connection.
+    /// Reads more bytes into the buffer. Returns `false` if the server has closed the connection.
     fn fill(&mut self) -> Result<bool> {
         if self.position > 0 {
             self.buffer.drain(..self.position);

@@ -35,16 +35,16 @@ use tokio::task::{JoinHandle, JoinSet};
 /// Time limit for the agent to exit after the run.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Options of a run on many hosts.
+/// Options for running on many hosts.
 #[derive(Debug, Clone)]
 pub struct FleetOptions {
     /// SSH implementation.
     pub method: Method,
     /// SSH options.
     pub ssh: SshOptions,
-    /// Available agents.
+    /// Agent executables that can be uploaded to the hosts.
     pub agents: AgentPrograms,
-    /// Number of hosts that are processed at once. A host that waits for another host does not count.
+    /// Maximum number of hosts to process at once. A host does not count while it waits for another host.
     pub parallel: usize,
     /// Response timeout: a host that sends nothing for this long counts as disconnected. Agents send a heartbeat every
     /// five seconds.
@@ -60,7 +60,7 @@ pub struct HostTask {
     pub host: HostName,
     /// Address and login.
     pub target: Target,
-    /// Declared architecture.
+    /// CPU architecture that the definition declares for the host.
     pub arch: Option<Arch>,
     /// Encoded requests for the agent.
     pub requests: Vec<u8>,
@@ -68,12 +68,12 @@ pub struct HostTask {
     pub confirmation: Option<Confirmation>,
 }
 
-/// The confirmation of a run with `--confirm`.
+/// The data needed to confirm a run that uses `--confirm`.
 #[derive(Clone)]
 pub struct Confirmation {
     /// Encoded requests for the agent.
     pub requests: Vec<u8>,
-    /// Time until the host reverts the run.
+    /// Time limit for the confirmation. After this time, the host reverts the run.
     pub within: Duration,
 }
 
@@ -137,7 +137,7 @@ pub(crate) fn run_coordinated(
     })
 }
 
-/// The data that the tasks of all hosts share.
+/// State shared by the async tasks of all hosts.
 struct Fleet {
     options: FleetOptions,
     access: Access,
@@ -219,14 +219,15 @@ async fn run_host(
     }
 }
 
-/// The state of the automatic revert of `--confirm` on a host.
+/// State of a host's automatic revert in a run with `--confirm`.
 #[derive(PartialEq, Eq)]
 enum RevertState {
     /// The run has changed nothing, or needs no confirmation.
     Unprepared,
     /// The host reverts changes unless the run is confirmed.
     Armed,
-    /// All changes so far were confirmed at the end of a turn in a rolling update, so nothing is left to revert.
+    /// The host has finished a turn in a rolling update, and all its changes so far are confirmed. Nothing is left to
+    /// revert.
     Canceled,
 }
 
@@ -403,8 +404,8 @@ impl<'a> HostRun<'a> {
             stderr,
             exit,
         } = channel;
-        // Send the requests without waiting for the agent's greeting, so that a run takes only one round trip if the
-        // agent is already installed. If the agent is missing, the host leaves the requests unread.
+        // Send the requests without waiting for the agent's greeting. If the agent is already installed, the run then
+        // takes only one round trip. If the agent is missing, the host leaves the requests unread.
         let (last_request, last_requests) = mpsc::unbounded_channel();
         let (file_requests, files) = mpsc::channel(1);
         self.file_requests = Some(file_requests);
@@ -452,8 +453,8 @@ impl<'a> HostRun<'a> {
         }
     }
 
-    /// Reads the agent's messages until the run ends, and tests a new connection whenever the host asks for that.
-    /// Returns the result of the run, and the error of the first failed test, if any.
+    /// Reads the agent's messages until the run ends. Meanwhile, tests a new connection each time the host requests a
+    /// test. Returns the result of the run, and the error of the first failed test, if any.
     async fn follow(&mut self, answers: &mut Answers) -> Result<(HostResult, Result<(), String>), HostError> {
         let (index, task, options, access) = (self.index, self.task, self.options, self.access);
         let (relay, request) = (self.relay, self.test_request);
@@ -485,8 +486,8 @@ impl<'a> HostRun<'a> {
             return Err(HostError::Unconfirmed { why });
         }
         let attempt = async || match self.confirm_once(confirmation, program).await {
-            // If the agent refuses the confirmation, give up (`Ok(Err(…))` ends the retries). The exception is a locked
-            // host, because another command may hold the lock for just a moment.
+            // If the agent refuses the confirmation, return `Ok(Err(…))` to end the retries. But keep retrying if the
+            // host is locked, because another command may hold the lock only briefly.
             Err(refused @ HostError::Refused(_)) if !refused.is_locked() => Ok(Err(refused)),
             result => result.map(Ok),
         };
@@ -530,9 +531,9 @@ enum AgentOutcome {
     Missing(Arch),
 }
 
-/// Writes `requests` to the agent's input. Then sends heartbeats, a stop request and the items from `files` and
-/// `messages` as they become due. Closes the input after forwarding a request from `last_requests`, or when that
-/// channel closes.
+/// Writes `requests` to the agent's input, and then keeps sending heartbeats. Also forwards a stop request and
+/// everything that arrives on `files` and `messages`. Closes the input after forwarding one request from
+/// `last_requests`, or when `last_requests` closes.
 async fn send_requests(
     mut stdin: Pin<Box<dyn AsyncWrite>>,
     requests: Vec<u8>,
@@ -547,8 +548,8 @@ async fn send_requests(
     let mut has_stopped = false;
     loop {
         let (request, is_last) = tokio::select! {
-            // Poll the branches in order, so that the host receives a stop request before any message that results from
-            // the stop. Otherwise, the host could start a turn that only became free because another host stopped.
+            // Poll the branches in order, so that a stop request is sent before any message that the stop causes.
+            // Otherwise, this host could start its turn just because another host has stopped and freed that turn.
             biased;
             () = tokio::time::sleep(HEARTBEAT_INTERVAL) => (Request::Heartbeat, false),
             () = stop.stopping(), if !has_stopped => (Request::Stop, false),
@@ -584,7 +585,7 @@ impl Drop for AbortOnDrop {
     }
 }
 
-/// Returns the reason why no agent started: an error of the connection, of `sudo` or of the dynamic linker.
+/// Determines why the agent did not start. The cause may be the connection, `sudo` or the dynamic linker.
 async fn diagnose_start_failure(error: HostError, channel: Channel, program: &AgentProgram) -> HostError {
     let (output, code, transport) = capture_failure(channel).await;
     if let Some(transport) = transport {

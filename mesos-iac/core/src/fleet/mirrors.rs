@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 
-/// The mirrors of all hosts in a run.
+/// The package mirrors that the hosts of a run use.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Mirrors {
     /// Package files by digest.
@@ -31,8 +31,8 @@ struct MirrorHost {
 }
 
 impl Mirrors {
-    /// Finds the mirrors in the catalogs. For each directory from which a host may request packages, checks that the
-    /// contents match the directory's lock file.
+    /// Collects the mirrors from the catalogs. If a host may request packages from a mirror directory, checks that
+    /// directory against its lock file.
     pub(crate) fn prepare<'c>(catalogs: impl Iterator<Item = &'c Catalog>) -> Result<Self, DirectoryError> {
         let (mut all, mut verified) = (Self::default(), Vec::new());
         for catalog in catalogs {
@@ -62,8 +62,8 @@ impl Mirrors {
         servers.filter(|server| self.hosts.contains_key(*server))
     }
 
-    /// Returns whether an event from a mirror server means that its client hosts may start. Clients start as soon as
-    /// the server listens, because the rest of the server's run may depend on its clients.
+    /// Returns whether an event from a mirror server allows the server's clients to start. Clients start as soon as the
+    /// server is listening, because the server may need them to finish its own run.
     ///
     /// With `--fail-fast`, the clients of a failed server keep waiting until the server's run ends. The failure then
     /// stops the whole run, so these clients never start.
@@ -81,8 +81,8 @@ impl Mirrors {
     }
 }
 
-/// Sends a requested file to an agent in parts, followed by an end marker with the error message, if any. Adds the
-/// number of sent bytes to `sent`.
+/// Sends a requested file to an agent in parts, and then sends an end marker. If the transfer failed, the marker
+/// contains the error message. Adds the number of bytes sent to `sent`.
 pub(super) async fn send_file(stdin: &mut (impl AsyncWrite + Unpin), path: &Path, stop: &Stop, sent: &AtomicU64) {
     let error = send_parts(stdin, path, stop, sent).await.err();
     let message = error

@@ -60,7 +60,7 @@ impl ProgramError {
         }
     }
 
-    /// Returns the next step for the user.
+    /// Returns a hint that tells the user how to fix the error.
     #[must_use]
     pub fn hint(&self) -> String {
         match self {
@@ -90,7 +90,8 @@ impl AgentProgram {
         Self::new(path, Sha256Digest::of(&bytes), bytes, None)
     }
 
-    /// Reads only the header of an executable whose digest is known. The rest is read later, if a host needs an upload.
+    /// Reads only the header of an executable whose digest is known. The rest is read later, if the executable has to
+    /// be uploaded to a host.
     pub(crate) fn with_digest(path: &Path, file: File, digest: Sha256Digest) -> Result<Self, ProgramError> {
         let header = read_up_to(&file, HEADER_BYTES).map_err(|error| ProgramError::unreadable(path, &error))?;
         Self::new(path, digest, header, Some(file))

@@ -13,8 +13,8 @@ use tokio::time::{sleep, timeout};
 /// File with a random ID that changes at each boot. A container that boots its own init system has its own ID.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
-/// Prefix of the output line that reports the boot ID and the state of systemd. The prefix distinguishes that line from
-/// other output of the login.
+/// Prefix of the output line that reports the boot ID and the state of systemd. The prefix distinguishes this line from
+/// anything else that is printed during login.
 const MARKER: &str = "mesos-iac boot ";
 
 /// Maximum number of output bytes to keep from a script.
@@ -52,13 +52,13 @@ impl<'a> HostReboot<'a, '_> {
             Ok(output) if matches!(output.status.code, Some(1..=127)) && !self.is_going_down(login).await => {
                 Err(format!("cannot reboot: {}", last_lines(&output.stderr)))
             }
-            // Assume that the reboot has started. The shutdown may kill the command or the connection, so an error
-            // proves nothing.
+            // Assume that the reboot has started. The shutdown may kill the command or the connection, so an error does
+            // not mean that the reboot failed.
             _ => Ok(()),
         }
     }
 
-    /// Waits until the host has completed a new boot. Returns a new connection to the host.
+    /// Waits until the host has finished rebooting. Returns a new connection to the host.
     pub(super) async fn await_return(&self) -> Result<Login<'a>, HostError> {
         let mut last_answer = "none".to_owned();
         let limit = self.suspension.time_out;
@@ -115,7 +115,7 @@ impl<'a> HostReboot<'a, '_> {
         Err(HostError::Rebooting(answer))
     }
 
-    /// Returns the ID of the boot and the state of systemd. The state is empty on a host without systemd.
+    /// Returns the boot ID and the state of systemd. The state is empty on a host without systemd.
     async fn read_boot_state(&self, login: &Login<'_>) -> Result<(String, String), HostError> {
         let script = format!("b=$(cat {BOOT_ID}) && echo \"{MARKER}$b $(systemctl is-system-running 2>/dev/null)\"");
         let output = self.run(login, &script).await?;

@@ -37,8 +37,8 @@ pub(super) struct Relay {
 }
 
 enum Mailbox {
-    /// The agent has not started yet, so messages for it are buffered. The first attempt to start the agent fails if it
-    /// is not installed, and any messages sent during that attempt would be lost.
+    /// Buffers messages until the agent has started. If the agent is not installed, the first attempt to start it
+    /// fails, and messages sent during that attempt would be lost.
     Closed(Vec<CoordinatorMessage>),
     Open(mpsc::UnboundedSender<CoordinatorMessage>),
 }
@@ -66,7 +66,7 @@ impl Relay {
         relay
     }
 
-    /// Passes an input to the coordinator, and executes the resulting actions.
+    /// Calls `input` to update the coordinator, and then executes the actions that the coordinator requests.
     pub(super) fn update(&self, input: impl FnOnce(&mut Coordinator)) {
         let mut coordinator = self.coordinator.borrow_mut();
         input(&mut coordinator);
@@ -101,7 +101,7 @@ impl Relay {
         previous.put(vec![CoordinatorMessage::Detached]);
     }
 
-    /// Starts forwarding the messages for a host to its agent, beginning with the buffered messages.
+    /// Opens the host's mailbox: sends the buffered messages to `agent`, and forwards all later messages too.
     pub(super) fn connect(&self, host: usize, agent: mpsc::UnboundedSender<CoordinatorMessage>) {
         let mailbox = &mut self.mailboxes.borrow_mut()[host];
         if let Mailbox::Closed(kept) = std::mem::replace(mailbox, Mailbox::Open(agent)) {

@@ -39,7 +39,7 @@ pub fn run_sandboxes(
     run.execute(&Roster::from_catalogs(catalogs, mode, &settings), emit);
 }
 
-/// A run in the sandboxes below a directory.
+/// A run that uses a sandbox below `directory` in place of each host.
 pub(crate) struct SandboxRun<'r> {
     pub(crate) directory: &'r Path,
     pub(crate) mode: Mode,

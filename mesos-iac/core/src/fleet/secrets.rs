@@ -27,7 +27,7 @@ pub struct SecretError {
 
 /// Reads each secret once from its source, and strips one trailing newline.
 ///
-/// `variable` returns the value of an environment variable.
+/// The callback `variable` looks up an environment variable by name.
 ///
 /// # Errors
 /// One error for each unreadable secret.

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tokio::sync::watch;
 
-/// A handle to stop a run on many hosts. Each host stops before the next resource, and the remaining hosts are not
-/// started.
+/// A handle to stop a run on many hosts. After a stop, running hosts do not begin another resource, and waiting hosts
+/// are not started.
 #[derive(Debug, Clone)]
 pub struct Stop {
     /// Stop handles of the sandboxes. Each sandbox has its own, so that it can stop without stopping the other sandboxes.
@@ -35,7 +35,7 @@ impl Stop {
         }
     }
 
-    /// Makes the first failure on any host stop all hosts.
+    /// Enables fail-fast mode, in which the first failure on any host stops all hosts.
     #[must_use]
     pub fn fail_fast(mut self) -> Self {
         self.is_fail_fast = true;
@@ -70,7 +70,8 @@ impl Stop {
         *self.sender.borrow()
     }
 
-    /// Records the result of a host. With `--fail-fast`, a failure of a selected host stops all hosts.
+    /// Records the result of a host. With `--fail-fast`, a failure stops all hosts, unless the failed host is in
+    /// `supporting`.
     pub(super) fn record(&self, host: &HostName, result: &HostResult) {
         if self.is_fail_fast && result.is_failure() && !self.supporting.contains(host) {
             // Keep the first failed host, which is reported as the reason for the stop. Later calls to `set` have no effect.
@@ -79,7 +80,7 @@ impl Stop {
         }
     }
 
-    /// Checks whether another host may start, and fails if the run has been stopped. The error gives the reason for the
+    /// Returns an error if the run has been stopped, so that no further host starts. The error gives the reason for the
     /// stop.
     pub(super) fn check(&self) -> Result<(), HostError> {
         if self.is_requested() {

@@ -43,7 +43,8 @@ pub(super) fn sudo_hint(output: &str) -> Option<&'static str> {
     if !output.contains("sudo:") && !is_refusal {
         return None;
     }
-    // Detect the error that the sudoers option `requiretty` causes. Its text may be translated, but always contains `tty`.
+    // Detect the error caused by the sudoers option `requiretty`. The message may be translated, but it always contains
+    // the word `tty`.
     if output.split(|c: char| !c.is_alphanumeric()).any(|word| word == "tty") {
         return Some(NO_TERMINAL_HINT);
     }

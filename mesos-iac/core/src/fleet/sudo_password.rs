@@ -20,7 +20,7 @@ use tokio::sync::Mutex;
 /// standard input.
 const MAX_LENGTH: usize = 255;
 
-/// Maximum number of bytes that a login may print before the script starts.
+/// Maximum number of bytes that the host may print before the script starts.
 const MAX_OUTPUT: usize = 64 * 1024;
 
 /// Fragments of `sudo` error messages that indicate a problem other than a wrong password.
@@ -30,8 +30,8 @@ const NON_PASSWORD_ERRORS: [&[u8]; 3] = [b"expired", b"is not in the sudoers fil
 #[derive(Debug, Clone)]
 pub(crate) struct SudoPassword {
     text: SecretText,
-    /// Result of the first use of the password. Other hosts wait on this mutex until the result is known, because a
-    /// mistyped password sent to fifty hosts at once would lock a shared account.
+    /// Result of the first attempt to use the password. Other hosts wait on this mutex until the result is known.
+    /// Sending a mistyped password to fifty hosts at once would lock a shared account.
     first_attempt: Arc<Mutex<Attempt>>,
 }
 
@@ -64,8 +64,8 @@ impl SudoPassword {
         })
     }
 
-    /// Sends the password at most once, and only if `sudo` asks for it. Returns the channel as soon as the script runs
-    /// as root.
+    /// Answers the password prompt of `sudo`, if there is one. Sends the password at most once. Returns the channel as
+    /// soon as the script is running as root.
     pub(super) async fn answer(
         &self,
         mut channel: Channel,

@@ -11,11 +11,11 @@ use tokio::time::{Instant, timeout, timeout_at};
 /// Maximum number of bytes to keep per stream (standard output and standard error).
 const MAX_OUTPUT: usize = 4096;
 
-/// Sends an agent to the upload script on a host, and waits until it is installed.
+/// Sends an agent to the upload script on a host, and waits until the agent is installed.
 ///
 /// # Errors
-/// [`HostError::Stalled`] if the file does not grow within the response timeout, [`HostError::Upload`] with the output
-/// of the host if it cannot install the agent, and [`HostError::Transport`] if disconnected.
+/// [`HostError::Stalled`] if the uploaded file does not grow within the response timeout. [`HostError::Upload`], which
+/// contains the host's output, if the agent cannot be installed. [`HostError::Transport`] if the connection is lost.
 pub(super) async fn upload(channel: Channel, compressed: &[u8], response_timeout: Duration) -> Result<(), HostError> {
     let Channel {
         mut stdin,

@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 #[derive(Clone)]
 pub(super) struct Converted {
     pub(super) value: Value,
-    /// Text of a warning. Set if Ansible would interpret the imported text as something other than `value`.
+    /// Warning that Ansible reads the imported text as something other than `value`. `None` if both agree.
     pub(super) difference: Option<String>,
 }
 
@@ -29,8 +29,8 @@ pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Conve
         )));
     }
     let is_mode = spec.type_name.contains(std::any::type_name::<Mode>());
-    // Reject a numeric file mode without a leading zero, because it is ambiguous: 420 may mean octal 0420, or may be
-    // Ansible's decimal output for 0644.
+    // Reject a numeric file mode that has no leading zero. Such a number is ambiguous: 420 may mean octal 0420, or it
+    // may be 0644 printed in decimal by Ansible.
     let is_decimal = |leaf: &Data| matches!(leaf, Data::Scalar { text, .. } if !text.starts_with('0')).then_some(());
     if is_mode && data.find_leaf(&is_decimal).is_some() {
         return Err(invalid(

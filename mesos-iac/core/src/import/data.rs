@@ -11,9 +11,9 @@ use serde_json::Value as Json;
 pub struct Variable {
     /// Name of the variable, column or key.
     pub name: String,
-    /// The value.
+    /// Imported value, not yet converted to the type of an attribute.
     pub value: Data,
-    /// File and line.
+    /// File and line where the variable is set.
     pub at: Location,
 }
 
@@ -43,19 +43,19 @@ impl Variable {
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub struct Item {
-    /// The value.
+    /// Value of the list element.
     pub value: Data,
-    /// File and line.
+    /// File and line of the list element.
     pub at: Location,
 }
 
-/// An imported value, in the form in which it is written in the file.
+/// An imported value, as it is written in the file.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum Data {
     /// No value: `null`, `~` or `None`.
     Null,
-    /// Text, without its quotes. All cells of tables are text.
+    /// Text, without its quotes. Table cells are always imported as text.
     Text(String),
     /// A number or a boolean.
     Scalar {
@@ -77,7 +77,7 @@ pub enum Data {
     Encrypted,
     /// A list.
     List(Vec<Item>),
-    /// A map with unique keys, in the order of the file.
+    /// A map with unique keys. The entries are in the same order as in the file.
     Map(Vec<Variable>),
 }
 
@@ -101,8 +101,8 @@ impl Data {
         })
     }
 
-    /// Returns `a Jinja template` or `an encrypted value` if the value contains either, because neither can be assigned
-    /// to an attribute. Returns `None` otherwise.
+    /// Checks whether the value contains something that cannot be assigned to an attribute. If so, returns its
+    /// description: `a Jinja template` or `an encrypted value`.
     #[must_use]
     pub fn unsupported(&self) -> Option<&'static str> {
         self.find_leaf(&|leaf| match leaf {
@@ -112,7 +112,7 @@ impl Data {
         })
     }
 
-    /// Finds the first part of the value whose spelling Ansible does not preserve, and returns a message such as
+    /// Describes the first part of the value that Ansible reads differently from how it is written, for example
     /// ``Ansible reads `1.10` as 1.1``. Returns `None` if Ansible reads every part as written.
     #[must_use]
     pub fn difference(&self) -> Option<String> {
@@ -146,7 +146,7 @@ impl Data {
         }
     }
 
-    /// Returns an entry of a map.
+    /// Returns the map entry named `key`. Returns `None` if there is no such entry, or if the value is not a map.
     pub(super) fn get(&self, key: &str) -> Option<&Variable> {
         match self {
             Self::Map(entries) => entries.iter().find(|entry| entry.name == key),

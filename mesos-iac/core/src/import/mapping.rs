@@ -11,7 +11,7 @@ use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// The part of a cluster that a file sets variables for.
+/// The part of a cluster to which imported variables apply.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Target<'a> {
     Global,
@@ -32,8 +32,7 @@ pub(super) struct Section<'a> {
 pub(super) enum Usage {
     /// The variable must be mapped to an attribute, so a missing mapping is an error.
     Attribute,
-    /// The variable is accepted without a mapping, because the importer has built-in support for the variable, or
-    /// because the variable has no effect on a run.
+    /// The variable needs no mapping. Either the importer handles it itself, or it has no effect on a run.
     Builtin,
     /// The variable is rejected. The string is a hint that tells the user what to use instead.
     Replaced(&'static str),
@@ -41,9 +40,9 @@ pub(super) enum Usage {
 
 /// A mapping of imported variables to attributes.
 ///
-/// A variable sets the attribute with the same name, unless [`Mapping::named`] selects another attribute. A variable
-/// without an attribute is an error, and so is a host that is not in the cluster. To avoid these errors, ignore the
-/// variable or the host.
+/// A variable sets the attribute with the same name, unless [`Mapping::named`] selects another attribute. It is an
+/// error if a variable matches no attribute, or if an imported host is not in the cluster. To avoid these errors,
+/// ignore the variable or the host.
 #[derive(Debug, Clone)]
 #[must_use = "a mapping has no effect until `.apply_to(cluster)` is called"]
 pub struct Mapping<'a> {
@@ -141,8 +140,8 @@ impl<'a> Mapping<'a> {
     /// these values.
     ///
     /// # Errors
-    /// Lists all problems found, such as a variable without an attribute, a host that is not in the cluster, a value of
-    /// the wrong type, a Jinja template, or encrypted data.
+    /// Returns all problems at once. Examples are a variable that matches no attribute, a host that is not in the
+    /// cluster, a value of the wrong type, a Jinja template, and encrypted data.
     pub fn apply_to(self, cluster: Cluster) -> Result<Cluster> {
         let hosts = cluster.hosts().iter().zip(0..);
         let mut import = Import {
@@ -206,8 +205,8 @@ struct Import<'a> {
     mapping: &'a Mapping<'a>,
     cluster: Cluster,
     hosts: HashMap<String, usize>,
-    /// Cache of conversion results, keyed by variable and attribute name, so that a group's variable is converted only
-    /// once for all its hosts.
+    /// Cached conversion results, keyed by variable and attribute name. The cache avoids converting a group's variable
+    /// again for each host in the group.
     converted: HashMap<(*const Variable, String), Result<Converted, Problem>>,
     /// Names of the unmapped variables that have already been reported.
     unused: BTreeSet<&'a str>,
@@ -229,8 +228,8 @@ impl<'a> Import<'a> {
         }
     }
 
-    /// Warns if the mapping names a variable that no imported file sets. The name is probably misspelled, and with
-    /// `.ignore(["*"])`, the intended variable would be skipped silently.
+    /// Warns if the mapping refers to a variable that is not set in any imported file. The name is probably misspelled.
+    /// Without this warning, `.ignore(["*"])` would silently skip the intended variable.
     fn warn_about_unknown_variables(&mut self) {
         let variables = self.mapping.sections.iter().flat_map(|section| &section.variables);
         let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect();

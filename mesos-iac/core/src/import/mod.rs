@@ -1,7 +1,8 @@
-//! Hosts and attributes from the files of other tools: [Ansible inventories](ansible) and [Stacki tables](stacki).
+//! Imports hosts and attributes from the files of other tools: [Ansible inventories](ansible) and [Stacki
+//! tables](stacki).
 //!
-//! The readers keep each value as it was written, with its file and line. A [`Mapping`] then converts the values to the
-//! types of their attributes. `docs/inventories.md` is the manual.
+//! Each value is first read as it was written, along with its file and line. A [`Mapping`] then converts the values to
+//! the types of their attributes. See `docs/inventories.md` for the manual.
 
 pub mod ansible;
 mod convert;

@@ -1,4 +1,4 @@
-//! File input and size limits, shared by all readers.
+//! Reads files and enforces size limits for all import formats.
 
 use crate::model::{Code, Host, Hosts, Problem, Problems};
 use crate::words::{HostName, Location};
@@ -53,7 +53,7 @@ impl Source {
         Self::new(&name, text)
     }
 
-    /// Returns the location of a line. The first line is 1.
+    /// Returns the location of a line in this file. Line numbers start at 1.
     pub(super) fn at(&self, line: usize) -> Location {
         location(&self.name, line)
     }
@@ -67,7 +67,7 @@ fn location(file: &str, line: usize) -> Location {
     }
 }
 
-/// Returns the location of a whole file or directory.
+/// Returns the location of line 1 of `path`. Messages use this location to refer to a whole file or directory.
 pub(super) fn start_of(path: &Path) -> Location {
     location(&path.display().to_string(), 1)
 }
@@ -112,8 +112,8 @@ pub(super) fn report(problems: &mut Problems, problem: Problem) {
     problems.push(problem_or_limit_notice(problems, problem));
 }
 
-/// Returns `problem`, or a notice that further problems are omitted if the list `earlier` has already reached
-/// `MAX_PROBLEMS` entries.
+/// Returns `problem` if `earlier` has fewer than `MAX_PROBLEMS` entries. Otherwise, returns a notice that further
+/// problems are omitted.
 fn problem_or_limit_notice(earlier: &Problems, problem: Problem) -> Problem {
     match earlier.len() < MAX_PROBLEMS {
         true => problem,

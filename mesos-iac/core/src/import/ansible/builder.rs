@@ -1,4 +1,4 @@
-//! Builds an inventory from the hosts and groups that the INI, YAML and JSON parsers find, and resolves the group
+//! Collects the hosts and groups from the INI, YAML and JSON parsers into an inventory. Also resolves the group
 //! hierarchy.
 
 use super::inventory::{ALL, UNGROUPED};
@@ -13,13 +13,13 @@ use std::sync::Arc;
 pub(super) const PRIORITY_VARIABLE: &str = "ansible_group_priority";
 
 pub(super) struct Builder {
-    /// Hosts found so far. Each host lists only its direct groups until `finish` adds their ancestors.
+    /// Hosts found so far. Each host lists only its direct groups until `finish` adds the ancestors of those groups.
     hosts: Vec<InventoryHost>,
     groups: Vec<InventoryGroup>,
     host_indexes: HashMap<String, usize>,
     group_indexes: HashMap<String, usize>,
-    /// Parents of each group. In each map, the key is a parent's index, and the value is the location that declares the
-    /// relationship.
+    /// Parents of each group. Each map has a parent's index as the key, and the location of the parent-child
+    /// declaration as the value.
     parents: Vec<BTreeMap<usize, Location>>,
     priorities: HashMap<usize, i64>,
     values: usize,
@@ -232,8 +232,8 @@ impl Builder {
         })
     }
 
-    /// Returns the depth of each group in the hierarchy, which is the length of the longest path from the root group
-    /// `all`. Also makes `all` the parent of each group that has no parent.
+    /// Returns the depth of each group: the length of the longest path from the root group `all` to that group. If a
+    /// group has no parent, first makes it a child of `all`.
     fn compute_depths(&mut self) -> Result<Vec<usize>, Problem> {
         let mut children = vec![Vec::new(); self.groups.len()];
         for (group, parents) in self.parents.iter_mut().enumerate() {

@@ -7,7 +7,8 @@ use crate::import::source::{declare_host, invalid};
 use crate::import::{Data, Variable};
 use crate::model::{Host, Problem};
 
-/// Declares a host with its connection variables. `variables` is ordered from lowest to highest precedence.
+/// Creates the `Host` for an inventory entry, and applies its connection variables. `variables` is ordered from lowest
+/// to highest precedence.
 pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<Host, Problem> {
     let mut host = declare_host(&entry.name, &entry.at)?;
     let find = |name: &str| {

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Extensions of variable files, in the order in which Ansible searches them.
+/// Extensions of variable files, in the order in which Ansible tries them.
 const VARIABLE_EXTENSIONS: [&str; 4] = ["", ".yml", ".yaml", ".json"];
 /// Extensions that Ansible skips in an inventory directory.
 const SKIPPED_EXTENSIONS: [&str; 11] = [

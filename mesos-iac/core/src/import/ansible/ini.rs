@@ -1,4 +1,4 @@
-//! Inventories in INI format.
+//! Parses inventories in INI format.
 
 use super::builder::Builder;
 use super::inventory::UNGROUPED;

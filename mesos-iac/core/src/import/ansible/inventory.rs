@@ -1,4 +1,4 @@
-//! A parsed inventory, and the precedence of its variables.
+//! Stores a parsed inventory, and resolves the precedence of its variables.
 
 use super::{connection, files};
 use crate::import::Variable;
@@ -20,7 +20,7 @@ pub(super) const UNGROUPED: usize = 1;
 pub struct Inventory {
     pub(super) hosts: Vec<InventoryHost>,
     pub(super) groups: Vec<InventoryGroup>,
-    /// One map per `group_vars` directory, from the index of a group to its variables. Later directories override
+    /// Variables from `group_vars`, with one map per directory, keyed by group index. Later directories override
     /// earlier ones.
     pub(super) group_files: Vec<BTreeMap<usize, Vec<Variable>>>,
     pub(super) encrypted_files: Vec<Location>,
@@ -54,8 +54,8 @@ pub struct InventoryGroup {
 }
 
 impl Inventory {
-    /// Declares the hosts of a group and of its child groups, and applies connection variables such as `ansible_user`
-    /// to the hosts. Use [`Inventory::attributes`] to import all other variables.
+    /// Declares the hosts that belong to a group or to its child groups. Applies connection variables, such as
+    /// `ansible_user`, to these hosts. Use [`Inventory::attributes`] to import all other variables.
     ///
     /// Names of groups and hosts can be combined: `web:db` is the union, `web:&staging` the intersection, and `web:!web-3`
     /// the difference. [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports unknown names.
@@ -72,7 +72,7 @@ impl Inventory {
         }
     }
 
-    /// Returns a builder that maps the variables to attributes.
+    /// Returns a builder that maps the inventory's variables to attributes.
     pub fn attributes(&self) -> Mapping<'_> {
         self.mapping(self.hosts.iter())
     }
@@ -119,13 +119,14 @@ impl Inventory {
         self
     }
 
-    /// Returns the hosts in order of first mention.
+    /// Returns the hosts in the order in which they first appear in the inventory.
     #[must_use]
     pub fn hosts(&self) -> &[InventoryHost] {
         &self.hosts
     }
 
-    /// Returns the groups: `all`, `ungrouped`, then the others in order of first mention.
+    /// Returns all groups. `all` and `ungrouped` come first, and the others follow in the order in which they first
+    /// appear in the inventory.
     #[must_use]
     pub fn groups(&self) -> &[InventoryGroup] {
         &self.groups

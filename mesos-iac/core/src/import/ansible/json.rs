@@ -1,4 +1,4 @@
-//! A JSON parser that keeps the line and the original spelling of each value, unlike `serde_json`.
+//! A JSON parser. Unlike `serde_json`, it keeps the line number and the original spelling of each value.
 
 use super::scalars;
 use super::yaml::deduplicate_with_warnings;

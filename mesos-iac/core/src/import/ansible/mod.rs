@@ -1,4 +1,4 @@
-//! Ansible inventories in the formats INI, YAML and JSON, with `group_vars` and `host_vars`.
+//! Reads Ansible inventories in INI, YAML or JSON format, including their `group_vars` and `host_vars`.
 //!
 //! ```
 //! use mesos_iac::import::ansible;
@@ -33,7 +33,8 @@ use crate::model::{Problem, Problems};
 use builder::Builder;
 use std::path::Path;
 
-/// Reads an inventory file of any format, or a directory of such files, with its `group_vars` and `host_vars`.
+/// Reads an inventory file in any supported format, or a directory of such files. Also reads the inventory's
+/// `group_vars` and `host_vars`.
 ///
 /// # Errors
 /// A file is unreadable or invalid, or the inventory has no hosts. Inventory scripts and plugin configuration files are
@@ -48,7 +49,7 @@ pub fn read(path: impl AsRef<Path>) -> Result<Inventory, Problems> {
     Ok(inventory)
 }
 
-/// Parses an inventory, and detects its format. `name` is the file name in messages.
+/// Detects the format of an inventory and parses it. `name` is the file name to show in messages.
 ///
 /// # Errors
 /// The inventory is invalid or has no hosts.
@@ -56,7 +57,7 @@ pub fn parse(name: &str, text: &str) -> Result<Inventory, Problems> {
     parse_with(files::add_source, name, text)
 }
 
-/// Parses an inventory in INI format. `name` is the file name in messages.
+/// Parses an inventory in INI format. `name` is the file name to show in messages.
 ///
 /// # Errors
 /// The inventory is invalid or has no hosts.
@@ -64,7 +65,7 @@ pub fn ini(name: &str, text: &str) -> Result<Inventory, Problems> {
     parse_with(ini::add, name, text)
 }
 
-/// Parses an inventory in YAML format. `name` is the file name in messages.
+/// Parses an inventory in YAML format. `name` is the file name to show in messages.
 ///
 /// # Errors
 /// The inventory is invalid or has no hosts.
@@ -73,7 +74,7 @@ pub fn yaml(name: &str, text: &str) -> Result<Inventory, Problems> {
 }
 
 /// Parses an inventory in JSON format. Accepts the output of `ansible-inventory --list`, the output of an inventory
-/// script, and JSON with the structure of a YAML inventory. `name` is the file name in messages.
+/// script, and JSON with the structure of a YAML inventory. `name` is the file name to show in messages.
 ///
 /// # Errors
 /// The inventory is invalid or has no hosts.

@@ -1,4 +1,4 @@
-//! Python literals. Ansible tries to parse each INI value as a Python literal, and falls back to plain text.
+//! Parses Python literals. Ansible tries to parse each INI value as a Python literal, and falls back to plain text.
 
 use super::scalars;
 use super::yaml::deduplicate;

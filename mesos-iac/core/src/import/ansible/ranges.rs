@@ -1,4 +1,4 @@
-//! Host names with ranges and ports: `web[01:20].example.org:2222`.
+//! Expands host patterns that contain ranges and a port, such as `web[01:20].example.org:2222`.
 
 use crate::import::source::MAX_HOSTS;
 

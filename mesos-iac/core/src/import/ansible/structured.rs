@@ -29,7 +29,7 @@ pub(super) fn add_json(builder: &mut Builder, source: &Source) -> Result<(), Pro
     }
 }
 
-/// Returns the entries of a map. A missing value counts as an empty map. `subject` names the map in errors.
+/// Returns the entries of a map. A missing value counts as an empty map. `subject` describes the map in error messages.
 pub(super) fn entries(value: Data, subject: &str, at: &Location) -> Result<Vec<Variable>, Problem> {
     let problem = || invalid(at, format!("invalid {subject}: expected a map"));
     match value {
@@ -66,8 +66,8 @@ fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Pro
     let index = builder.group(&group.name, &group.at);
     for section in read_sections(builder, group)? {
         let members = match section.value {
-            // Accept a single name without a trailing colon, as in `hosts: web-1`. Reject text that contains a space,
-            // because such text usually consists of several lines of names that YAML has joined into one string.
+            // Accept a single name without a trailing colon, as in `hosts: web-1`. Reject text that contains a space.
+            // Such text is usually several names that YAML has joined from separate lines.
             Data::Text(name) if !name.contains([' ', '=']) => vec![Variable::new(name, Data::Null, &section.at)],
             value => entries(value, &format!("`{}`", section.name), &section.at)?,
         };

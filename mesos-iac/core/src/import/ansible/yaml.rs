@@ -62,8 +62,8 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Reads the next YAML node. `is_literal` is true inside a node tagged `!unsafe`, where text with Jinja syntax is
-    /// not a template.
+    /// Reads the next YAML node. `is_literal` is true inside a node tagged `!unsafe`. In such a node, Jinja syntax
+    /// counts as plain text.
     fn read_item(&mut self, depth: usize, is_literal: bool) -> Result<Item, Problem> {
         let Some(Event { kind, tag, line }) = self.events.get(self.position) else {
             return Ok(Item {

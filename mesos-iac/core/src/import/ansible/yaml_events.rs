@@ -23,7 +23,7 @@ pub(super) enum Kind {
     Map,
     /// The end of a list or a map.
     End,
-    /// An alias, with the index of the event that has the anchor.
+    /// An alias. Holds the index of the event that defines the alias's anchor.
     Alias(usize),
 }
 
@@ -36,12 +36,11 @@ struct NodeExtent {
     bytes: usize,
 }
 
-/// Parses a YAML document into events. Calculates the size that the document would have after expanding its aliases,
-/// and rejects a document that is too large. The aliases are not actually expanded here, so a small file cannot exhaust
-/// memory.
+/// Parses a YAML document into events. Rejects the document if it would be too large with its aliases expanded. This
+/// size is calculated without expanding the aliases, so a small file cannot exhaust memory.
 pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
-    // The YAML parser panics if the input ends inside a block scalar without a line break, so append a line break if it
-    // is missing. `next_event` removes the added line break from the value.
+    // Make sure that the input ends with a line break. Otherwise, the YAML parser panics if the input ends inside a
+    // block scalar. `next_event` removes the added line break from the scalar's value.
     let padding = if source.text.ends_with('\n') { "" } else { "\n" };
     let mut parser = Parser::new();
     parser.set_input(source.text.as_bytes().chain(padding.as_bytes()));
