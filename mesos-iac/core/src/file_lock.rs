@@ -1,4 +1,4 @@
-//! Locks on files.
+//! Provides an exclusive file lock that is released when dropped.
 
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
@@ -7,8 +7,8 @@ use std::io;
 
 /// An exclusive lock on a file (`flock`), held until the lock is dropped or the process ends.
 ///
-/// Dropping it unlocks the file explicitly. Closing the file is not enough: while another thread starts a program, the
-/// new process briefly has a copy of every file descriptor, which would keep the lock.
+/// Dropping the lock unlocks the file explicitly, because closing the file is not enough. If another thread is starting
+/// a program, the new process briefly holds a copy of every file descriptor. That copy would keep the file locked.
 #[derive(Debug)]
 pub struct FileLock(File);
 

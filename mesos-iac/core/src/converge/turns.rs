@@ -1,4 +1,5 @@
-//! The host's side of rolling updates: requests turns, carries them out, and answers the scheduler.
+//! Implements a host's side of rolling updates. The host requests a turn (permission to change a role), makes its
+//! changes during that turn, and responds to the scheduler's messages.
 //!
 //! The executor defers each change that needs a turn, and calls [`Run::advance_turns`] when no other work is left. A
 //! host that holds a turn never waits for another host.
@@ -30,18 +31,18 @@ pub(super) struct Turns<'c> {
     pub(super) status: TurnStatus,
     /// True while the scheduler may still send messages.
     pub(super) is_active: bool,
-    /// Entries of the catalog that may be refreshed.
+    /// Catalog entries that a change to another resource can refresh.
     refreshable: HashMap<&'c ResourceId, &'c Entry>,
-    /// Roles whose resources this run applies only in part, for example because of `--only`.
+    /// Indices of the roles that this run applies only in part, for example because of `--only`.
     partial_roles: BTreeSet<usize>,
     /// Roles that get no further turn in this run, each with the outcome that was reported for it.
     abandoned: BTreeMap<usize, TurnOutcome>,
-    /// Resources that are postponed to a later run. If a role depends on such a resource, the role's turn is reported
-    /// with the outcome stored here.
+    /// Resources that are postponed to a later run. Each resource maps to the turn outcome to report for the roles that
+    /// depend on it.
     pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
 }
 
-/// The part of [`Turns`] that a run keeps during a reboot.
+/// The fields of [`Turns`] that are saved before a reboot and restored afterward.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct SavedTurns {
@@ -92,8 +93,8 @@ impl Turns<'_> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Determines which roles need turns, and which turns and drains earlier runs left unfinished. If the run continues
-    /// after a reboot, takes this state from `saved` instead.
+    /// Initializes the host's rolling updates. Determines which roles need turns, and finds the turns and drains that
+    /// earlier runs left unfinished. After a reboot, restores this state from `saved` instead.
     pub(super) fn join_updates(&mut self, updates: &'c HostUpdates, catalog: &'c Catalog, saved: Option<SavedTurns>) {
         self.turns.updates = &updates.roles;
         let all = 0..updates.roles.len();
@@ -204,8 +205,8 @@ impl<'c> Run<'c, '_> {
         false
     }
 
-    /// Postpones the deferred resources to a later run, and returns whether there were any. An unfinished turn stays
-    /// recorded, so that the next run continues it.
+    /// Ends the rolling updates on this host, and postpones the deferred resources to a later run. Returns whether any
+    /// resource was postponed. An unfinished turn stays recorded, so that the next run continues it.
     fn leave_updates(&mut self) -> bool {
         self.turns.is_active = false;
         for role in 0..self.turns.updates.len() {
@@ -313,8 +314,8 @@ impl<'c> Run<'c, '_> {
     }
 
     fn fail_turn(&mut self, roles: &[usize], error: &Error) {
-        // A stop request also makes health checks fail early. Count the turn as interrupted in that case, not as
-        // failed.
+        // A stop request can cause this error, for example by cutting a health check short. In that case, count the
+        // turn as interrupted, not as failed.
         if self.options.control.is_stopped() {
             self.summary.stopped = true;
             return;
@@ -324,7 +325,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Reports that a role gets no further turn in this run.
+    /// Gives up on a role, so that it gets no further turn in this run. Reports `outcome` as the result of the role's
+    /// turn.
     fn abandon(&mut self, role: usize, outcome: TurnOutcome) {
         let is_failure = matches!(outcome, TurnOutcome::Failed(_));
         self.turns.status.roles[role].progress = if is_failure {
@@ -364,8 +366,9 @@ impl<'c> Run<'c, '_> {
         self.turns.gate.deferred.len() < deferred.len()
     }
 
-    /// Performs the delayed refreshes of finished resources, and handles the orphans once all resources are finished. A
-    /// host does this before it ends a turn or reports its status, because other hosts then rely on its services.
+    /// Performs the delayed refreshes of the finished resources. Also handles the orphans if all resources are
+    /// finished. Call this before ending a turn or reporting the host's status, because other hosts then rely on this
+    /// host's services.
     fn complete_finished_resources(&mut self, catalog: &'c Catalog) {
         let is_last = self.schedule.is_complete();
         if is_last && !self.prune_needs_turn(catalog) {
@@ -419,8 +422,8 @@ impl<'c> Run<'c, '_> {
             if let Some(outcome) = self.turns.postponed.get(root) {
                 self.abandon(role, outcome.clone());
             } else if has_work && !self.turns.status.roles[role].is_new {
-                // A resource that the role needs has already failed. Give up the turn, which cannot succeed and would
-                // only take the host out of service.
+                // A resource that the role needs has already failed, so the turn cannot succeed. Give up the turn
+                // instead of taking the host out of service for nothing.
                 self.abandon(role, TurnOutcome::Failed(format!("{root} failed before the turn")));
             } else {
                 self.turns.status.roles[role].progress = RoleProgress::Failed;
@@ -449,7 +452,7 @@ impl<'c> Run<'c, '_> {
             })
     }
 
-    /// Marks the turn of these roles as started or as finished, and stores that state on the host.
+    /// Marks the turn of each role in `roles` as started (`is_open`) or finished, and saves the mark on the host.
     fn set_turn_open(&mut self, roles: &[usize], is_open: bool) -> Result<()> {
         roles
             .iter()
@@ -457,8 +460,8 @@ impl<'c> Run<'c, '_> {
         self.save_unfinished_roles()
     }
 
-    /// Stores which roles are not completely installed or updated. A write error is reported as a note and does not
-    /// fail the run.
+    /// Saves the list of roles whose installation or update is unfinished. A write error is reported as a note and does
+    /// not fail the run.
     fn save_installations(&mut self) {
         if let Err(error) = self.save_unfinished_roles() {
             self.emit(Event::Noted(format!(
@@ -512,8 +515,8 @@ impl<'c> Run<'c, '_> {
     pub(super) fn poll<T>(&self, timeout: Duration, attempt: impl Fn() -> Result<T>) -> Result<T> {
         let started = Instant::now();
         loop {
-            // Let another host run during the wait. The attempt may succeed only after other hosts of the same batch
-            // have run, and `--parallel` may be holding those hosts back.
+            // Give this host's `--parallel` slot to another host. The attempt may depend on other hosts of the same
+            // batch, and those hosts may still be waiting for a slot.
             self.exchange.yield_parallel_slot();
             let result = attempt();
             let remaining = timeout.saturating_sub(started.elapsed());

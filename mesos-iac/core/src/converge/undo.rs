@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread::sleep;
 use std::time::Duration;
 
-/// Returns the undo steps for a change. They capture the current state of everything that the resource owns or the
-/// change affects. Returns no steps if the change cannot be reverted.
+/// Returns the steps that undo a change. The steps record the current state of the resource's own paths and units, and
+/// of any other path that the change affects. Returns no steps if the change cannot be reverted.
 pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: Option<&Diff>) -> Result<Vec<UndoStep>> {
     let behavior = resource.behavior();
     let mut steps = Vec::new();
@@ -37,8 +37,8 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
                 steps.push(UndoStep::Path { path, before });
             }
             Effect::Unit(name) => {
-                // Also save the state of the units that trigger the service, such as its socket, because they are
-                // stopped together with the service.
+                // Also save the state of the service's triggers, such as its socket unit, because stopping the service
+                // stops them too.
                 let triggers = system.unit_details(&name)?.map(|details| details.triggers);
                 for name in std::iter::once(name).chain(triggers.into_iter().flatten()) {
                     let state = system.unit(&name)?;
@@ -100,7 +100,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// The result of reverting a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Undone {
-    /// Restored items and errors, one per line.
+    /// Lines of the report. Each line describes one completed action or one error.
     pub lines: Vec<String>,
     /// True if everything that can be restored was restored.
     pub is_whole: bool,
@@ -126,8 +126,8 @@ impl Default for UndoOptions {
     }
 }
 
-/// Restores the state that the steps describe. The call may be repeated. A second call changes nothing, but may restart
-/// the same services again.
+/// Restores the files and units to the state recorded in `steps`. Calling this function again is safe: a second call
+/// changes nothing, but may restart the same services again.
 pub fn undo(steps: &[UndoStep], system: &dyn System, options: UndoOptions) -> Undone {
     let mut rollback = Rollback {
         system,
@@ -154,8 +154,8 @@ pub fn undo(steps: &[UndoStep], system: &dyn System, options: UndoOptions) -> Un
     }
 }
 
-/// Reverts the run in the log, restores the ledger with `restore_ledger`, and closes the log. Returns the report, one
-/// line per action. The first line states why the run was reverted and whether the revert succeeded.
+/// Reverts the run that `log` records, restores the ledger by calling `restore_ledger`, and closes the log. Returns a
+/// report with one line per action. The first line states why the run was reverted and whether the revert succeeded.
 pub fn undo_log(
     log: &UndoLog,
     system: &dyn System,
@@ -243,7 +243,7 @@ struct Rollback<'a> {
     /// True if a step failed in a way that another attempt may fix.
     is_incomplete: bool,
     needs_unit_reload: bool,
-    /// Services that have read the restored files.
+    /// Services that this revert has already refreshed, so that they use the restored files.
     refreshed: BTreeSet<ResourceId>,
 }
 
@@ -297,7 +297,7 @@ impl Rollback<'_> {
                 true
             }
             Err(error) => {
-                // Mark the revert as incomplete, so that it is tried again. A missing secret is the exception, because
+                // Mark the revert as incomplete, so that it is retried. Do not retry for a missing secret, because
                 // secrets are never available during a revert.
                 self.is_incomplete |= !matches!(error, Error::System(SystemError::NoSecret(_)));
                 self.failed.push(format!("cannot {infinitive} {object}: {error}"));
@@ -308,8 +308,8 @@ impl Rollback<'_> {
 
     fn restore(&mut self, path: &AbsPath, before: &PathBefore) {
         let result = restore(self.system, path, before);
-        // During boot, systemd's generators have already derived units (such as `ssh.socket` on Ubuntu) from the
-        // changed files. Any restored file may therefore affect a unit, so make systemd reload its units.
+        // During boot, any restored file requires a reload of the units. The reason is that systemd has already
+        // generated units (such as `ssh.socket` on Ubuntu) from the files as they were before the revert.
         let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
         self.needs_unit_reload |= self.record(("restored", "restore"), path.as_str(), result) && affects_units;
     }
@@ -335,7 +335,8 @@ impl Rollback<'_> {
         self.record(("disabled", "disable"), name, result);
     }
 
-    /// Restarts, reloads or reruns the target of each refresh step once. Skips the units in `stopped`.
+    /// Restarts, reloads or reruns each resource that a refresh step names. Refreshes each resource only once, and
+    /// skips the units in `stopped`.
     fn refresh(&mut self, steps: &[UndoStep], stopped: &BTreeSet<&str>) {
         let mut targets = BTreeMap::<ResourceId, (&dyn Resource, RefreshAction)>::new();
         for step in steps {
@@ -414,11 +415,12 @@ fn enable(system: &dyn System, name: &str, file_state: &str) -> Result<bool> {
     }
     let action = match file_state {
         "enabled" => UnitAction::Enable,
-        // There is nothing to disable: the unit is neither enabled nor masked, for example `static`.
+        // The unit is neither enabled nor masked (it may be `static`, for example), so there is nothing to disable.
         "disabled" if current != "enabled" && current != "masked" => return Ok(false),
         "disabled" => UnitAction::Disable,
         "masked" => UnitAction::Mask,
-        // `systemctl` cannot set other states, such as `static`. The unit has changed only if it was unmasked above.
+        // `systemctl` cannot set any other state, such as `static`. Report a change only if the unit was unmasked
+        // above.
         _ => return Ok(current == "masked"),
     };
     system.control_unit(name, action)?;
@@ -429,7 +431,7 @@ fn restore(system: &dyn System, path: &AbsPath, before: &PathBefore) -> Result<b
     if read_path_state(system, path)? == *before {
         return Ok(false);
     }
-    // If the path now has another file type, remove it before restoring the original.
+    // If the file type at the path differs from the saved type, remove the current entry first.
     let must_be_removed = match (system.entry(path)?.map(|entry| entry.kind), before) {
         (None, _) => false,
         (Some(kind), PathBefore::File { .. }) => kind != PathKind::File,

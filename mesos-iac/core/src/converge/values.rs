@@ -1,4 +1,4 @@
-//! Reads observed values, receives those of other hosts, and inserts them into resources.
+//! Handles observed values: reads them on this host, receives them from other hosts, and inserts them into resources.
 
 use super::coordination::{MissingValue, Wait, WaitReason};
 use super::event::{Event, Outcome, RefreshOutcome};
@@ -18,12 +18,12 @@ use std::time::{Duration, Instant};
 pub(super) struct RunValues<'c> {
     catalog: &'c Catalog,
     pub(super) readings: Readings<'c>,
-    /// Copies of the entries into which observed values were inserted, by catalog index.
+    /// Copies of catalog entries with their observed values filled in, by catalog index.
     storage: &'c [OnceCell<Box<Entry>>],
     pub(super) resolved: HashMap<&'c ResourceId, &'c Entry>,
     /// Entries whose condition is false.
     inactive: HashSet<&'c ResourceId>,
-    /// Values of other hosts that have not arrived yet.
+    /// Values that this host still expects from other hosts.
     awaited: Vec<(usize, &'c Entry, &'c ValueRef)>,
     /// Digests of the values that the saved plan relies on.
     approved: HashMap<&'c ResourceId, &'c str>,
@@ -50,7 +50,8 @@ impl<'c> RunValues<'c> {
         }
     }
 
-    /// Restores an entry after a reboot: inserts its observed values again, if it uses any.
+    /// Inserts the observed values into an entry again after a reboot. Returns the entry unchanged if it uses no
+    /// values.
     pub(super) fn restore_entry(&mut self, index: usize, entry: &'c Entry) -> &'c Entry {
         match entry.depends_on_values().then(|| self.readings.resolve(entry)) {
             Some(Resolution::Resolved(resource)) => self.store_resolved(index, entry, resource),
@@ -62,7 +63,8 @@ impl<'c> RunValues<'c> {
         }
     }
 
-    /// Stores a copy of `entry` that contains `resource`, whose observed values are already inserted. Returns the copy.
+    /// Stores and returns a copy of `entry` in which `resource` replaces the original resource. `resource` already
+    /// contains its observed values.
     fn store_resolved(&mut self, index: usize, entry: &'c Entry, resource: Box<dyn Resource>) -> &'c Entry {
         let resolved = self.storage[index].get_or_init(|| {
             Box::new(Entry {
@@ -74,7 +76,8 @@ impl<'c> RunValues<'c> {
         resolved
     }
 
-    /// Describes the wait for values from other hosts. Returns `None` if no value is outstanding.
+    /// Returns a description of the values that this host still expects from other hosts, or `None` if all have
+    /// arrived.
     pub(super) fn current_wait(&self) -> Option<Wait> {
         let values = || self.awaited.iter().map(|(.., value)| *value);
         let names: BTreeSet<&String> = values().map(|value| &value.name).collect();
@@ -88,9 +91,9 @@ impl<'c> RunValues<'c> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Inserts the observed values into an entry whose dependencies have finished, and returns the resulting entry.
-    /// Returns `None` if the entry must wait for another host. Also returns `None` if this call finishes the entry, for
-    /// example because the entry's condition is false.
+    /// Returns `entry` with its observed values inserted. The entry's dependencies must have finished. Returns `None`
+    /// if the entry must wait for another host, or if this call has already reported its outcome, such as a false
+    /// condition.
     pub(super) fn resolve_values(&mut self, index: usize, entry: &'c Entry) -> Option<&'c Entry> {
         if let Some(RemoteValue { value }) = entry.as_kind() {
             self.values.awaited.push((index, entry, value));
@@ -117,8 +120,8 @@ impl<'c> Run<'c, '_> {
         None
     }
 
-    /// Inserts the observed values into an entry that the run does not check but may have to refresh. Returns whether
-    /// the values could be inserted.
+    /// Inserts the observed values into an entry so that it can be refreshed, even though this run does not check the
+    /// entry. Returns whether the values could be inserted.
     pub(super) fn resolve_for_refresh(&mut self, index: usize, entry: &'c Entry) -> bool {
         match self.values.readings.resolve(entry) {
             Resolution::Resolved(resource) => {
@@ -149,7 +152,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Finishes all entries that still wait for a value from another host, because the values can no longer arrive.
+    /// Finishes all entries that still wait for a value from another host. Call this when no more values can arrive.
     pub(super) fn abandon_values(&mut self, error: &WaitError) {
         for (index, entry, _) in std::mem::take(&mut self.values.awaited) {
             let outcome = match error {
@@ -160,7 +163,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Reads the value of each entry in `resources` that observes a value. Returns the other resources.
+    /// Runs the value readers among `resources`, and records the values that they observe. Returns the remaining
+    /// resources.
     pub(super) fn observe(&mut self, mut resources: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
         resources.retain(|&(index, entry)| {
             let Some(reader) = entry.as_kind::<ValueReader>() else {
@@ -222,8 +226,8 @@ impl<'c> Run<'c, '_> {
         Outcome::NoChange
     }
 
-    /// If the entry is an observed value that could not be read, records the reason, so that no host keeps waiting for
-    /// the value.
+    /// Records why an observed value could not be read, so that no host keeps waiting for the value. Does nothing if
+    /// the entry is not an observed value.
     pub(super) fn record_missing_value(&mut self, entry: &Entry, outcome: &Outcome) {
         if !entry.id.is_value() {
             return;
@@ -241,7 +245,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Returns the entry to refresh, with its observed values inserted. Returns `None` if the refresh was already
-    /// attempted. Also returns `None`, and reports an outcome for the refresh, if the values could not be inserted.
+    /// attempted. If the values could not be inserted, reports the outcome of the refresh and returns `None`.
     pub(super) fn resolve_refresh_target(&mut self, entry: &'c Entry, pending: &OwedRefresh) -> Option<&'c Entry> {
         if self.values.refreshed_early.contains(&entry.id) {
             return None;
@@ -265,9 +269,9 @@ impl<'c> Run<'c, '_> {
         None
     }
 
-    /// Returns whether the entries in `blocked` should keep waiting for the programs that they need. Waiting is useful
-    /// while a value from another host is outstanding, because that value may unblock the resource that installs a
-    /// program. Returns `false` if waiting would delay a value that this host must send to another host.
+    /// Returns whether the `blocked` entries should keep waiting for their missing programs to be installed. Returns
+    /// `true` while this host expects a value from another host, because the resource that installs a program may need
+    /// that value. As an exception, returns `false` if the wait would delay a value that this host exports.
     pub(super) fn may_receive_programs(&self, blocked: &[(usize, &'c Entry)]) -> bool {
         let catalog = self.values.catalog;
         let is_exported =

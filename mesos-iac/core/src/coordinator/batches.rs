@@ -35,8 +35,8 @@ pub(super) struct HostRole {
     pub(super) group: usize,
     pub(super) target: DrainTarget,
     pub(super) drainers: BTreeSet<usize>,
-    /// Hosts in `drainers` that use a separate resource to drain only this member. Only such a drain proves that this
-    /// member is out of service: a shared drain, such as one muted alert, may be in place for another member.
+    /// Subset of `drainers` whose drain resource affects only this member. Only such a drain proves that this member is
+    /// out of service. A shared drain, such as a muted alert, may have been set up for another member.
     exclusive_drainers: BTreeSet<usize>,
     /// True if this host has received a turn (permission to change) for the role during this run.
     pub(super) had_turn: bool,
@@ -49,7 +49,7 @@ pub(super) struct Member {
     pub(super) role: usize,
 }
 
-/// The instances of a role that are updated together and share one limit of unavailable hosts.
+/// A role on a set of hosts that are updated together. The hosts share one limit on how many may be unavailable.
 #[derive(Debug, Clone, Default)]
 pub(super) struct UpdateGroup {
     pub(super) name: String,
@@ -58,8 +58,8 @@ pub(super) struct UpdateGroup {
     /// per batch. The strictest limit applies.
     limits: Vec<Vec<MaxUnavailable>>,
     predecessors: BTreeSet<usize>,
-    /// Groups that share a host with this group or are linked to it by a drain. Neighbors are not updated in the same
-    /// batch, unless one host requests both updates together.
+    /// Groups that share a host with this group, drain it, or are drained by it. Neighboring groups are updated in
+    /// separate batches, unless one host requests both updates together.
     neighbors: BTreeSet<usize>,
     pub(super) started_batches: usize,
     pub(super) successful_batches: usize,
@@ -83,8 +83,8 @@ impl UpdateGroup {
     }
 }
 
-/// Availability of a member, which determines its place in the update order. Members are updated in the order of these
-/// variants, and all members of a group in one batch have the same rank.
+/// Availability of a member. Members are updated in the order of these variants. A batch never mixes ranks within one
+/// group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     /// The member is out of service, so updating it cannot reduce availability.
@@ -96,8 +96,8 @@ enum Rank {
     Leader,
 }
 
-/// A relaxation of the usual update order, used only if no host could continue otherwise. Each variant also allows the
-/// relaxations of the variants before it.
+/// An exception to the usual update order. The scheduler makes an exception only if no host could continue otherwise.
+/// Each variant includes the variants before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Relaxation {
     None,
@@ -113,7 +113,7 @@ struct Capacity {
     limit: usize,
     /// Number of unavailable members of each rank. An unavailable member without a pending update counts as `Rank::Down`.
     unavailable: BTreeMap<Rank, usize>,
-    /// Number of healthy members that the quorum does not need.
+    /// Number of healthy members that can go down without breaking the quorum.
     spare: usize,
     has_pending_followers: bool,
     taken: Vec<Rank>,
@@ -121,8 +121,8 @@ struct Capacity {
 
 impl Capacity {
     fn admits(&self, rank: Rank, relaxation: Relaxation, allowed_down: usize) -> bool {
-        // Count only the unavailable members that are in a worse state (a lower rank) than the candidate. If unhealthy
-        // members counted against each other, they would exhaust the limit and could never receive a fix.
+        // Count only the unavailable members whose rank is lower (worse) than `rank`. Otherwise, several unhealthy
+        // members could use up the limit and block each other from receiving a fix.
         let unavailable: usize = self.unavailable.range(..rank).map(|(_, count)| count).sum();
         let has_room = unavailable.saturating_sub(allowed_down) + self.taken.len() < self.limit;
         let keeps_quorum = self.taken.len() < self.spare;
@@ -144,7 +144,7 @@ impl UpdateState {
             options,
             ..Self::default()
         };
-        // For each group, the `RoleUpdate` of its first member, which represents the group.
+        // Each group is represented by the `RoleUpdate` of its first member.
         let mut firsts: Vec<&RoleUpdate> = Vec::new();
         for (name, updates) in hosts {
             state.add_host(name, updates, &mut firsts);
@@ -251,8 +251,8 @@ impl UpdateState {
             .collect()
     }
 
-    /// Returns the hosts that must take part in the run. Besides the selected hosts, the run needs every group that a
-    /// selected host belongs to or drains. It also needs the hosts that drain a member of those groups.
+    /// Returns the hosts that must take part in the run. These are the selected hosts, all members of the groups that a
+    /// selected host belongs to or drains, and the hosts that drain those members.
     pub(super) fn needed_hosts(&self) -> BTreeSet<usize> {
         let selected = (0..self.hosts.len()).filter(|host| self.hosts[*host].is_selected);
         let groups: BTreeSet<usize> = selected.clone().flat_map(|host| self.related_groups(host)).collect();
@@ -261,7 +261,7 @@ impl UpdateState {
         selected.chain(others.copied()).collect()
     }
 
-    /// Returns all groups, each after its predecessors.
+    /// Returns the indices of all groups, sorted so that each group comes after its predecessors.
     pub(super) fn groups_in_order(&self) -> Vec<usize> {
         let mut groups: Vec<usize> = (0..self.groups.len()).collect();
         // Sorting by the number of predecessors gives a topological order, because `predecessors` includes indirect ones.
@@ -277,7 +277,7 @@ impl UpdateState {
         self.hosts[member.host].status.roles[member.role]
     }
 
-    /// Returns the members for which a host requests a turn.
+    /// Returns the roles for which `host` requests a turn, as group members.
     pub(super) fn requested_members(&self, host: usize) -> impl Iterator<Item = Member> {
         self.hosts[host]
             .status
@@ -318,7 +318,8 @@ impl UpdateState {
         self.hosts[member.host].is_present && self.status(member).health == Health::Healthy
     }
 
-    /// Returns whether a member failed in this run, including a crash or a disconnection after its turn started.
+    /// Returns whether a member failed in this run. A member also counts as failed if it is unhealthy, stopped or
+    /// disconnected after receiving its turn.
     pub(super) fn has_failed(&self, member: Member) -> bool {
         let status = self.status(member);
         let is_down =
@@ -333,8 +334,8 @@ impl UpdateState {
             _ if !self.hosts[member.host].is_present => Rank::Down,
             (Health::Stopped, _) | (Health::Unhealthy, true) => Rank::Down,
             (Health::Unhealthy, false) => Rank::Unhealthy,
-            // A drained member counts as down, except in a group that needs a quorum, where a drained member still
-            // votes.
+            // A drained member counts as down. Groups that need a quorum are an exception, because their drained
+            // members still vote.
             _ if is_drained && !self.groups[self.role(member).group].needs_quorum() => Rank::Down,
             (_, true) => Rank::Interrupted,
             _ if status.is_leader => Rank::Leader,
@@ -344,8 +345,8 @@ impl UpdateState {
 
     fn capacity(&self, group: &UpdateGroup) -> Capacity {
         let members = group.members.iter().copied();
-        // Do not count new hosts as unavailable, because a new host may be unable to become healthy until the existing
-        // hosts are reconfigured to include it.
+        // Do not count new hosts as unavailable. A new host may stay unhealthy until the existing hosts are
+        // reconfigured to include it.
         let installed: Vec<Member> = members.clone().filter(|member| !self.status(*member).is_new).collect();
         let mut unavailable = BTreeMap::new();
         for &member in installed.iter().filter(|member| self.rank(**member) < Rank::Healthy) {
@@ -371,9 +372,9 @@ impl UpdateState {
         }
     }
 
-    /// Returns the hosts that request a turn and whose preceding updates are complete. If no host qualifies, the
-    /// preceding updates are waiting for values from a later update. In that case, returns all hosts that request a
-    /// turn.
+    /// Returns the hosts that request a turn and do not have to wait for a preceding update. If there are none, returns
+    /// all hosts that request a turn, because the preceding updates must then be waiting for values from a later
+    /// update.
     pub(super) fn candidates(&self) -> Vec<usize> {
         let is_pending = |group: &UpdateGroup| group.members.iter().any(|member| self.is_pending(*member));
         let pending: Vec<bool> = self.groups.iter().map(is_pending).collect();
@@ -433,9 +434,8 @@ impl UpdateState {
         batch
     }
 
-    /// Returns the reason to stop the update of a group, if there is one: too many hosts have failed, or a preceding
-    /// update is incomplete.
-    /// Does not check the limit of unavailable hosts.
+    /// Returns why the update of `group` must stop, or `None` if it may continue. The update stops if too many hosts
+    /// have failed or a preceding update is incomplete. This function does not check the limit on unavailable hosts.
     pub(super) fn stop_reason(&self, group: &UpdateGroup) -> Option<String> {
         let failure = |group: &UpdateGroup| {
             let failed = self.matching_host_names(group, |member| self.has_failed(member));
@@ -462,7 +462,8 @@ impl UpdateState {
             .or_else(|| earlier.find_map(gap))
     }
 
-    /// Returns the error message for a host that fits into no batch. The message names the unavailable hosts that block it.
+    /// Returns an error message that explains why `host` cannot join any batch. The message names the unavailable hosts
+    /// that block the update.
     pub(super) fn describe_shortage(&self, host: usize) -> String {
         let describe = |member: Member| {
             let group = &self.groups[self.role(member).group];

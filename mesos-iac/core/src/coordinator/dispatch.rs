@@ -21,11 +21,11 @@ pub(crate) enum Action {
     /// Skips a supporting host that turned out not to be needed. The host is neither contacted nor reported.
     Dismiss(usize),
     Deliver(usize, Vec<CoordinatorMessage>),
-    /// Reports an event that the coordinator created, and attributes the event to the named host.
+    /// Reports an event on behalf of the named host. The event comes from the coordinator, not from the host.
     Emit(HostName, Event),
 }
 
-/// Messages and events that the value relay and the turn scheduler have produced for the coordinator to dispatch.
+/// Outgoing messages and events. The value relay and the turn scheduler add them, and the coordinator dispatches them.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     /// Messages with their recipients. A message is queued if its host has not started, and dropped if its host has ended.
@@ -56,15 +56,16 @@ struct Member {
     delivered: usize,
 }
 
-/// The state of a run on many hosts. Call [`Coordinator::actions`] at the start and after each input.
+/// The state of a run on many hosts. Call [`Coordinator::actions`] at the start of the run, and again whenever a host
+/// sends a message or changes its state.
 #[derive(Debug)]
 pub(crate) struct Coordinator {
     members: Vec<Member>,
     indices: BTreeMap<HostName, usize>,
     free_slots: usize,
     slots: usize,
-    /// Hosts that were waiting and have now received a message. They get a slot before the hosts in `queue`, which
-    /// keeps the number of open connections low.
+    /// Hosts that were waiting and have now received a message. To keep the number of open connections low, these hosts
+    /// get a slot before the hosts in `queue`.
     woken: VecDeque<usize>,
     queue: VecDeque<usize>,
     /// Hosts with the status `Held`, each with the mirror servers that it waits for.
@@ -106,9 +107,9 @@ impl Coordinator {
         Self { values, turns, ..self }
     }
 
-    /// Delays the start of a supporting host until a rolling update needs it. By then, this run has locked its selected
-    /// hosts. If two concurrent runs select different hosts of one role, at least one run therefore sees the other
-    /// run's locks.
+    /// Delays the start of a supporting host until a rolling update needs it. The delay lets this run lock its selected
+    /// hosts first. So if two concurrent runs update different hosts of one role, at least one run notices the other's
+    /// locks.
     pub(super) fn put_on_standby(&mut self, host: usize) {
         self.queue.retain(|queued| *queued != host);
         self.set_status(host, Status::Standby);
@@ -127,7 +128,7 @@ impl Coordinator {
         }
     }
 
-    /// Marks a mirror server as ready, and queues the hosts that were waiting only for this server.
+    /// Marks a mirror server as ready, and queues the held hosts that have no other server left to wait for.
     pub(crate) fn release(&mut self, server: usize) {
         self.held.retain(|host, servers| {
             servers.remove(&server);
@@ -160,7 +161,7 @@ impl Coordinator {
             // - `Waiting` with an outdated `received` count: a message is already on its way and will wake the host.
             // - `Waiting` or `Yield` from a host without a slot: the host was stopped, and needs no slot to end its
             //   run.
-            // - A reboot or a confirmation: the host still counts as working, so that it keeps its turn.
+            // - Messages about a reboot or a confirmation: the host still counts as working, so that it keeps its turn.
             HostMessage::Waiting { .. }
             | HostMessage::Yield
             | HostMessage::Detach
@@ -179,8 +180,8 @@ impl Coordinator {
         self.turns.end(name, failure.map(HostFailure::cause), &mut self.outbox);
     }
 
-    /// Returns the actions that result from the inputs so far. Once the actions are executed, at least one host is
-    /// working, unless all hosts have ended.
+    /// Advances the run, and returns the actions that the caller must execute next. After these actions, either at
+    /// least one host is working or all hosts have ended.
     pub(crate) fn actions(&mut self) -> Vec<Action> {
         let mut actions = Vec::new();
         self.dispatch(&mut actions);
@@ -314,7 +315,8 @@ mod tests {
         HostName::new(&format!("h{host}")).unwrap()
     }
 
-    /// Returns a coordinator for three hosts. Each edge is a pair of the producer and the consumer of a value.
+    /// Returns a coordinator for three hosts. Each `(producer, consumer)` pair in `edges` makes the consumer wait for a
+    /// value from the producer.
     fn new_coordinator(parallel: usize, edges: &[(usize, usize)]) -> Coordinator {
         let mut values = ValueRelay::default();
         for &(producer, consumer) in edges {

@@ -46,15 +46,15 @@ impl Participant<'_> {
         self.extras != RunExtras::default()
     }
 
-    /// Returns whether the run leaves this host unchanged in every mode. That is true for a supporting host, unless it
+    /// Returns whether the run never changes this host, even during `apply`. A supporting host is read-only unless it
     /// drains other hosts during a rolling update.
     #[cfg(feature = "controller")]
     pub(crate) fn is_read_only(&self) -> bool {
         self.extras.is_supporting && self.extras.turns.as_ref().is_none_or(|turns| turns.drains.is_empty())
     }
 
-    /// Returns the catalog, extended with the resources that the host's rolling updates use. The host needs the kinds
-    /// and secrets of those resources too.
+    /// Returns the host's catalog plus the extra resources that its rolling updates use. The host must also have the
+    /// resource kinds and secrets for these extra resources.
     #[cfg(feature = "controller")]
     pub(crate) fn all_resources(&self) -> Cow<'_, Catalog> {
         let mut catalog = Cow::Borrowed(&*self.catalog);
@@ -75,7 +75,8 @@ pub(crate) struct Roster<'c> {
 }
 
 impl<'c> Roster<'c> {
-    /// Returns the selected hosts, and the hosts that they need for values and rolling updates.
+    /// Creates a roster of the selected hosts. Adds the supporting hosts that are needed for observed values and
+    /// rolling updates.
     pub(crate) fn new(compiled: &Compiled, selected: &[&'c CompiledHost], mode: Mode, settings: &RunSettings) -> Self {
         let mut roster = Self::without_exports(selected.iter().map(|host| &host.catalog), mode, settings);
         if roster.phases.is_empty() || settings.is_deployment {
@@ -136,8 +137,8 @@ impl<'c> Roster<'c> {
         }
     }
 
-    /// Adds unselected hosts as supporting hosts: those in `required`, and those whose observed values the run needs,
-    /// directly or indirectly.
+    /// Adds supporting hosts to the roster. An unselected host is added if it is in `required`, or if the run needs one
+    /// of its observed values, directly or indirectly.
     fn add_supporting<'h>(
         &mut self,
         compiled: &Compiled,
@@ -215,10 +216,9 @@ impl<'c> Roster<'c> {
     }
 }
 
-/// Adds a role's triggers to its rolling update, so that they change only during the role's turn. A trigger is a
-/// resource that belongs to another role, but refreshes this role when it changes. Reverting a trigger restarts the
-/// role too. If a trigger changed on all hosts at once, a missing confirmation could therefore restart the role
-/// everywhere at once.
+/// Adds each role's triggers to its rolling update, so that they change only during the role's turn. A trigger is a
+/// resource outside the role whose change restarts or reloads the role. Reverting a trigger has the same effect.
+/// Without turns, an unconfirmed run could therefore restart the role on all hosts at once.
 fn include_triggers(updates: &mut HostUpdates, catalog: &Catalog) {
     let rolling: BTreeSet<_> = updates.roles.iter().flat_map(|role| role.resources.clone()).collect();
     for role in &mut updates.roles {

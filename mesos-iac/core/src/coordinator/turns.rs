@@ -1,8 +1,8 @@
 //! Schedules the batches of rolling updates. If a role has a rolling update, a host may change that role only during a
 //! turn that this module grants to the host.
 //!
-//! The scheduler acts only when all hosts wait. It therefore knows the current state of every host, and its decisions do not
-//! depend on timing.
+//! The scheduler acts only while all hosts are waiting. As a result, the scheduler knows the current state of every
+//! host, and its decisions do not depend on timing.
 
 use super::Outbox;
 use super::batches::{Member, UpdateState};
@@ -22,7 +22,7 @@ pub(crate) struct TurnOptions {
     pub(crate) is_disabled: bool,
     /// Number of hosts per role that may fail without stopping the update.
     pub(crate) max_failures: usize,
-    /// Number of unavailable hosts per role that do not count against the limit.
+    /// Number of hosts per role that may be down without counting against the role's limit on unavailable hosts.
     pub(crate) allowed_down: usize,
     /// Number of batches after which the run grants no more turns.
     pub(crate) pause_after: Option<usize>,
@@ -31,7 +31,7 @@ pub(crate) struct TurnOptions {
 /// The next step of the scheduler. Each batch passes through the steps in this order.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Step {
-    /// Evaluates the previous batch and ends its drains.
+    /// Records the results of the previous batch, and ends the drains that are no longer needed.
     #[default]
     Conclude,
     CheckHealth,
@@ -59,8 +59,8 @@ pub(crate) struct TurnScheduler {
 }
 
 impl TurnScheduler {
-    /// Returns the scheduler of a run, and the update settings of each host that takes part in a rolling update. If any
-    /// of these hosts are not selected, the caller adds them to the run as supporting hosts.
+    /// Creates the scheduler of a run. Also returns the update settings of each host that takes part in a rolling
+    /// update. Some of these hosts may be unselected; the caller must add those to the run as supporting hosts.
     pub(super) fn prepare(
         compiled: &Compiled,
         selected: &[&CompiledHost],
@@ -139,8 +139,8 @@ impl TurnScheduler {
             || state.hosts.iter().any(|host| !host.status.drains.is_empty())
     }
 
-    /// Advances the updates until there is a message for a host. The coordinator calls this when all remaining hosts
-    /// are waiting, and reports a deadlock if no message results.
+    /// Advances the updates until the scheduler has a message for a host. The coordinator calls this method when all
+    /// remaining hosts are waiting. If the call produces no message, the coordinator reports a deadlock.
     pub(super) fn unblock(&mut self, outbox: &mut Outbox) {
         while outbox.messages.is_empty() && self.planning.is_empty() {
             self.step = match self.step {
@@ -168,7 +168,8 @@ impl TurnScheduler {
         for member in std::mem::take(&mut self.batch).into_values().flatten() {
             let is_success = !self.state.has_failed(member) && self.state.status(member).progress == RoleProgress::Done;
             *results.entry(self.state.role(member).group).or_insert(true) &= is_success;
-            // Request this host's drains again. If the host is a load balancer, its restart may have reset the drains.
+            // Forget the drains that were requested from this host, so that they are requested again. If the host is a
+            // load balancer, its restart may have reset the drains.
             self.requested_drains.remove(&member.host);
         }
         for (group, is_success) in results {
@@ -229,8 +230,8 @@ impl TurnScheduler {
         self.request_drains(outbox);
         let mut peers = self.peers_of_candidates();
         peers.retain(|member| self.state.hosts[member.host].is_present);
-        // Repeat the health checks if a peer of the candidates has not been checked yet. This can happen after a host
-        // disconnects: one update may then be complete, and the hosts of the next update become candidates.
+        // Go back to the health checks if any peer is still unchecked. This can happen when a disconnect completes one
+        // update, so that the hosts of the next update suddenly become candidates.
         let has_unchecked = peers
             .iter()
             .any(|member| self.state.status(*member).health == Health::Unchecked);
@@ -304,8 +305,7 @@ impl TurnScheduler {
         for member in self.batch.values().flatten() {
             let host = &mut self.state.hosts[member.host];
             host.roles[member.role].had_turn = true;
-            // Mark the turn as unfinished now, so that the turn stays unfinished if the host disconnects before
-            // reporting its status.
+            // Mark the turn as unfinished right away, because the host may disconnect before it reports its status.
             host.status.roles[member.role].is_open = true;
         }
         self.batch.keys().for_each(|host| self.send_grant(*host, outbox));
@@ -353,8 +353,8 @@ impl TurnScheduler {
             .pause_after
             .is_some_and(|batches| self.started_batches >= batches);
         let mut members = state.groups.iter().flat_map(|group| &group.members);
-        // If the run is paused and no host has failed, deny the turn because of the pause. Do not blame an unfinished
-        // earlier update: the pause is the reason why it is unfinished.
+        // If the run is paused and no host has failed, give the pause as the reason for denying a turn. `reasons` may
+        // mention an incomplete preceding update, but that is only a result of the pause.
         let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
         for host in state.requesters() {
             let reason = state
@@ -392,8 +392,8 @@ impl TurnScheduler {
             return is_in_place;
         }
         let (is_open, is_healthy) = (state.status(member).is_open, state.is_healthy(member));
-        // An unfinished turn starts a new drain only if the member is also unhealthy or stopped. A healthy member may
-        // be serving correctly, because a later run with `--no-rolling` may have completed its update.
+        // If the member's turn is unfinished, start a new drain only if the member is unhealthy or stopped. A healthy
+        // member may need no drain, because a run with `--no-rolling` may have completed its update since.
         let is_broken = is_open && matches!(state.status(member).health, Health::Unhealthy | Health::Stopped);
         let has_turn = self
             .batch
@@ -421,8 +421,8 @@ impl TurnScheduler {
                 true if role.drainers.is_empty() => continue,
                 true => Wait::new(WaitReason::Drain(group)).for_hosts(role.drainers.iter().map(name)),
                 false => {
-                    // Report that the host waits for its peers in the current batch. If the batch has no such peers,
-                    // report that it waits for the hosts of the first role in the batch.
+                    // Name the hosts that this host is waiting for: the hosts of its own role in the current batch. If
+                    // there are none, name the hosts of the batch's first role.
                     let own = updating.get_key_value(&role.group);
                     let Some((awaited, hosts)) = own.or_else(|| updating.first_key_value()) else {
                         continue;

@@ -5,7 +5,7 @@ use crate::model::exchange::{CoordinatorMessage, Phase, Reading, ValueId};
 use crate::words::HostName;
 use std::collections::BTreeMap;
 
-/// Hosts that wait for the values of one producer, by the phase and key of each value.
+/// Hosts that wait for values from one producing host, grouped by the phase and key of the value.
 type Consumers = BTreeMap<(Phase, String), Vec<HostName>>;
 
 /// Values that have not been sent yet, by producing host. Each value lists the hosts that wait for it.

@@ -10,10 +10,10 @@ use crate::words::{HostName, HumanDuration};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Settings for reaching the hosts, in addition to [`FleetOptions`].
+/// Connection settings that supplement [`FleetOptions`].
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Access {
-    /// SSH route for each host. A route overrides the target in the host's task and the shared SSH options.
+    /// SSH route for each host. A route overrides both the shared SSH options and the target in the host's task.
     pub(crate) routes: BTreeMap<HostName, Route>,
     /// Name of the host that is the local machine, and is therefore accessed without SSH.
     pub(crate) local: Option<HostName>,

@@ -11,8 +11,8 @@ use tokio::sync::Semaphore;
 /// Maximum number of bytes captured per stream (standard output or standard error).
 const MAX_OUTPUT: usize = 1024 * 1024;
 
-/// Extra time to wait for a command that has timed out. Covers the five seconds until SIGKILL, plus the delay of a slow
-/// connection.
+/// Extra time to wait for a command to exit after its timeout. This covers the five seconds between SIGTERM and
+/// SIGKILL, plus the delay of a slow connection.
 const GRACE_PERIOD: Duration = Duration::from_secs(15);
 
 /// The result of a command on one host.
@@ -28,8 +28,8 @@ pub struct CommandResult {
 
 /// Runs a command on up to `parallel` hosts at once, and returns the results in the order of the tasks.
 ///
-/// No shell interprets the arguments. The timeout starts when the host is connected. The command and its process group
-/// are stopped when `time_out` expires or the controller disconnects.
+/// The arguments reach the command literally, without shell expansion. The timeout starts once the host is connected.
+/// The command and its process group are stopped when `time_out` expires or the controller disconnects.
 ///
 /// # Errors
 /// The SSH thread cannot be started. No host was contacted.

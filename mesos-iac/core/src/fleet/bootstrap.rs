@@ -1,16 +1,17 @@
 //! Shell scripts that start and install an agent on a host. The scripts are built from constant text and a hexadecimal
 //! digest.
 
-/// Directories in which agents are installed, in order of preference. Directories on file systems mounted `noexec` are
-/// skipped. For safety, the parent directories are writable only by root or its group, and only files owned by root are
-/// executed.
+/// Directories in which agents are installed, in order of preference. The scripts skip directories on `noexec` file
+/// systems. For safety, each of these directories has a parent that only root or root's group can write to. The scripts
+/// also execute only files that root owns.
 const DIRECTORIES: &str =
     "/var/lib/mesos-iac/agents /opt/mesos-iac/agents /usr/local/lib/mesos-iac/agents /root/.mesos-iac/agents";
 
 /// Marker that a host prints if the agent is not installed. The host's architecture follows on the same line.
 pub(super) const MISSING: &[u8] = b"\n\0mesos-iac missing\0 ";
 
-/// Marker that a host prints every two seconds during an upload. The number of bytes unpacked so far follows.
+/// Marker that a host prints every two seconds during an upload. The marker is followed by the number of bytes unpacked
+/// so far.
 pub(super) const RECEIVED: &[u8] = b"mesos-iac received ";
 
 /// Marker that a host prints after installing an agent.
@@ -22,7 +23,8 @@ pub(super) const PROMPT: &[u8] = b"mesos-iac%password:";
 /// Marker that a script prints to standard error as soon as it runs as root. From then on, `sudo` reads no more input.
 pub(super) const IS_ROOT: &[u8] = b"mesos-iac is root\n";
 
-/// Returns a script that starts the agent with this digest, or prints [`MISSING`] and the architecture.
+/// Returns a script that starts the agent with this digest. If that agent is not installed, the script prints
+/// [`MISSING`] and the host's architecture.
 ///
 /// In the script, the test `-O` ensures that root owns the file, and the test `-x` fails on file systems mounted `noexec`.
 pub(super) fn start(digest: &str) -> String {
@@ -66,8 +68,8 @@ fn upload_script(directories: &str, digest: &str, unique: &str) -> String {
 
 /// Returns a command line that runs a POSIX shell script as root. Works in any login shell, including fish and csh.
 ///
-/// The command line checks on the host whether `sudo` is needed. The controller may not know the login user, which can
-/// come from `ssh_config`.
+/// The check for whether `sudo` is needed runs on the host. The controller cannot decide this, because the login user
+/// may be set in `ssh_config`.
 pub(super) fn as_root(script: &str) -> String {
     // With `-n`, `sudo` fails instead of asking for a password.
     with_sudo_options("-n", script)
@@ -82,8 +84,8 @@ pub(super) fn as_root_with_password(script: &str) -> String {
     with_sudo_options("-S -p mesos-iac%%password:", &script)
 }
 
-/// Returns a command line that runs `script` as root, passing `options` to `sudo`. Falls back to `doas` if `sudo` is
-/// missing, or if only `doas` works without a password. The command line avoids `!`, which csh expands.
+/// Returns a command line that runs `script` as root, passing `options` to `sudo`. Uses `doas` instead if `sudo` is
+/// missing, or if `sudo` needs a password and `doas` does not. The command line avoids `!`, which csh expands.
 fn with_sudo_options(options: &str, script: &str) -> String {
     // `[ -O / ]` tests whether the user owns `/`, and so detects root without starting a process.
     format!(
@@ -95,7 +97,7 @@ fn with_sudo_options(options: &str, script: &str) -> String {
     )
 }
 
-/// Quotes a text as one word of a POSIX shell.
+/// Quotes `text` so that a POSIX shell reads it as one literal word.
 pub(crate) fn quote(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
@@ -131,7 +133,8 @@ mod tests {
         }
     }
 
-    /// Runs the upload script, and returns its output and the files in its directory.
+    /// Runs the upload script in a temporary directory. Returns the script's output and the names of the files left in
+    /// that directory.
     fn run_upload(bytes: &[u8], digest: &str) -> (String, Vec<String>) {
         let directory = tempfile::tempdir().unwrap();
         let script = upload_script(directory.path().to_str().unwrap(), digest, "1-2");

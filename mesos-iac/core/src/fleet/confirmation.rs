@@ -1,4 +1,4 @@
-//! Opens the new connections with which `apply --confirm` proves that a host is still reachable.
+//! Opens new connections for `apply --confirm`, to prove that a host is still reachable.
 
 use super::access::Access;
 use super::conversation::last_lines;
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 /// Delay between two connection attempts.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Number of bytes to keep from the output of a login.
+/// Maximum number of output bytes to capture during a connection test.
 const MAX_OUTPUT: usize = 4096;
 
 /// Repeats `attempt` until it succeeds or `limit` expires. On failure, returns the error message of the last attempt.

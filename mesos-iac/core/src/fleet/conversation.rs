@@ -1,4 +1,4 @@
-//! Communication with the agent on one host.
+//! Exchanges messages with the agent on one host.
 
 use super::bootstrap::MISSING;
 use super::error::HostError;
@@ -13,10 +13,10 @@ use std::pin::Pin;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
-/// Maximum number of bytes that a login may print before the agent starts.
+/// Maximum number of bytes that a host may print before the agent starts, for example as a login banner.
 const MAX_BANNER_BYTES: usize = 64 * 1024;
 
-/// Maximum number of characters of a host's output that an error message quotes.
+/// Maximum number of characters to quote from a host's output in an error message.
 const MAX_QUOTE: usize = 200;
 
 /// A host's response to the script that starts the agent.
@@ -92,7 +92,7 @@ impl Answers {
         }
     }
 
-    /// Passes all messages of a run to the listener, and returns the result.
+    /// Passes the agent's messages to `listener` until the run ends. Returns the result of the run.
     pub(super) async fn follow(&mut self, listener: &mut dyn Listener) -> Result<HostResult, HostError> {
         while let Some(frame) = self.read_frame().await? {
             let json = match frame {
@@ -166,7 +166,8 @@ impl Answers {
         HostError::Garbage(format!("{error}; received {}", quote_output(&self.buffer)))
     }
 
-    /// Reads more output. Returns 0 at the end of the stream.
+    /// Appends more of the agent's output to the buffer. Returns the number of bytes read, which is 0 at the end of the
+    /// stream.
     async fn read_more(&mut self) -> Result<usize, HostError> {
         let mut chunk = [0; 32 * 1024];
         let read = tokio::time::timeout(self.response_timeout, self.stdout.read(&mut chunk)).await;
@@ -178,15 +179,16 @@ impl Answers {
     }
 }
 
-/// Sends requests to the agent. Ignores write errors, because the caller learns the cause of a failed write from the
-/// host's output.
+/// Sends requests to the agent. Ignores write errors, because the caller finds their cause when it reads the host's
+/// output.
 pub(super) async fn send(channel_stdin: &mut (impl tokio::io::AsyncWrite + Unpin), bytes: &[u8]) {
     if channel_stdin.write_all(bytes).await.is_ok() {
         channel_stdin.flush().await.ok();
     }
 }
 
-/// Returns the standard error, the exit code and the transport error of a command that failed to start an agent.
+/// Collects the details of a failed agent start: the last lines of standard error, the exit code, and any transport
+/// error.
 pub(super) async fn capture_failure(
     channel: Channel,
 ) -> (String, Option<u32>, Option<crate::transport::TransportError>) {
@@ -203,7 +205,7 @@ pub(super) fn find(haystack: &[u8], needle: &[u8]) -> Option<usize> {
     haystack.windows(needle.len()).position(|window| window == needle)
 }
 
-/// Parses the output of `uname -m`. Accepts only a single word, because the text comes from the host.
+/// Parses the output of `uname -m`. Accepts only a single word, because a host's output is untrusted.
 fn parse_arch(machine: &str) -> Result<Arch, HostError> {
     let is_word =
         !machine.is_empty() && machine.len() <= 16 && machine.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');

@@ -3,7 +3,7 @@ use crate::model::Arch;
 /// The architecture and linkage of an executable, which determine the hosts that can run it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Elf {
-    /// Architecture.
+    /// Processor architecture that the executable was built for.
     pub arch: Arch,
     /// True if the executable is statically linked, and so does not depend on the version of the host's C library.
     pub is_static: bool,
@@ -23,7 +23,7 @@ pub enum ElfError {
     OtherMachine(u16),
 }
 
-/// Type of the segment that names the dynamic linker.
+/// ELF segment type for the path of the dynamic linker. A static executable has no such segment.
 const PT_INTERP: u32 = 3;
 
 impl Elf {

@@ -23,11 +23,11 @@ pub enum HostError {
         /// Next step for the user.
         hint: Option<String>,
     },
-    /// The password was rejected by `sudo` on the named host. Unless another host has already accepted the password, it
-    /// is not sent to any further host.
+    /// `sudo` on the named host rejected the password. The controller then stops sending the password to other hosts,
+    /// unless one of them has already accepted it.
     #[error("cannot become root: sudo on {0} rejected the password")]
     PasswordRejected(HostName),
-    /// A login that uses a sudo password could not become root, for a reason other than a wrong password.
+    /// Becoming root with a sudo password failed for a reason other than a wrong password.
     #[error("cannot become root: {why}")]
     NotRoot {
         /// Description of the problem, followed by the host's output.
@@ -65,7 +65,7 @@ pub enum HostError {
     /// The run was stopped before it reached this host.
     #[error("not started: the run was stopped before it reached this host")]
     Stopped,
-    /// The run stopped after a failure on another host, before it reached this host.
+    /// The run never reached this host, because it stopped after a failure on the named host.
     #[error("not started: the run stopped after a failure on {0}")]
     StoppedAfter(HostName),
     /// A command was still running after its timeout had expired.
@@ -77,14 +77,14 @@ pub enum HostError {
     /// A sandbox is unusable.
     #[error(transparent)]
     Sandbox(#[from] crate::system::SandboxError),
-    /// The async task that handles the host panicked, which is a bug.
+    /// The async task for this host panicked. This indicates a bug.
     #[error("internal error: the task that handles this host panicked: {0}")]
     Panicked(String),
 }
 
 impl HostError {
-    /// Returns whether the host counts as unreachable or disconnected. This includes failures to become root, upload
-    /// the agent or start it.
+    /// Returns whether the host counts as unreachable or disconnected. A host also counts as unreachable if the
+    /// controller cannot become root, upload the agent or start the agent.
     #[must_use]
     pub const fn is_unreachable(&self) -> bool {
         !matches!(
@@ -127,7 +127,7 @@ impl HostError {
         }
     }
 
-    /// Returns the next step for the user.
+    /// Returns a hint that tells the user what to do next, if this error has one.
     #[must_use]
     pub fn hint(&self) -> Option<String> {
         match self {

@@ -4,7 +4,7 @@ use crate::model::Facts;
 use crate::plan::Plan;
 use crate::words::HostName;
 
-/// An event of a run on many hosts.
+/// An event that occurs during a run on many hosts.
 #[derive(Debug)]
 pub enum FleetEvent {
     /// The controller has started to connect to a host.
@@ -26,11 +26,11 @@ pub enum FleetEvent {
         /// Facts of the host.
         facts: Facts,
     },
-    /// An event of the run on a host.
+    /// An event that occurred during the run on one host.
     Host {
         /// Name of the host.
         host: HostName,
-        /// Event of the run.
+        /// Event that occurred on the host.
         event: Event,
     },
     /// A heartbeat, sent every few seconds during a run.
