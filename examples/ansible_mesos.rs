@@ -1,9 +1,9 @@
-//! Cluster from "Setting up a Multi-Node Mesos Cluster running Docker, HAProxy and Marathon with Ansible": three
-//! masters with ZooKeeper, Marathon and HAProxy, and two slaves with Docker. A wildcard DNS record of the domain points
-//! to the masters, so the app `www` is available at `www.example.com`.
+//! Cluster from "Setting up a Multi-Node Mesos Cluster running Docker, HAProxy and Marathon with Ansible". Three
+//! masters run ZooKeeper, Marathon and HAProxy, and two slaves run Docker. A wildcard DNS record points to the masters,
+//! so the app `www` is available at `www.example.com`.
 //!
-//! The article uses Mesos 0.21 with Docker 1.6. Debian 12 has Docker 20.10, which requires Mesos 0.23
-//! ([`docker::clash`](mesos_iac::roles::docker::clash)). This example uses the last releases of Mesos and Marathon 1.4.
+//! The article uses Mesos 0.21 and Docker 1.6. This example uses the last releases of Mesos and Marathon 1.4. Debian
+//! 12's Docker 20.10 needs Mesos 0.23 or later ([`docker::clash`](mesos_iac::roles::docker::clash)).
 //!
 //! ```text
 //! cargo run --example ansible_mesos -- apply --sandbox target/ansible
@@ -29,7 +29,7 @@ use std::time::Duration;
 /// # Errors
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
-    // Deimos, which runs Docker containers in the original setup, is omitted: Mesos 0.20 and later do not need it.
+    // The original setup runs Docker containers through Deimos, which Mesos 0.20 and later no longer need.
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
     let marathon = MarathonLayout::mesosphere().pinned("1.4.13-1");
     let marathon = Marathon::new(Version::new(1, 4, 13), marathon, &mesos);

@@ -57,7 +57,7 @@ const TENANTS: [Tenant; 3] = [
 ];
 
 impl Tenant {
-    /// Returns the tenant's agents and its three masters, which also run ZooKeeper and the chosen layers.
+    /// Returns the tenant's agents and three masters. The masters also run ZooKeeper and the tenant's frameworks.
     fn hosts(self) -> Hosts {
         let layout = MesosLayout::mesosphere().pinned("1.11.0-1");
         let mesos = Mesos::new(Version::new(1, 11, 0), layout).ensemble(self.name);

@@ -1,5 +1,6 @@
-//! An LDAP directory, and hosts that join it. The tasks of a tenant then run with the same user ID on every host.
-//! The accounts have no passwords and cannot log in. Connections are not encrypted, so the network must be private.
+//! An LDAP directory server and the hosts that look up users in it. Each tenant has one account, so its tasks run with
+//! the same user ID on every host. The accounts have no passwords and cannot log in. Connections are not encrypted, so
+//! the network must be private.
 //!
 //! ```text
 //! cargo build --example directory_service

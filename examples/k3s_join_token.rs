@@ -1,5 +1,5 @@
-//! A k3s server and its agents. The server creates a join token at its first start, and the agents receive this secret in
-//! the same run. Debian has no package of k3s, so the image of the hosts must contain `/usr/local/bin/k3s`.
+//! A k3s server and its agents. The server creates a secret join token when it first starts, and the agents receive the
+//! token in the same run. Debian has no k3s package, so the host image must contain `/usr/local/bin/k3s`.
 //!
 //! Try it with `cargo run --example k3s_join_token -- render agent-1`.
 
@@ -25,7 +25,7 @@ struct Server;
 impl Declares for Server {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let url = format!("https://{}:6443", cx.addr()?);
-        // Retry, because k3s writes the token file only a moment after it starts.
+        // Retry, because the token file appears shortly after k3s starts.
         let token = content_of("/var/lib/rancher/k3s/server/node-token").retry(60, Duration::from_secs(1));
         let token = cx.observe(token.secret())?;
         cx.expose(Join { url, token });

@@ -1,7 +1,7 @@
 //! Marathon apps that are checked against the declared agents and deployed through the API of Marathon.
 //!
-//! `check` reports apps that Marathon would reject or that fit on no agent. `render` shows the requests,
-//! `deploy --plan` shows the changes, and `deploy` applies them through the first master that responds.
+//! `check` reports apps that Marathon would reject or that fit on no agent. `render` shows the API requests, and
+//! `deploy --plan` shows the changes. `deploy` applies the changes through the first master that responds.
 
 use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
@@ -11,10 +11,10 @@ use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::workloads::marathon::{App, AppGroup, Constraint, HealthCheck, PortMapping, app, app_group, docker};
 use std::process::ExitCode;
 
-/// Attributes of the lab.
+/// Custom attributes of the `lab` cluster.
 #[derive(Attributes)]
 struct Lab {
-    /// Type of an agent's disks. The agent publishes it as an attribute with this name.
+    /// Disk type of an agent. The agent publishes it as the Mesos attribute `storage`.
     #[attr(default = "hdd")]
     storage: String,
 }

@@ -1,4 +1,4 @@
-//! nginx with one worker for each core. Each host observes its own number of cores during the run.
+//! An nginx server with one worker per CPU core. Each host counts its own cores during the run.
 //!
 //! Try it with `cargo run --example nginx_workers -- render web-1`.
 

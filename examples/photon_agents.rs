@@ -1,10 +1,10 @@
 //! Photon OS hosts as Mesos slaves, based on a document about Photon TP2 and Mesos. The masters are external. The
 //! slaves detect their own addresses and register with the masters. An nginx app runs on port 80.
 //!
-//! The first slave of the document fails to start, because Mesos 0.22 cannot parse the version that Docker 1.8 prints.
-//! `check` reports this ([`docker::DOCKER_VERSION`](mesos_iac::roles::docker::DOCKER_VERSION)), and this example uses
-//! the versions that finally worked. Unlike in the document, the systemd unit does not delete the agent's metadata at
-//! startup, so tasks survive a restart. The host names come from the definition instead of DHCP.
+//! In that document, the first slave fails to start, because Mesos 0.22 cannot parse the version that Docker 1.8
+//! prints. `check` reports this conflict ([`docker::DOCKER_VERSION`](mesos_iac::roles::docker::DOCKER_VERSION)). This
+//! example uses the versions that finally worked, but differs from the document in two ways. The systemd unit keeps the
+//! agent's metadata at startup, so tasks survive a restart. The host names come from the definition instead of DHCP.
 //!
 //! The full image of Photon contains Docker and Mesos. With `PHOTON_IMAGE=minimal`, the hosts install them as packages.
 //!
@@ -29,7 +29,8 @@ const MESOS: Version = Version::new(0, 23, 0);
 /// Docker version of Photon TP2.
 const DOCKER: Version = Version::new(1, 8, 1);
 
-/// Sets the host name, because slaves register under it by default and machines cloned from a template have none.
+/// A role that sets the host name. Slaves register under their host name by default, but a machine cloned from a
+/// template has no name.
 #[derive(Role, Clone)]
 #[role(name = "host-name")]
 struct HostName;

@@ -1,6 +1,6 @@
 //! Rolls out a new release to app servers behind HAProxy without dropping a request. One server is updated first, then
-//! half of the servers at a time. HAProxy drains each server before its update. A broken release stops at the first
-//! server, which stays drained.
+//! half of the servers at a time. HAProxy drains each server before its update. If the release is broken, the rollout
+//! stops at the first server, which stays drained.
 //!
 //! Try it with `cargo run --example rolling_apps -- apply --sandbox target/apps`. Then repeat the command with
 //! `--set demo.release=2`.
@@ -10,7 +10,7 @@ use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 use std::time::Duration;
 
-/// File that preserves drains when HAProxy reloads or restarts.
+/// HAProxy state file, which keeps servers drained across reloads and restarts.
 const STATE_FILE: &str = "/var/lib/haproxy/server-state";
 
 #[derive(Attributes)]
@@ -19,7 +19,7 @@ struct Demo {
     /// Release of the app. The app starts only if this is a number, so any other text simulates a broken release.
     #[attr(default = "1")]
     release: String,
-    /// Share of the servers that may be unavailable once the first server is updated.
+    /// Percentage of servers that may be unavailable at the same time, after the first server is updated.
     #[attr(default = 50)]
     batch_percent: u8,
     /// Time in which a server must become healthy.
@@ -76,7 +76,8 @@ impl Declares for Balancer {
         });
         cx.add(package("haproxy"));
         let config = cx.add(config.verify(["/usr/sbin/haproxy", "-c", "-f", "{}"]));
-        // Reload immediately, because the `haproxy_server` resources below need their servers in the running HAProxy.
+        // Reload immediately: the `haproxy_server` resources below work only if the running HAProxy already knows the
+        // servers.
         cx.add(service("haproxy").enabled().running().reload_on(config).immediately());
         for app in &apps {
             let server = || haproxy_server("app", app.name()).state_file(STATE_FILE);

@@ -49,7 +49,8 @@ impl Declares for Database {
         let mut previous = None;
         for (release, sql) in (1..=cx.get(Orders::RELEASE)?).zip(MIGRATIONS) {
             let is_done = format!("DO 'BEGIN ASSERT {release} IN (SELECT release FROM migrations); END'");
-            // psql runs the migration and the `INSERT` that records it in one transaction, so neither applies alone.
+            // psql runs the migration and the `INSERT` in one transaction, so the migration is recorded exactly when it
+            // takes effect.
             let migration = psql(&format!("{sql}; INSERT INTO migrations VALUES ({release}, now())"))
                 .name(format!("migration {release}"))
                 .unless(psql(&is_done).read_only());

@@ -1,5 +1,5 @@
-//! Secrets in files. Output and stored state show only a secret's source; only the hosts that use it get its value.
-//! `check`, `render` and snapshots work without the values.
+//! Writes secrets to configuration files. Output and stored state show only where a secret comes from. A host receives
+//! the value only if it uses the secret. `check`, `render` and snapshots work without the values.
 //!
 //! ```text
 //! cargo run --example secrets -- render
@@ -13,7 +13,7 @@ use std::process::ExitCode;
 /// Settings of the application.
 #[derive(Attributes)]
 struct App {
-    /// Read from an environment variable of this program. Files and commands can be sources as well.
+    /// Database password, read from this program's environment. A secret can also come from a file or a command.
     #[attr(default = Secret::from_env("DATABASE_PASSWORD"))]
     database_password: Secret<String>,
     #[attr(default = "db.internal")]

@@ -84,7 +84,7 @@ impl Declares for ZooKeeper {
             let java = cx.add_when(on_red_hat.clone(), package("java-1.8.0-openjdk-headless"));
             let init = command(["service", unit, "init"]).creates("/var/lib/zookeeper/version-2");
             let init = cx.add_when(on_red_hat, init.after((java, config)));
-            // On Debian, write the ID to `/etc`, because the package makes `/var/lib/zookeeper/myid` a link to that file.
+            // On Debian, write the ID under `/etc`, because the package's `/var/lib/zookeeper/myid` is a link to it.
             let id = file("/etc/zookeeper/conf/myid").named_on(Family::RedHat, "/var/lib/zookeeper/myid");
             let id = cx.add(id.content(format!("{}\n", self.id)).after(init));
             cx.add(service(unit).enabled().running().restart_on((config, id)));

@@ -2,9 +2,9 @@
 //! Each slave publishes the profile of its datastore, and each app selects the profiles that it can use. HAProxy runs
 //! on all nodes.
 //!
-//! The document also upgrades Mesos from 0.21 to 0.22 and Marathon to 0.8, whose packages moved their files from
-//! `/usr/local` to `/usr`. Here it is enough to change [`RELEASE`]: this upgrades the packages, updates the paths in
-//! the Upstart jobs of the document's hosts (systemd units need no change), and restarts the services.
+//! That document also upgrades Mesos from 0.21 to 0.22 and Marathon to 0.8. The new packages install to `/usr` instead
+//! of `/usr/local`. To upgrade here, just change [`RELEASE`]. `apply` then upgrades the packages, updates the paths in
+//! Upstart jobs and restarts the services. The document's hosts use Upstart; systemd units need no change.
 //!
 //! ```text
 //! cargo run --example storage_profiles -- apply --sandbox target/storage
@@ -64,7 +64,7 @@ struct Site {
     storage_profile: StorageProfile,
 }
 
-/// Builds the cluster for a release and the init system of the hosts.
+/// Builds the cluster with the given release, for hosts that use the init system `init`.
 ///
 /// # Errors
 /// The definition is invalid.

@@ -22,7 +22,7 @@ struct Shop {
     /// Apt repository with the packages of the shop.
     #[attr(default = "https://apt.shop.example/")]
     repository: String,
-    /// Public key of this repository.
+    /// Public key of the shop's apt repository.
     #[attr(default = include_str!("templates/shop.asc").to_owned())]
     repository_key: String,
 }

@@ -20,13 +20,13 @@ pub struct Settings {
     /// Version of the engine and the client, in the package manager's format. If unset, nothing is upgraded.
     #[attr(default = None)]
     version: Option<String>,
-    /// Packages of plugins.
+    /// Plugin packages to install.
     #[attr(default = ["docker-buildx-plugin", "docker-compose-plugin"])]
     plugins: Vec<String>,
     /// Content of `daemon.json`.
     #[attr(default = "{}")]
     daemon_json: String,
-    /// Users who may use Docker. This gives them the privileges of root.
+    /// Users to add to the group `docker`. Membership gives them root privileges.
     #[attr(default = Vec::new())]
     users: Vec<String>,
 }

@@ -1,5 +1,5 @@
-//! Five common roles on a Debian and a Rocky Linux server: Docker, PostgreSQL, nginx, SSH hardening and the node exporter.
-//! Each module is independent of the others, so you can copy one with its templates.
+//! Five common roles on two servers, one Debian and one Rocky Linux: Docker, PostgreSQL, nginx, SSH hardening and the
+//! node exporter. The modules are independent, so you can copy any one of them together with its templates.
 //!
 //! Try it with `cargo run --example server_roles -- render rocky`.
 

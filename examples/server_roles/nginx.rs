@@ -22,7 +22,7 @@ pub struct Settings {
     /// Groups of servers for `proxy_pass`.
     #[attr(default = Vec::new())]
     upstreams: Vec<Upstream>,
-    /// Virtual hosts. The first one on each port also gets the requests for unknown names.
+    /// Virtual hosts. The first one on each port also handles requests for unknown host names.
     #[attr(default = Vec::new())]
     sites: Vec<Site>,
 }
@@ -51,9 +51,9 @@ pub struct Site {
     pub listen: Vec<String>,
     /// Directory with static files.
     pub root: Option<String>,
-    /// URL that gets all requests, such as `http://app` for the upstream `app`.
+    /// URL to proxy all requests to, such as `http://app` for the upstream `app`.
     pub proxy_pass: Option<String>,
-    /// URL to which all requests are redirected, with their paths.
+    /// URL to redirect all requests to. The request path is appended.
     pub redirect: Option<String>,
     /// Path of the TLS certificate on the host.
     pub certificate: Option<String>,

@@ -1,4 +1,4 @@
-//! Installs the Prometheus node exporter from its release archive and runs it as a service with few privileges.
+//! Installs the Prometheus node exporter from its release archive and runs it as a low-privilege service.
 
 use mesos_iac::ArchiveFiles;
 use mesos_iac::prelude::*;
@@ -10,10 +10,10 @@ const WEB_CONFIG: &str = "/etc/node_exporter/web.yml";
 #[derive(Attributes)]
 #[attributes(prefix = "node_exporter")]
 pub struct Settings {
-    /// Address of the releases, or of a mirror.
+    /// Base URL of the release downloads, on GitHub or on a mirror.
     #[attr(default = "https://github.com/prometheus/node_exporter/releases/download")]
     mirror: String,
-    /// Release, 1.5.0 or later.
+    /// Exporter version, which must be 1.5.0 or later.
     #[attr(default = "1.8.2")]
     version: String,
     /// Architecture in the name of the archive, such as `arm64`.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Attributes)]
 #[attributes(prefix = "postgresql")]
 pub struct Settings {
-    /// Major version, which is part of the paths on Debian-family hosts. Debian 12 has 15, and Debian 13 has 17.
+    /// Major version of PostgreSQL, used in paths on Debian-family hosts. Debian 12 ships 15, and Debian 13 ships 17.
     #[attr(default = 15)]
     version: u8,
     /// TCP port.
@@ -57,7 +57,7 @@ pub struct Database {
     pub locale: Option<String>,
     /// Extensions to install, such as `pg_trgm`.
     pub extensions: Vec<String>,
-    /// Users who may read the tables of the schema `public`, including those that the owner creates later.
+    /// Users who may read all tables in the schema `public`, including tables that the owner creates later.
     pub readers: Vec<String>,
 }
 

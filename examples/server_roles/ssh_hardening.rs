@@ -2,10 +2,12 @@
 //!
 //! By default, root cannot log in and passwords are rejected. Connect as a user with a key and `sudo`.
 //!
-//! Apply the role with `apply --confirm 60s`, which reverts the files if a new login fails. The role rejects settings that
-//! lock out the declared user or port of a host, but it does not know `~/.ssh/config`, `--user` or the groups of the user.
+//! Apply the role with `apply --confirm 60s`, which reverts the files if a new login fails. The role rejects settings
+//! that would block a host's declared SSH user or port. This check does not consider `~/.ssh/config`, `--user` or the
+//! user's groups.
 //!
-//! The configuration does not include the drop-ins in `sshd_config.d` and `ssh_config.d`, so their settings stop applying.
+//! The new configuration files ignore the drop-ins in `sshd_config.d` and `ssh_config.d`, so any settings in those
+//! directories stop applying.
 
 use mesos_iac::prelude::*;
 
@@ -34,7 +36,7 @@ pub struct Settings {
     /// Groups whose members may log in. Defaults to all groups.
     #[attr(default = Vec::new())]
     allow_groups: Vec<String>,
-    /// Group whose members can only use SFTP, within their home directories. Root must own these directories.
+    /// Group whose members are restricted to SFTP inside their home directories. Root must own these directories.
     #[attr(default = None)]
     sftp_only_group: Option<String>,
     /// Public keys of the authorities that sign user certificates.
@@ -61,16 +63,17 @@ pub struct Settings {
     /// Lines at the end of `sshd_config`, for `Match` blocks.
     #[attr(default = Vec::new())]
     match_blocks: Vec<String>,
-    /// Lines of `ssh_config` that override the other settings, such as `Host` blocks.
+    /// Lines of `ssh_config`, such as `Host` blocks. They override the other settings.
     #[attr(default = Vec::new())]
     client_options: Vec<String>,
 }
 
 impl Settings {
-    /// Rejects malformed revoked keys, because a single one makes the server reject all keys.
+    /// Checks the format of `revoked_keys`. A single malformed entry makes sshd reject every key.
     fn check_revoked_keys(&self, host: &HostView<'_>) -> Result<()> {
         for (number, key) in (1..).zip(self.revoked_keys.iter().map(|key| key.trim())) {
-            // `known_host` validates the key's encoding but also accepts several lines or a host name, so reject those here.
+            // `known_host` validates the key's encoding, but it also accepts multiple lines and a leading host name.
+            // `is_bare` rules out both.
             let is_bare = !key.contains('\n') && key.split(' ').nth(1).is_some_and(|word| word.starts_with("AAAA"));
             if !is_bare || known_host("revoked").key(key.to_owned()).build(host).is_err() {
                 let hint = "copy the line from the `.pub` file";
@@ -82,7 +85,7 @@ impl Settings {
         Ok(())
     }
 
-    /// Rejects settings that lock out the declared user or port of the host.
+    /// Rejects settings that would block the host's declared SSH user or port.
     fn check_login(&self, host: &HostView<'_>) -> Result<()> {
         // Do not check a setting whose keyword appears in `server_options` or `match_blocks`, because those lines can
         // override the setting.
@@ -140,8 +143,8 @@ impl Declares for SshHardening {
             ("/etc/ssh/banner", settings.banner),
         ]
         .map(|(path, content)| {
-            // `--prune` keeps `sshd_config`, so it must also keep the files that `sshd_config` names. `--prune` never
-            // deletes a file that existed before a `file` resource managed it. So create each file with `touch` first.
+            // Create each file with `touch` first, because `--prune` never deletes a file that existed before a `file`
+            // resource managed it. These files must survive, since `--prune` keeps the `sshd_config` that names them.
             let created = cx.add(command(["touch", path]).creates(path).after(server));
             cx.add(file(path).content(content).mode(0o644).after(created))
         });

@@ -82,8 +82,8 @@ fn parse_prefix(input: &DeriveInput, errors: &mut Errors) -> Option<LitStr> {
     check_name(prefix, "prefix", errors)
 }
 
-/// Validates an attribute name or a prefix for such names. A name must be usable in `--set NAME=VALUE` and as a TOML
-/// key.
+/// Returns `name` if it is a valid attribute name or prefix, and otherwise records an error. A valid name works in
+/// `--set NAME=VALUE` and as a TOML key.
 fn check_name(name: Option<LitStr>, label: &str, errors: &mut Errors) -> Option<LitStr> {
     let is_word = |word: &str| {
         word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
@@ -207,7 +207,7 @@ fn generate_conversion(ty: &Type, expr: &Expr) -> TokenStream {
 enum ParsedText {
     Value(TokenStream),
     Invalid(String),
-    /// The macro does not know the type, so the cluster program parses the literal at run time.
+    /// The macro does not know the type, so the literal is parsed at run time.
     UnknownType,
 }
 
@@ -283,7 +283,8 @@ fn generate_address(address: &IpAddr, span: Span, is_ip_addr: bool) -> TokenStre
     }
 }
 
-/// Returns the last segment of a type path without generics, such as `IpAddr` for `std::net::IpAddr`.
+/// Returns the last segment of a type path, such as `IpAddr` for `std::net::IpAddr`. Returns `None` if that segment has
+/// generic arguments.
 fn type_name(ty: &Type) -> Option<String> {
     let Type::Path(path) = ty else { return None };
     let last = path.path.segments.last()?;
@@ -307,8 +308,8 @@ fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
             let doc = format!(" Attribute `{}`.", name.value());
             quote!(#[doc = #doc])
         });
-        // Give the closure's `||` the span of the macro. With the span of the user's value, clippy would report
-        // `default = Vec::new()` as a redundant closure.
+        // Quote `||` separately, so that it gets the macro's span. If it had the span of the user's expression, clippy
+        // would report a redundant closure for `default = Vec::new()`.
         let bars = quote!(||);
         let default = spec.default.as_ref().map(|default| match default {
             DefaultValue::Valid(value) => quote_spanned!(value.span()=> .default(#bars #value)),
@@ -367,8 +368,8 @@ fn generate_impl(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
                 #[track_caller]
                 fn read(host: &::mesos_iac::HostView<'_>) -> ::mesos_iac::Result<Self> {
                     let attributes = Self { #(#reads),* };
-                    // Use every field once, to avoid dead-code warnings for fields that only templates and keys refer
-                    // to.
+                    // Read every field once. Otherwise a field that is used only through a template or its `Key`
+                    // constant would cause a dead-code warning.
                     let _ = (#(&attributes.#idents,)*);
                     ::core::result::Result::Ok(attributes)
                 }

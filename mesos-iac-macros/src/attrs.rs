@@ -7,8 +7,8 @@ use syn::parse::ParseStream;
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Data, DeriveInput, Expr, ExprLit, Field, Fields, Ident, Lit, Meta, Token};
 
-/// Parser for `#[attribute(key = value, …)]`. It rejects unknown and duplicate keys. A key is also a duplicate if it
-/// appears in two attributes of the same item.
+/// Parser for `#[attribute(key = value, …)]`. It rejects unknown and duplicate keys, even if the duplicates are in
+/// separate attributes on the same item.
 pub(crate) struct KeyValues {
     attribute: &'static str,
     known: &'static [&'static str],
@@ -84,11 +84,10 @@ fn parse_separator(input: ParseStream<'_>) -> syn::Result<()> {
 /// Creates an identifier for generated code, such as `self` or `host`. Compiler errors about the identifier point to
 /// `location`.
 ///
-/// A span holds both the location of a token and the scope in which its name is resolved (hygiene). This function
-/// copies only the location. If it copied the scope too, and the user's tokens came from a `macro_rules!`, the
-/// identifier would be resolved in the scope of that macro's caller. The downside of copying only the location is that
-/// the compiler adds a note about the derive to its error messages. If a generated expression is likely to cause
-/// errors, avoid that note by first binding the expression to a local variable that has the span of the user's tokens.
+/// The identifier takes only the source position from `location`, not the scope for name resolution (hygiene).
+/// Otherwise, if the user's tokens came from a `macro_rules!`, the name would be looked up in that macro's caller. The
+/// downside is that compiler errors about the identifier get an extra note that mentions the derive. To avoid the note
+/// on an error-prone expression, first bind the expression to a local variable with the span of the user's tokens.
 pub(crate) fn generated_ident(name: &str, location: Span) -> Ident {
     Ident::new(name, Span::call_site().located_at(location))
 }

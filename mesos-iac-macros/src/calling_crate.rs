@@ -34,7 +34,7 @@ impl CallingCrate {
         &self.name
     }
 
-    /// Returns the directories to search for the templates of a macro call, in order.
+    /// Returns the directories that may hold templates for the macro call at `call`, in search order.
     pub(crate) fn template_dirs(&self, call: Span) -> Vec<PathBuf> {
         let mut dirs = Vec::new();
         let mut push = |dir: PathBuf| {

@@ -1,5 +1,5 @@
-//! Converts the conditions in `when = …`. A condition combines fields of the attribute struct with `!`, `&&`, `||`,
-//! `==` and `!=`.
+//! Converts `when = …` expressions to code that builds a `Condition`. An expression combines fields of the attribute
+//! struct with `!`, `&&`, `||`, `==` and `!=`.
 
 use crate::errors::Errors;
 use proc_macro2::TokenStream;
@@ -114,8 +114,8 @@ impl Converter<'_> {
         }
     }
 
-    /// Generates the path to the `Key` constant of `field`. The path uses the constant's hidden alias, which has the
-    /// exact name of the field, so that compiler errors show the name that the user wrote.
+    /// Generates the path to the `Key` constant of `field`. The path uses a hidden alias that is spelled like the
+    /// field, so compiler errors show the name that the user wrote.
     fn generate_key_path(&mut self, field: &Ident) -> TokenStream {
         if let Some(attributes) = self.attributes {
             quote_spanned!(field.span()=> <#attributes>::#field)

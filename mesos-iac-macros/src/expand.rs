@@ -1,5 +1,5 @@
-//! Tests of the generated code: a snapshot of each macro for a valid input, and a check that no input causes a panic.
-//! The messages for invalid input are tested in `tests/ui`.
+//! Tests of the generated code. They compare each macro's output with a snapshot and check that invalid input causes no
+//! panic. Error messages are tested in `tests/ui`.
 
 use crate::calling_crate::CallingCrate;
 use crate::errors::Errors;
@@ -29,8 +29,8 @@ fn assert_expansion(name: &str, (tokens, errors): (TokenStream, Errors)) {
     settings.bind(|| insta::assert_snapshot!(format!("expand__{name}"), formatted));
 }
 
-/// Checks that generated code names standard library items only by their full paths, because user code may define its
-/// own `Result` or `Option`.
+/// Asserts that generated code uses full paths for standard library items. User code may define its own `Result` or
+/// `Option`.
 fn assert_absolute_paths(tokens: TokenStream) {
     let mut previous = [String::new(), String::new()];
     for token in tokens {

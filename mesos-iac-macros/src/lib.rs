@@ -1,8 +1,8 @@
 //! Derive macros of `mesos-iac`. Use them through that crate, which re-exports them.
 //!
-//! Each macro has its own module with a function that takes the input tokens and returns the generated tokens and any
-//! errors. This file only converts the token types. The generated code calls public items of `mesos-iac` by absolute
-//! paths, so everything that a derive does can also be written by hand.
+//! Each macro has its own module. A function in that module takes the input tokens and returns the generated tokens and
+//! any errors. This file only converts between `proc_macro` and `proc_macro2` tokens. The generated code calls public
+//! items of `mesos-iac` by absolute paths, so everything that a derive does can also be written by hand.
 
 mod attributes;
 mod attrs;

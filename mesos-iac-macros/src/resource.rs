@@ -26,7 +26,7 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
     };
     let message = "a kind of resource cannot be generic: it is registered under a single name";
     if reject_generics(&input, message, &mut errors) {
-        // Generate nothing for a generic type, because typetag would report the same error again.
+        // Generate no stub for a generic type, because `typetag` would reject the generics with a second error.
         return (TokenStream::new(), errors);
     }
     let args = parse_args(&input, data, &mut errors);
@@ -122,12 +122,12 @@ fn generate_impl(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
         }
         None => quote!(::std::string::String::new()),
     };
-    // Use the type's span, so that the error for a missing `impl Converge` points at the type.
+    // Give the local variable the span of the struct's name, so that a missing `impl Converge` is reported there.
     let behavior = quote_spanned!(ident.span()=> kind);
     let kind = kind.to_token_stream();
     quote! {
         const _: () = {
-            // Import `typetag`, because the code that its attribute generates refers to this name.
+            // Import `typetag`, because the expansion of `#[typetag::serde]` refers to that crate by name.
             use ::mesos_iac::__private::typetag;
 
             #[automatically_derived]

@@ -1,13 +1,14 @@
-//! A digest of the sources of the calling crate.
+//! Computes a digest of the calling crate's source files.
 
 use proc_macro2::TokenStream;
 use quote::quote;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// Generates an expression that evaluates to the digest of the source files of the crate in `directory`.
+/// Hashes the source files of the crate in `directory`, and generates an expression that evaluates to the digest.
 pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
-    // Start the digest with `~`. This character is rare in executables, which makes a search for the digest fast.
+    // Start the digest with `~`. This character is rare in executables, so searching an executable for the digest is
+    // fast.
     let digest = format!("~sources:{}", crate_digest(directory)?);
     let files = list_files(&directory.join("src"))?;
     let paths = files.iter().filter_map(|path| path.to_str());
@@ -19,8 +20,8 @@ pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
     }))
 }
 
-/// Returns a hexadecimal digest of all files in a crate's `src` directory. The algorithm is FNV-1a, because the hasher
-/// of the standard library may differ between releases of Rust.
+/// Returns a hexadecimal digest of all files in a crate's `src` directory. Uses FNV-1a, because the standard library's
+/// hasher may change between Rust releases.
 fn crate_digest(directory: &Path) -> io::Result<String> {
     let source = directory.join("src");
     let mut digest: u64 = 0xcbf2_9ce4_8422_2325;

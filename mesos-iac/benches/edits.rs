@@ -1,5 +1,6 @@
-//! Benchmark that compares a thousand edits with a thousand `file` resources, on a host that is already up to date. It
-//! measures whole processes: definition, compilation, checks and state. No two edits have the same pattern.
+//! Benchmark that compares a thousand file edits with a thousand `file` resources, on a host that is already up to
+//! date. Each measurement covers a whole process, including definition, compilation, checks and state handling. Every
+//! edit has a different search pattern.
 //!
 //! Run `cargo bench -p mesos-iac --bench edits`. The last lines of the output contain the results, and the benchmark
 //! fails if a result exceeds `MAX_RATIO`.
@@ -27,7 +28,7 @@ const RESOURCES: usize = 1000;
 /// Number of measurements for each definition.
 const ROUNDS: usize = 21;
 
-/// Maximum ratio between the duration of the edits and the duration of the `file` resources.
+/// Maximum run time of a definition with edits, as a multiple of the run time with `file` resources.
 const MAX_RATIO: f64 = 1.5;
 
 /// Definitions to measure, each with its name and its number of edits per file. The first definition manages whole
@@ -94,7 +95,7 @@ impl Declares for Edits {
     }
 }
 
-/// Compiles a definition, applies it to a directory, and prints the number of changes.
+/// Compiles the definition with `edits` edits per file, applies it under `root`, and prints the number of changes.
 fn apply(edits: &str, root: &Path) -> BenchResult<()> {
     let role = Edits {
         per_file: edits.parse()?,
@@ -118,7 +119,7 @@ fn apply(edits: &str, root: &Path) -> BenchResult<()> {
     Ok(())
 }
 
-/// Creates the root directory of a host with the files to edit.
+/// Creates a host's root directory and fills it with the files to edit.
 fn create_host_root(root: &Path, edits: usize) -> BenchResult<()> {
     fs::create_dir_all(root.join("etc/bench"))?;
     fs::write(root.join("etc/passwd"), "root:x:0:0:root:/root:/bin/bash\n")?;

@@ -11,7 +11,7 @@ const FILTERS: &str = "abs attr batch bool capitalize chain count d default dict
     int items join last length lines list lower map max min pprint reject rejectattr replace reverse round \
     safe select selectattr slice sort split string sum title trim unique upper zip tojson urlencode";
 
-/// Names of template tests, as in `x is odd`, to suggest for a misspelled test.
+/// Names of Jinja tests, such as `odd` in `x is odd`. They are suggested when a test name is misspelled.
 const TESTS: &str = "boolean defined divisibleby endingwith eq equalto escaped even false filter float ge greaterthan gt in \
     int integer iterable le lessthan lower lt mapping ne none number odd safe sameas sequence startingwith \
     string test true undefined upper";

@@ -1,5 +1,5 @@
-//! Lexer that splits a template into tags and tokens. The lexer is minimal: it only has to find the included templates,
-//! filters and names in each tag, because minijinja has already checked the syntax.
+//! Lexer that splits a template into tags and tokens. minijinja has already checked the syntax, so this lexer only has
+//! to find the includes, filters and names in each tag.
 
 /// Content of `{{ … }}` or `{% … %}`.
 #[derive(Debug)]

@@ -150,7 +150,7 @@ impl Loader<'_> {
         }
     }
 
-    /// Checks the syntax, filters and tests of each loaded template, and recursively loads the templates that it includes.
+    /// Checks the syntax, filters and tests of each loaded template. Loads and checks its includes recursively.
     fn load_includes(&mut self, errors: &mut Errors) {
         let mut next = 0;
         while next < self.files.len() {
@@ -183,8 +183,8 @@ impl Loader<'_> {
     fn load_include(&mut self, including: &str, include: &Include, errors: &mut Errors) {
         let mut exists = false;
         for name in &include.names {
-            // Skip a template that is already loaded as an include. The main template at index 0 does not count: if
-            // another template includes it, it must be loaded again and embedded as an include.
+            // Load each include only once. Leave the main template (index 0) out of this search: if it is also
+            // included, it needs a second entry to be embedded as an include.
             if self.files.iter().skip(1).any(|file| file.name == *name) {
                 exists = true;
             } else if let Some(path) = self.find(name) {

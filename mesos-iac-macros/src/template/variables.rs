@@ -54,16 +54,16 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
 /// Names that a template defines itself, but that minijinja's `undeclared_variables` may report as undeclared.
 #[derive(Debug, Default)]
 struct Definitions<'t> {
-    /// Names that stay defined after their block ends, such as a variable that is `set` inside an `if`. An including
-    /// template can use these names too.
+    /// Names that stay defined after their block ends, such as a variable that is `set` inside an `if`. If another
+    /// template includes this one, it can use these names too.
     lasting: BTreeSet<&'t str>,
     /// Names that are only defined inside a block, such as loop variables. A template that is included inside the block
     /// can use these names too.
     local: BTreeSet<&'t str>,
 }
 
-/// Returns the names that the tags define. If it is unclear whether a tag defines a name or only uses it, the name
-/// counts as defined, so that no valid template is rejected.
+/// Returns the names that the tags define. In unclear cases a name counts as defined, so that a valid template is never
+/// rejected.
 fn find_definitions<'t>(tags: &[Tag<'t>]) -> Definitions<'t> {
     let mut definitions = Definitions::default();
     let Definitions { lasting, local } = &mut definitions;
@@ -125,8 +125,8 @@ fn line_of_first_use(variable: &str, tags: &[Tag<'_>]) -> usize {
 
 /// Rewrites a template so that minijinja's analysis finds all of its variables. The result cannot be rendered.
 ///
-/// minijinja's analysis ignores variables in slices, in filter arguments of block tags, and in the argument of
-/// `autoescape`. The rewritten template uses these variables in ordinary expressions in the same scope.
+/// minijinja's analysis misses variables in three places: slices, filter arguments of block tags, and the argument of
+/// `autoescape`. The rewrite puts these variables into ordinary expressions in the same scope.
 fn make_analyzable(text: &str) -> String {
     let edits = tags(text)
         .iter()
@@ -163,8 +163,7 @@ fn copy_argument_into_expression(text: &str, tag: &Tag<'_>) -> Option<Edit> {
     let (first, prefix) = match tag.keyword()? {
         "filter" => (tag.tokens.get(1)?, "''|"),
         "autoescape" => (tag.tokens.get(1)?, ""),
-        // Handle a `set` tag only in the form `set x | filter`. In the form `set x = …`, minijinja already finds the
-        // variables.
+        // Only `set x | filter` needs a copy. minijinja already finds the variables in `set x = …`.
         "set" if !has_assignment(tag) => {
             let pipe = tag.tokens.iter().find(|token| token.word == Word::Symbol("|"));
             (pipe?, "''")
@@ -194,7 +193,7 @@ fn has_assignment(tag: &Tag<'_>) -> bool {
     false
 }
 
-/// Returns edits that replace each slice with a list subscript, in which minijinja finds the variables. For example,
+/// Returns edits that turn each slice into an index with a list, so that minijinja finds its variables. For example,
 /// `a[b:]` becomes `a[[b,0]]`.
 fn replace_slices(tag: &Tag<'_>) -> Vec<Edit> {
     let replace = |index: usize, replacement: String| {
@@ -206,7 +205,7 @@ fn replace_slices(tag: &Tag<'_>) -> Vec<Edit> {
         }
     };
     let mut edits = Vec::new();
-    // Stack of open brackets. Each entry holds the token index of the bracket and the indices of its colons.
+    // Stack of open brackets. Each entry holds the token index of a bracket and the indices of the colons inside it.
     let mut open: Vec<(usize, Vec<usize>)> = Vec::new();
     for (index, token) in tag.tokens.iter().enumerate() {
         match token.word {
