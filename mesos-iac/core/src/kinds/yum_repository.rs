@@ -19,8 +19,8 @@ pub struct YumRepository {
     name: String,
     present: bool,
     definition: File,
-    /// The file for the signing key, if the definition contains the key. If the repository must be absent, this field
-    /// always names the key file, so that the file is removed.
+    /// File for the signing key. Set if the declaration supplies the key's content. Also set if the repository must be
+    /// absent, so that the key file is removed.
     key: Option<File>,
 }
 
@@ -45,9 +45,9 @@ enum Key {
 
 /// Ensures that dnf, tdnf, yum or zypper uses a repository and trusts its signing key.
 ///
-/// Declares the file `/etc/yum.repos.d/NAME.repo`, and `/etc/pki/rpm-gpg/RPM-GPG-KEY-NAME` if the key is part of the
-/// definition. Both are owned by root and readable by all users. The name consists of letters, digits, `-`, `_` and
-/// `.`.
+/// Declares the file `/etc/yum.repos.d/NAME.repo`. If you supply the key's content, also declares
+/// `/etc/pki/rpm-gpg/RPM-GPG-KEY-NAME`. Both files are owned by root and readable by all users. `name` may contain
+/// letters, digits, `-`, `_` and `.`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -132,7 +132,7 @@ impl YumRepositoryBuilder {
         Error::message(format!("invalid yum repository {}: {reason}", self.name))
     }
 
-    /// Returns the key file and the URL of the key. The file is `None` unless the definition contains the key itself.
+    /// Returns the key file and the URL of the key. The file is `None` unless `signed_by` supplied the key's content.
     fn build_key(&mut self, host: &HostView<'_>) -> Result<(Option<File>, Option<String>)> {
         match (self.key.take(), self.is_unsigned) {
             (Some(_), true) => Err(self.invalid("`.unsigned()` cannot be combined with a signing key")),
@@ -253,7 +253,7 @@ impl YumRepository {
         &self.definition
     }
 
-    /// Returns the file with the signing key, if the key is part of the definition.
+    /// Returns the file with the signing key, if the declaration supplies the key's content.
     #[must_use]
     pub fn key(&self) -> Option<&File> {
         self.key.as_ref().filter(|_| self.present)
@@ -292,7 +292,7 @@ impl YumRepository {
     }
 }
 
-/// Creates the missing directories above a path. SUSE, for example, has no `/etc/pki/rpm-gpg`.
+/// Creates the missing parent directories of `path`. SUSE, for example, has no `/etc/pki/rpm-gpg`.
 fn create_parents(system: &dyn System, path: &AbsPath) -> Result<()> {
     if let Some(parent) = path.parent()
         && system.entry(&parent)?.is_none()

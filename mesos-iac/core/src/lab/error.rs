@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LabError {
-    /// The program does not run as root.
+    /// The program is not running as root.
     #[error("the lab needs root, to mount file systems and create network namespaces")]
     NotRoot,
     /// Required programs or files are missing on this machine. Each pair names the missing item and the Debian package
@@ -28,7 +28,7 @@ pub enum LabError {
         /// Reason why the value is invalid, or the expected form of the value.
         reason: String,
     },
-    /// A host cannot have its declared address.
+    /// The lab cannot assign a host's declared address.
     #[error("{0} cannot have the address {1} in the lab: {2}")]
     Address(HostName, IpAddr, String),
     /// A host declares an address that an existing host already uses, for example after a rename. The fields are the
@@ -48,7 +48,7 @@ pub enum LabError {
     /// A host exists, but is off.
     #[error("the lab host {0} is not running")]
     NotRunning(HostName),
-    /// A program, a build or a boot failed.
+    /// A command failed, an image could not be built, or a host did not boot.
     #[error("{problem}")]
     Failed {
         /// Description of the failure.

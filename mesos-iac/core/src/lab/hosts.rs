@@ -23,7 +23,7 @@ use std::{fmt, fs};
 /// Default directory for the images and for the labs of all clusters.
 pub const DEFAULT_HOME: &str = "/var/lib/mesos-iac-lab";
 
-/// Number of hosts that one operation changes at the same time.
+/// Maximum number of hosts that one operation changes at the same time.
 const MAX_PARALLEL_HOSTS: usize = 16;
 
 /// State of a host.
@@ -61,7 +61,7 @@ pub struct LabHost {
     pub address: IpAddr,
     /// Current state.
     pub state: HostState,
-    /// ID of the host's init process on this machine.
+    /// PID of the host's init process, as seen from this machine.
     pub init: Option<i32>,
     /// Image from which the host was created.
     pub image: Image,
@@ -81,7 +81,7 @@ impl Lab {
     /// Opens the lab that stores its state in `directory`. Creates nothing.
     ///
     /// # Errors
-    /// The path is relative or has special characters, or the program does not run as root.
+    /// The path is relative or contains special characters, or the program is not running as root.
     pub fn new(directory: impl AsRef<Path>) -> Result<Self> {
         machine::check_path("lab directory", directory.as_ref())?;
         machine::require_root()?;
@@ -115,8 +115,8 @@ impl Lab {
         self
     }
 
-    /// Switches the lab to a minimal network in the network namespace named `namespace`. Hosts then have a route only
-    /// to 198.18.0.0/16, and cannot resolve the names of other hosts. This machine has the address 198.18.0.1.
+    /// Switches the lab to a single subnet, 198.18.0.0/16, in the given network namespace. Hosts then have no other
+    /// route, and cannot resolve each other's names. This machine has the address 198.18.0.1.
     #[must_use]
     pub fn single_subnet(mut self, namespace: &HostName) -> Self {
         self.network = Network {
@@ -147,7 +147,7 @@ impl Lab {
         self.directory.join("inputs.toml")
     }
 
-    /// Returns the file of the network namespace, for `nsenter --net=FILE`.
+    /// Returns the path of the lab's network namespace, for use with `nsenter --net=FILE`.
     pub fn namespace_file(&self) -> PathBuf {
         self.network.file()
     }
@@ -217,7 +217,7 @@ impl Lab {
         Ok(output.lines().map(str::to_owned).collect())
     }
 
-    /// Checks that this machine can run these hosts. Changes nothing.
+    /// Checks that this machine can run the given hosts. Changes nothing.
     ///
     /// # Errors
     /// A tool is missing, or an address is unusable.
@@ -237,7 +237,7 @@ impl Lab {
     /// Every host that is created after this call can resolve the names of the members.
     ///
     /// # Errors
-    /// An address is unusable, or differs from the address of the existing host.
+    /// An address is unusable, or a host already exists with a different address.
     pub fn reserve(&self, members: &[Member]) -> Result<BTreeMap<HostName, IpAddr>> {
         let _lab = Lock::shared(&self.directory)?;
         self.update_registry(|registry| {
@@ -396,7 +396,7 @@ impl Lab {
         self.change_hosts(hosts, LockedHost::rekey)
     }
 
-    /// Connects hosts to the network, or disconnects them so that their packets are lost silently.
+    /// Connects hosts to the network or disconnects them. Packets of a disconnected host are silently dropped.
     ///
     /// # Errors
     /// A host is unknown.
@@ -429,7 +429,7 @@ impl Lab {
         self.root_cgroup.child(&self.network.name)
     }
 
-    /// Locks the parts that all hosts share: the lists of hosts, the key, the bridge and the proxy.
+    /// Locks the state that all hosts share: the host lists, the login key, the network bridge and the proxy.
     pub(super) fn lock_shared_state(&self) -> Result<Lock> {
         Lock::exclusive(&self.directory.join("identities"))
     }

@@ -1,4 +1,4 @@
-//! Hosts as containers on this machine, in a private network.
+//! Runs hosts as containers on this machine, in a private network.
 //!
 //! Each host is a `systemd-nspawn` container that runs systemd and an SSH server. Its root file system is an overlay on
 //! top of an [`Image`]. All operations need root. Several threads or processes can change different hosts at the same

@@ -45,15 +45,15 @@ impl Destination {
     /// Parses `HOST:PORT` into one destination, or a plain `HOST` into two destinations with the ports 80 and 443.
     ///
     /// # Errors
-    /// The text has another form.
+    /// The text is neither `HOST` nor `HOST:PORT`.
     pub fn parse_all(text: &str) -> Result<BTreeSet<Self>> {
         let parsed: Option<_> = [80, 443].into_iter().map(|port| Self::parse(text, port)).collect();
         parsed.ok_or_else(|| LabError::invalid(format!("server {text:?}"), "expected HOST or HOST:PORT"))
     }
 
     /// Returns the destinations that the proxy must allow so that hosts can download from an HTTP or HTTPS URL. Omits
-    /// loopback and link-local addresses. The proxy runs outside the lab, so with such an address it would reach this
-    /// machine or its network, not the lab host.
+    /// loopback and link-local addresses. The proxy runs outside the lab, so these addresses would lead to this machine
+    /// or its network instead of the lab host.
     pub fn for_downloads(url: &str) -> BTreeSet<Self> {
         let mut servers = Url::parse(url)
             .and_then(|url| Self::parse_all(url.server).ok())
@@ -95,7 +95,7 @@ impl fmt::Display for Destination {
 struct Url<'u> {
     credentials: Option<&'u str>,
     server: &'u str,
-    /// Rest of the URL, without the leading slash.
+    /// Part of the URL after the server, without the leading slash.
     path: &'u str,
 }
 
@@ -201,15 +201,15 @@ impl Settings {
 }
 
 impl Lab {
-    /// Adds `servers` to the list of servers from which hosts may download, and starts the proxy if necessary. Hosts
-    /// that were created before the first call do not use the proxy. `upstream` is the proxy through which this machine
-    /// reaches the servers. If it is `None`, the stored setting is kept.
+    /// Allows hosts to download from `servers` in addition to those already allowed, and starts the lab's proxy if
+    /// necessary. Hosts that were created before the first call do not use this proxy. `upstream` is the external proxy
+    /// that this machine needs to reach the servers. `None` keeps the previous setting.
     ///
     /// The proxy is started by running the current executable again, so the program's `main` must call
     /// `mesos_iac::main`. The calling thread must be in this machine's network namespace, not in the lab's.
     ///
     /// # Errors
-    /// The network or the process cannot be created.
+    /// The lab's network cannot be created, or the proxy cannot be started.
     pub fn allow_downloads(&self, servers: BTreeSet<Destination>, upstream: Option<Upstream>) -> Result<()> {
         let _lab = Lock::shared(self.directory())?;
         let lock = self.lock_shared_state()?;
@@ -266,7 +266,7 @@ impl Lab {
     }
 }
 
-/// Runs the proxy. The argument is the directory of the lab, and standard output is the listening socket.
+/// Runs the proxy. The only argument is the lab's directory. The listening socket must be passed as standard output.
 fn serve(arguments: &[OsString]) -> ExitCode {
     let listener = io::stdout().as_fd().try_clone_to_owned().map(TcpListener::from);
     let ([directory], Some(listener)) = (arguments, listener.ok().filter(|socket| socket.local_addr().is_ok())) else {
@@ -466,7 +466,7 @@ mod tests {
     use super::*;
     use tempfile::TempDir;
 
-    /// Starts a server that echoes the head of one request. Returns the server's port.
+    /// Starts a server that echoes the request line and headers of one request. Returns the server's port.
     fn start_echo_server() -> u16 {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();

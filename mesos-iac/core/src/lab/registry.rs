@@ -97,7 +97,7 @@ impl HostSpec {
         }
     }
 
-    /// Describes a host of a definition, with its address, login user and SSH port.
+    /// Describes a lab host that has the address, login user and SSH port of the declared `host`.
     pub fn of(host: &Host, image: Image) -> Self {
         let spec = Self {
             member: host.into(),
@@ -125,7 +125,7 @@ impl HostSpec {
         self
     }
 
-    /// Accepts a public key for logins, in addition to the key of the lab.
+    /// Authorizes a public key for SSH logins, in addition to the lab's own key.
     pub fn authorized_key(mut self, line: &str) -> Self {
         self.authorized_keys.push(line.trim().to_owned());
         self
@@ -164,7 +164,7 @@ pub(super) struct Entry {
     pub(super) spec: Option<HostSpec>,
 }
 
-/// Stored list of all hosts. A host is listed before any part of it is created.
+/// Stored list of all hosts. A host is added to this list before any part of the host is created.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Registry {
     format: u32,

@@ -10,11 +10,11 @@ use std::ptr;
 pub struct Findings {
     /// Findings to report.
     pub found: Vec<Finding>,
-    /// Findings that the definition allows.
+    /// Findings that an `.allow(…)` call suppresses.
     pub allowed: Vec<Allowed>,
 }
 
-/// A finding that the definition allows.
+/// A finding that an `.allow(…)` call suppresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Allowed {
     /// The finding.
@@ -34,7 +34,8 @@ pub static UNUSED_ALLOWANCE: Lint = Lint {
 /// Lints that this module reports directly, instead of through a registered [`Rule`].
 pub(super) const LINTS_WITHOUT_RULE: &[&Lint] = &[&UNUSED_ALLOWANCE];
 
-/// Runs all registered rules on a cluster. Findings that the definition allows are returned in a separate list.
+/// Runs all registered rules on a cluster. Findings that an `.allow(…)` call suppresses are returned in a separate
+/// list.
 #[must_use]
 pub fn check(cluster: &Cluster, compiled: &Compiled) -> Findings {
     let mut rules: Vec<&Rule> = inventory::iter::<Rule>().collect();

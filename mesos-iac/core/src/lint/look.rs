@@ -35,7 +35,7 @@ pub struct LintHost<'c> {
 pub struct RenderedFile<'c> {
     /// ID of the resource.
     pub id: &'c ResourceId,
-    /// The path.
+    /// Path of the file on the host.
     pub path: &'c str,
     /// Content of the file. Each secret is shown as its source, such as `env:TOKEN`, instead of its value.
     pub text: String,
@@ -77,7 +77,7 @@ impl<'c> LintCx<'c> {
         self.cluster
     }
 
-    /// Returns the workloads of each scheduler, in the form that the scheduler receives.
+    /// Returns the workloads of each scheduler, in the form in which they are sent to the scheduler.
     #[must_use]
     pub const fn deployments(&self) -> &'c [Deployment] {
         self.deployments
@@ -181,13 +181,13 @@ impl<'c> LintHost<'c> {
         self.endpoints.iter().filter_map(|instance| instance.get())
     }
 
-    /// Returns the text files whose content the definition sets, in catalog order.
+    /// Returns the text files that have a declared content, in catalog order.
     #[must_use]
     pub fn files(&self) -> &[RenderedFile<'c>] {
         &self.files
     }
 
-    /// Returns the file at `path`, if it is a text file whose content the definition sets.
+    /// Returns the file at `path`, if it is a text file with a declared content.
     #[must_use]
     pub fn file(&self, path: &str) -> Option<&RenderedFile<'c>> {
         self.by_path.get(path).map(|index| &self.files[*index])

@@ -1,12 +1,13 @@
 //! Lints, which find likely mistakes in a valid definition before any host is contacted.
 //!
-//! A [`Lint`] describes one mistake. A [`Rule`] checks the rendered files and resources of all hosts for one or more lints. It
-//! does not matter which role declared a resource, or whether the content of a file is generated or written by hand. A role can
-//! also report lints itself with [`Cx::report`](crate::Cx::report); `lint_rule!([&LINT])` registers such a lint.
+//! A [`Lint`] describes one mistake. A [`Rule`] checks the rendered files and resources of all hosts for one or more
+//! lints. It does not matter which role declared a resource, or whether the content of a file is generated or written
+//! by hand. A role can also report findings itself with [`Cx::report`](crate::Cx::report). Register their lint with
+//! `lint_rule!([&LINT])`.
 //!
-//! `check` shows all findings. Findings of level [`Level::Error`] prevent `plan` and `apply`. The command `lints` lists
-//! the lints of a program, and `lints NAME` describes one. To suppress a finding, allow its lint and give a reason:
-//! [`ClusterBuilder::allow`](crate::ClusterBuilder::allow), [`Host::allow`](crate::Host::allow).
+//! The `check` command shows all findings. Findings of level [`Level::Error`] prevent `plan` and `apply`. The `lints`
+//! command lists all lints, and `lints NAME` describes one. To suppress a finding, pass its lint and a reason to
+//! [`ClusterBuilder::allow`](crate::ClusterBuilder::allow) or [`Host::allow`](crate::Host::allow).
 //!
 //! # Custom rules
 //!

@@ -134,7 +134,7 @@ impl Aws {
     }
 }
 
-/// Adds the instance of a machine, and returns its Terraform address.
+/// Adds the EC2 instance for `machine` to `resources`, and returns the instance's Terraform address.
 fn add_instance(request: &Request, machine: &MachineSpec, resources: &mut Json) -> Result<String> {
     let image = machine.checked_image("the ID of an AMI, which starts with `ami-`", |image| {
         image.starts_with("ami-")

@@ -175,8 +175,9 @@ impl<'c> Change<'c> {
             }
         }
         self.request.removed.iter().try_for_each(|host| store.forget(host))?;
-        // Save the records before deleting the provider's directory. In the opposite order, an interruption could leave
-        // machines on record without the tool state (such as Terraform's) that is needed to destroy them.
+        // Save the records before deleting the provider's directory, which holds the state that a tool such as
+        // Terraform needs to destroy machines. Otherwise, an interruption could leave recorded machines that cannot be
+        // destroyed.
         store.save()?;
         if self.request.machines.is_empty() {
             remove_directory(&self.request.directory)?;

@@ -34,7 +34,7 @@ pub enum MachineError {
         /// Error of the operating system.
         source: io::Error,
     },
-    /// Another `launch` or `terminate` uses the machine directory.
+    /// Another `launch` or `terminate` command has locked the machine directory.
     #[error("{} is locked by another run", .0.display())]
     Locked(PathBuf),
 }

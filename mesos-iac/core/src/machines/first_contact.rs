@@ -1,9 +1,9 @@
 //! Replaces the seeded host key of each new machine. The seeded key is the initial SSH host key that `launch`
 //! generated.
 //!
-//! Copies of the seeded key remain in the state files of tools and in cloud metadata. Each machine therefore generates
-//! a new key that never leaves the machine. Each step can safely be repeated, and the machine's record always contains
-//! the key that is in use.
+//! Copies of the seeded key remain in cloud metadata and in the state files of provisioning tools. Each machine
+//! therefore generates a new key that never leaves the machine. Every step in the table below can safely be repeated.
+//! The machine's record always contains the key that is in use.
 //!
 //! | step | accepted keys | effect on the machine | record afterwards |
 //! |---|---|---|---|

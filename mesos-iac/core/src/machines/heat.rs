@@ -23,7 +23,7 @@ const DEFAULT_FLAVORS: [(&str, u32, u32); 4] = [
     ("m1.xlarge", 8, 16_384),
 ];
 
-/// A provider that creates a Heat stack with the program `openstack`. Its name is `heat`.
+/// A provider that creates a Heat stack by running the `openstack` command. The provider's name is `heat`.
 ///
 /// The stack has a network, a router and a security group. Each machine gets a floating IP address for SSH.
 #[derive(Debug, Clone)]
@@ -56,7 +56,8 @@ impl Default for Heat {
 }
 
 impl Heat {
-    /// Creates the provider. `openstack` reads the cloud and its credentials from its usual variables and files.
+    /// Creates the provider. The `openstack` command reads the cloud settings and credentials from its usual
+    /// environment variables and files.
     pub fn new() -> Self {
         Self {
             name: "heat".to_owned(),
@@ -341,7 +342,7 @@ fn openstack_tool(request: &Request) -> Tool<'_> {
     }
 }
 
-/// Returns the last applied template, or null.
+/// Returns the last applied template. Returns JSON `null` if no valid copy is stored.
 fn read_applied_template(request: &Request) -> Result<Json> {
     let text = read(&request.directory.join(APPLIED_TEMPLATE))?;
     Ok(text

@@ -1,4 +1,4 @@
-//! Kickstart files for the installer of the Red Hat family.
+//! Kickstart files, which automate the installation of distributions in the Red Hat family.
 
 use super::error::{MachineError, Result};
 use super::network::{Subnet, static_subnet};
@@ -34,7 +34,7 @@ impl Kickstart {
 
     named_method!();
 
-    /// Configures the declared addresses statically, instead of using DHCP.
+    /// Gives each machine its declared address as a static address in `network`, instead of using DHCP.
     pub fn network(mut self, network: impl Into<Network>) -> Self {
         self.network = Some(network.into());
         self

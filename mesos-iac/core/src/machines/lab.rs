@@ -28,7 +28,8 @@ struct ListedHost {
 }
 
 impl Lab {
-    /// Returns a provider that creates containers on this machine. It ignores images and sizes.
+    /// Returns a provider that creates containers on this machine. The provider ignores the declared machine images and
+    /// sizes.
     pub fn here() -> LabHosts {
         LabHosts { options: Vec::new() }
     }

@@ -1,4 +1,4 @@
-//! Creates the machines of a cluster: the commands `launch` and `terminate`.
+//! Creates and destroys the machines of a cluster, for the commands `launch` and `terminate`.
 //!
 //! [`Machine`] has the attributes that describe a machine. A [`Provider`] converts the attributes to input files for an
 //! external tool, such as Terraform, and runs that tool. The tool keeps its own state and credentials.

@@ -34,7 +34,8 @@ impl NoCloud {
 
     named_method!();
 
-    /// Configures the declared addresses statically. Each host with an address needs [`Machine::MAC`](super::Machine::MAC).
+    /// Gives each machine its declared address as a static address in `network`. Each host with an address must set
+    /// [`Machine::MAC`](super::Machine::MAC).
     pub fn network(mut self, network: impl Into<Network>) -> Self {
         self.network = Some(network.into());
         self

@@ -73,7 +73,7 @@ macro_rules! named_method {
 }
 pub(super) use named_method;
 
-/// The desired machines of one provider.
+/// The machines that one provider must create, keep or destroy.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Request {

@@ -9,7 +9,7 @@ use crate::words::{HostName, join_list};
 use serde::{Deserialize, Serialize};
 use ssh_key::PublicKey;
 
-/// The specification of a host's machine: its login and its [`Machine`] attributes.
+/// The specification of a host's machine: its SSH login settings and its [`Machine`] attributes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct MachineSpec {
@@ -42,11 +42,11 @@ pub struct MachineSpec {
     pub mac: Option<String>,
     /// Login user.
     pub user: String,
-    /// Public keys that may log in, without comments.
+    /// Public SSH keys that are authorized to log in. Their comment fields are removed.
     pub login_keys: Vec<String>,
 }
 
-/// A size that a cloud offers: name, processors and memory in MiB.
+/// A machine size that a cloud offers, as its name, number of processors and memory in MiB.
 pub(super) type Flavor = (String, u32, u32);
 
 /// Returns the name of the provider that a host selects.
@@ -54,7 +54,7 @@ pub(super) fn provider_name(host: HostView<'_>, default: &str) -> Result<String>
     Ok(text_attribute(host, Machine::PROVIDER)?.unwrap_or_else(|| default.to_owned()))
 }
 
-/// Returns the hosts whose machines a provider creates. Each host is paired with that provider.
+/// Returns each host whose machine is created by a provider, together with that provider.
 pub(crate) fn hosts_to_launch(cluster: &Cluster) -> Result<Vec<(HostView<'_>, &dyn Provider)>> {
     let providers = providers(cluster)?;
     let names: Vec<&str> = providers.iter().map(|provider| provider.name()).collect();

@@ -71,7 +71,7 @@ struct RecordsFile<M> {
 
 /// Details of how the cluster program was invoked. They are needed to open the machine directory and to run providers.
 pub(crate) struct Caller<'a> {
-    /// Directory that contains the machine directory of the cluster.
+    /// Parent directory of the cluster's machine directory.
     pub(crate) parent: &'a Path,
     /// Shell command that starts this cluster program with the same inputs.
     pub(crate) command: String,
@@ -93,7 +93,7 @@ impl Store {
         parent.join(cluster.name()).exists()
     }
 
-    /// Creates and locks the directory of a cluster.
+    /// Opens and locks the machine directory of a cluster. Creates the directory if it is missing.
     pub(crate) fn open(caller: &Caller<'_>, cluster: &Cluster) -> Result<Self> {
         let parent = caller.parent;
         let directory = std::path::absolute(parent.join(cluster.name())).map_err(file_error("find", parent))?;

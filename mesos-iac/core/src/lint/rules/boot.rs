@@ -5,7 +5,7 @@ use crate::model::{Entry, Level, Lint};
 use crate::words::AbsPath;
 use std::any::Any;
 
-/// A file or directory disappears at the next boot.
+/// Lint for a file or directory that disappears at the next boot.
 pub static LOST_AT_BOOT: Lint = Lint {
     name: "lost-at-boot",
     level: Level::Warning,

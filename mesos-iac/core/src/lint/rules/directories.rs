@@ -6,7 +6,7 @@ use crate::words::{AbsPath, ResourceId};
 use std::any::Any;
 use std::collections::BTreeSet;
 
-/// No resource creates the parent directory of a file.
+/// Lint for a file whose parent directory is not created by any resource.
 pub static MISSING_DIRECTORY: Lint = Lint {
     name: "missing-directory",
     level: Level::Warning,
@@ -14,7 +14,7 @@ pub static MISSING_DIRECTORY: Lint = Lint {
     page: include_str!("../pages/missing-directory.md"),
 };
 
-/// A directory is created after the files in it.
+/// Lint for a directory that is created after the files in it.
 pub static DIRECTORY_AFTER_ITS_CONTENT: Lint = Lint {
     name: "directory-after-its-content",
     level: Level::Warning,

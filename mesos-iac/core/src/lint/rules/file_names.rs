@@ -5,7 +5,7 @@ use crate::model::{Effect, Entry, Family, Level, Lint};
 use crate::words::AbsPath;
 use std::any::Any;
 
-/// A program ignores a file because of the file's name.
+/// Lint for a file that a program ignores because of the file's name.
 pub static FILE_NAME_IGNORED: Lint = Lint {
     name: "file-name-ignored",
     level: Level::Warning,
@@ -18,11 +18,11 @@ lint_rule!(check_file_names => [&FILE_NAME_IGNORED]);
 /// Rule for the file names that a program accepts in its configuration directory.
 #[derive(Debug, Clone, Copy)]
 enum NameRule {
-    /// `run-parts` of Debian: letters, digits, `-` and `_`.
+    /// Names that Debian's `run-parts` accepts: letters, digits, `-` and `_`.
     RunParts,
-    /// `run-parts --lsbsysinit` of Debian.
+    /// Names that Debian's `run-parts --lsbsysinit` accepts.
     Lsb,
-    /// Names without a dot and without `~` at the end.
+    /// Names that contain no dot and do not end in `~`.
     Sudo,
     /// Names with one of these extensions. An empty string allows names without an extension.
     Apt(&'static [&'static str]),

@@ -6,7 +6,7 @@ use crate::model::UnappliedImport;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Part of an imported file has no effect or an unexpected value.
+/// Lint for a part of an imported file that has no effect or has an unexpected value.
 pub static SUSPICIOUS_IMPORT: Lint = Lint {
     name: "suspicious-import",
     level: Level::Warning,
@@ -14,7 +14,7 @@ pub static SUSPICIOUS_IMPORT: Lint = Lint {
     page: include_str!("../pages/suspicious-import.md"),
 };
 
-/// The definition imports hosts without their variables.
+/// Lint for hosts that are imported without their variables.
 pub static UNAPPLIED_IMPORT: Lint = Lint {
     name: "unapplied-import",
     level: Level::Error,

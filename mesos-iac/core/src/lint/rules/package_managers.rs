@@ -4,7 +4,7 @@ use crate::lint_rule;
 use crate::model::{Family, Level, Lint};
 use crate::words::ResourceId;
 
-/// A repository or file needs a package manager that the operating system does not have.
+/// Lint for a repository or file that needs a package manager missing from the host's operating system.
 pub static PACKAGE_MANAGER: Lint = Lint {
     name: "package-manager",
     level: Level::Error,

@@ -4,7 +4,7 @@ use crate::lint_rule;
 use crate::model::{Family, Level, Lint};
 use std::any::Any;
 
-/// Every user of a host can change a file or directory.
+/// Lint for a file or directory that every user of a host can change.
 pub static WORLD_WRITABLE: Lint = Lint {
     name: "world-writable",
     level: Level::Warning,
@@ -12,7 +12,7 @@ pub static WORLD_WRITABLE: Lint = Lint {
     page: include_str!("../pages/world-writable.md"),
 };
 
-/// A script in a directory such as `/usr/local/bin` is not executable.
+/// Lint for a non-executable script in a directory such as `/usr/local/bin`.
 pub static SCRIPT_NOT_EXECUTABLE: Lint = Lint {
     name: "script-not-executable",
     level: Level::Warning,
@@ -20,7 +20,7 @@ pub static SCRIPT_NOT_EXECUTABLE: Lint = Lint {
     page: include_str!("../pages/script-not-executable.md"),
 };
 
-/// cron ignores a file in `/etc/cron.d`.
+/// Lint for a file in `/etc/cron.d` that cron ignores.
 pub static CRON_FILE_IGNORED: Lint = Lint {
     name: "cron-file-ignored",
     level: Level::Warning,

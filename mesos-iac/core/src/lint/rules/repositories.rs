@@ -4,7 +4,7 @@ use crate::lint_rule;
 use crate::model::{Level, Lint};
 use crate::words::ResourceId;
 
-/// Packages from a repository are installed without checking signatures.
+/// Lint for a repository whose packages are installed without a signature check.
 pub static UNSIGNED_REPOSITORY: Lint = Lint {
     name: "unsigned-repository",
     level: Level::Warning,

@@ -4,7 +4,7 @@ use crate::lint_rule;
 use crate::model::{Content, Level, Lint};
 use std::any::Any;
 
-/// Every user of a host can read a secret.
+/// Lint for a secret that every user of a host can read.
 pub static SECRET_READABLE: Lint = Lint {
     name: "secret-readable",
     level: Level::Warning,
@@ -12,7 +12,7 @@ pub static SECRET_READABLE: Lint = Lint {
     page: include_str!("../pages/secret-readable.md"),
 };
 
-/// The definition contains a private key.
+/// Lint for a private key that is embedded in the definition.
 pub static PRIVATE_KEY_IN_DEFINITION: Lint = Lint {
     name: "private-key-in-definition",
     level: Level::Warning,
@@ -20,7 +20,7 @@ pub static PRIVATE_KEY_IN_DEFINITION: Lint = Lint {
     page: include_str!("../pages/private-key-in-definition.md"),
 };
 
-/// A file contains a well-known default password.
+/// Lint for a file that contains a well-known default password.
 pub static DEFAULT_PASSWORD: Lint = Lint {
     name: "default-password",
     level: Level::Warning,

@@ -2,7 +2,7 @@ use crate::lint::LintCx;
 use crate::lint_rule;
 use crate::model::{Level, Lint};
 
-/// sshd lets root log in with a password.
+/// Lint for an sshd configuration that lets root log in with a password.
 pub static SSH_ROOT_LOGIN: Lint = Lint {
     name: "ssh-root-login",
     level: Level::Warning,

@@ -4,7 +4,7 @@ use crate::lint_rule;
 use crate::model::{Entry, Level, Lint, Step};
 use std::any::Any;
 
-/// A restart, reload or rerun happens in every run, or never.
+/// Lint for a restart, reload or rerun that is triggered either in every run or never.
 pub static CONSTANT_TRIGGER: Lint = Lint {
     name: "constant-trigger",
     level: Level::Warning,

@@ -2,7 +2,7 @@ use crate::lint::LintCx;
 use crate::lint_rule;
 use crate::model::{Level, Lint};
 
-/// A configuration file has Windows line endings.
+/// Lint for a configuration file with Windows line endings.
 pub static CRLF_LINES: Lint = Lint {
     name: "crlf-lines",
     level: Level::Warning,
@@ -10,7 +10,7 @@ pub static CRLF_LINES: Lint = Lint {
     page: include_str!("../pages/crlf-lines.md"),
 };
 
-/// A configuration file has curly quotes or long dashes.
+/// Lint for a configuration file with curly quotes or long dashes.
 pub static TYPOGRAPHIC_DAMAGE: Lint = Lint {
     name: "typographic-damage",
     level: Level::Warning,
@@ -18,7 +18,7 @@ pub static TYPOGRAPHIC_DAMAGE: Lint = Lint {
     page: include_str!("../pages/typographic-damage.md"),
 };
 
-/// A file contains a byte-order mark.
+/// Lint for a file that contains a byte-order mark.
 pub static BYTE_ORDER_MARK: Lint = Lint {
     name: "byte-order-mark",
     level: Level::Warning,
@@ -56,7 +56,7 @@ fn check_text(cx: &LintCx<'_>) {
                 let finding = CRLF_LINES.finding(message).on(host.name()).of(file.id);
                 cx.report(finding.hint("end lines with `\\n`"));
             }
-            // Look for curly quotes and long dashes only outside comment lines, because they are harmless in comments.
+            // Skip comment lines, where curly quotes and long dashes are harmless.
             let code = file
                 .text
                 .lines()

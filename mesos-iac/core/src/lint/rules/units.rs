@@ -4,7 +4,7 @@ use crate::lint_rule;
 use crate::model::{Effect, Entry, Finding, Level, Lint, RefreshAction, UnitText, unit_template};
 use std::any::Any;
 
-/// An enabled service does not start at boot.
+/// Lint for a service that is enabled but does not start at boot.
 pub static ENABLED_WITHOUT_INSTALL: Lint = Lint {
     name: "enabled-without-install",
     level: Level::Error,
@@ -12,7 +12,7 @@ pub static ENABLED_WITHOUT_INSTALL: Lint = Lint {
     page: include_str!("../pages/enabled-without-install.md"),
 };
 
-/// A one-shot service is declared as running.
+/// Lint for a one-shot service that is declared as running.
 pub static RUNNING_ONE_SHOT: Lint = Lint {
     name: "running-one-shot",
     level: Level::Error,
@@ -20,7 +20,7 @@ pub static RUNNING_ONE_SHOT: Lint = Lint {
     page: include_str!("../pages/running-one-shot.md"),
 };
 
-/// The definition reloads a service that has no reload command.
+/// Lint for a service that must be reloaded but has no reload command.
 pub static RELOAD_UNSUPPORTED: Lint = Lint {
     name: "reload-unsupported",
     level: Level::Error,
@@ -28,7 +28,7 @@ pub static RELOAD_UNSUPPORTED: Lint = Lint {
     page: include_str!("../pages/reload-unsupported.md"),
 };
 
-/// A timer never starts its service.
+/// Lint for a timer that never starts its service.
 pub static TIMER_NEVER_STARTS: Lint = Lint {
     name: "timer-never-starts",
     level: Level::Error,
@@ -130,8 +130,8 @@ fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &U
     findings
 }
 
-/// Returns whether another declared resource starts `unit`. That resource can be the file of a unit that depends on
-/// `unit`, a link in a `.wants` or `.requires` directory, or an enabled socket or path unit.
+/// Returns whether another declared resource starts `unit`. Three kinds of resources count: a unit file that depends on
+/// `unit`, a link in a `.wants` or `.requires` directory, and an enabled `.socket` or `.path` unit.
 fn is_started_by_another_resource(host: &LintHost<'_>, unit: &str) -> bool {
     const DEPENDENCY_KEYS: [&str; 4] = ["Wants", "Requires", "BindsTo", "Upholds"];
     let is_unit_file = |path: &str| DIRECTORIES.iter().any(|directory| path.starts_with(directory));

@@ -4,7 +4,7 @@ use crate::lint_rule;
 use crate::model::{Effect, Level, Lint};
 use std::any::Any;
 
-/// A service is not restarted after an upgrade of its pinned package.
+/// Lint for a service that is not restarted after an upgrade of its pinned package.
 pub static UPGRADE_WITHOUT_RESTART: Lint = Lint {
     name: "upgrade-without-restart",
     level: Level::Warning,
