@@ -4,7 +4,7 @@ use crate::model::{Error, Result};
 use crate::words::AbsPath;
 use std::fmt::Write as _;
 
-/// Resources that `pam_limits` can limit.
+/// System resources that `pam_limits` can limit.
 const LIMIT_NAMES: [&str; 19] = [
     "chroot",
     "core",
@@ -40,7 +40,7 @@ pub struct LimitsBuilder {
 /// Ensures that login sessions have resource limits. Declares the [`File`](super::File)
 /// `/etc/security/limits.d/NAME.conf`.
 ///
-/// The name consists of letters, digits, `-` and `_`.
+/// `name` may contain only letters, digits, `-` and `_`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

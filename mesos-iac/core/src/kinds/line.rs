@@ -24,8 +24,8 @@ pub struct LineBuilder {
 /// # }
 /// ```
 ///
-/// The last line that matches the pattern or equals the content is replaced. If there is no such line, the content is
-/// added as a new line. Pruning removes a line that was added, and keeps a line that was replaced.
+/// The content replaces the last line that matches the pattern or equals the content. If there is no such line, the
+/// content is added as a new line. Pruning removes an added line, but leaves a replacement line in place.
 pub fn line(path: impl Into<String>) -> LineBuilder {
     LineBuilder {
         options: EditOptions::new(path.into()),
@@ -182,8 +182,8 @@ impl Line {
         Ok(())
     }
 
-    /// Fails unless the pattern matches `text`, which is a line that contains a secret. Once the secret changes, the
-    /// pattern is the only way to find the old line.
+    /// Fails if the pattern does not match `text`, a line that contains a secret. After the secret changes, only the
+    /// pattern can find the old line.
     pub(super) fn require_match(&self, text: &[u8]) -> Result<()> {
         match &self.pattern {
             Some(pattern) if !self.backrefs && !pattern.matcher()?.is_match(strip_line_ending(text))? => {

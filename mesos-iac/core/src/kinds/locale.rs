@@ -15,7 +15,7 @@ const LOCALE_GEN: &str = "/etc/locale.gen";
 const DEBIAN_DEFAULT: &str = "/etc/default/locale";
 const SYSTEMD_LOCALE_FILE: &str = "/etc/locale.conf";
 
-/// Name of the diff property for the compiled locale.
+/// Name of the diff property that shows whether the locale is compiled.
 const GENERATED_PROPERTY: &str = "generated";
 
 /// A locale; see [`locale()`].
@@ -45,9 +45,9 @@ pub struct LocaleBuilder(Locale);
 /// # }
 /// ```
 ///
-/// A missing locale is compiled with `localedef`, and listed in `/etc/locale.gen` if that file exists. The sources are
-/// in the package `locales` on Debian, and in `glibc-locale-source` on Red Hat. On Red Hat, a package such as
-/// `glibc-langpack-de` can provide the compiled locale instead. The spellings `UTF-8` and `utf8` are equivalent.
+/// A missing locale is compiled with `localedef`. It is also added to `/etc/locale.gen` if that file exists. The locale
+/// sources are in the package `locales` on Debian, and in `glibc-locale-source` on Red Hat. On Red Hat, a package such
+/// as `glibc-langpack-de` can provide the compiled locale instead. The spellings `UTF-8` and `utf8` are equivalent.
 pub fn locale(name: impl Into<String>) -> LocaleBuilder {
     LocaleBuilder(Locale {
         name: name.into(),
@@ -91,7 +91,7 @@ impl Declare for LocaleBuilder {
     }
 }
 
-/// Splits `LANGUAGE.CHARSET@MODIFIER` into the name of the source file and the character set.
+/// Splits `LANGUAGE.CHARSET@MODIFIER` into the source file name, `LANGUAGE@MODIFIER`, and the character set.
 fn split_name(name: &str) -> (String, &str) {
     let (base, modifier) = name.split_at(name.find('@').unwrap_or(name.len()));
     let (language, charset) = base.split_once('.').unwrap_or((base, ""));
@@ -116,7 +116,7 @@ impl Locale {
         name.is_some_and(|name| normalize(name) == normalize(&self.name))
     }
 
-    /// Returns the name and the character set as `/etc/locale.gen` spells them.
+    /// Returns the locale name and the character set in the spelling that `/etc/locale.gen` uses.
     fn name_and_charset(&self, system: &dyn ReadSystem) -> Result<(String, String)> {
         let supported = read_text(system, "/usr/share/i18n/SUPPORTED")?;
         let line = supported.lines().find(|line| self.is_named_in(line));

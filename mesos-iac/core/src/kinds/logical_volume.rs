@@ -39,8 +39,8 @@ pub struct LogicalVolumeBuilder(LogicalVolume);
 /// # }
 /// ```
 ///
-/// A smaller volume is extended. If it holds an ext or XFS file system, that file system is extended too. A larger
-/// volume stays as it is. Pruning never removes a volume.
+/// If the volume is too small, it is extended, along with any ext or XFS file system on it. A larger volume is not
+/// shrunk. Pruning never removes a volume.
 pub fn logical_volume(name: impl Into<String>) -> LogicalVolumeBuilder {
     LogicalVolumeBuilder(LogicalVolume {
         name: name.into(),
@@ -50,9 +50,9 @@ pub fn logical_volume(name: impl Into<String>) -> LogicalVolumeBuilder {
 }
 
 impl LogicalVolumeBuilder {
-    /// Sets the size: `20G`, a share of the group such as `50%VG`, or a share of its free space such as `100%FREE`. A
-    /// share of the free space applies only when the volume is created. The same is true for a share of the group if
-    /// [`lvcreate_options`](Self::lvcreate_options) are set.
+    /// Sets the size, either in units (`20G`), as a share of the volume group (`50%VG`), or as a share of the group's
+    /// free space (`100%FREE`). A `%FREE` size applies only when the volume is created. The same is true for a `%VG`
+    /// size if [`lvcreate_options`](Self::lvcreate_options) are set.
     pub fn size(mut self, size: impl Into<String>) -> Self {
         self.0.size = size.into();
         self
@@ -107,7 +107,8 @@ impl LogicalVolume {
         })
     }
 
-    /// Returns the current size, and the desired size if the volume must be created or extended.
+    /// Returns the current and the desired size in bytes. The desired size is `None` unless the volume must be created
+    /// or extended.
     fn current_and_desired_size(&self, system: &dyn ReadSystem) -> Result<(Option<u64>, Option<u64>)> {
         let (group, name) = self.names();
         let groups = report(
@@ -182,7 +183,7 @@ impl Converge for LogicalVolume {
                 Size::Bytes(_) => format!("--size={bytes}b"),
                 _ => format!("--extents={}", self.size),
             };
-            // `--yes` erases signatures that deleted volumes have left in the free space.
+            // With `--yes`, `lvcreate` erases any signatures that deleted volumes left in the free space.
             let mut words = vec!["lvm", "lvcreate", "--yes", "--name", name, &size];
             words.extend(self.options.iter().map(String::as_str));
             words.push(group);

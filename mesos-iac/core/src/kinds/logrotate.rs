@@ -36,12 +36,12 @@ pub struct LogrotateBuilder {
 /// # }
 /// ```
 ///
-/// The file always contains `missingok` and `sharedscripts`. With `sharedscripts`, each script runs once for all log
-/// files. A later directive overrides an earlier one. Other defaults come from `/etc/logrotate.conf`. Does not install
-/// logrotate.
+/// The configuration file always contains `missingok` and `sharedscripts`. With `sharedscripts`, each script runs once
+/// for all log files. A later directive overrides an earlier one. Other defaults come from `/etc/logrotate.conf`. This
+/// resource does not install logrotate.
 ///
-/// The file is not validated with logrotate, so some errors appear only at the next rotation. Examples are an unknown
-/// directive, and a log file that is also listed in another configuration file. To find such errors, run
+/// The configuration file is not validated with logrotate, so some errors appear only at the next rotation. For
+/// example, a directive may be unknown, or two configuration files may list the same log file. To find such errors, run
 /// `logrotate --debug /etc/logrotate.conf` on the host.
 pub fn logrotate(name: impl Into<String>) -> LogrotateBuilder {
     LogrotateBuilder {
@@ -79,7 +79,7 @@ impl LogrotateBuilder {
         self.directive(&format!("rotate {count}"))
     }
 
-    /// Also rotates a file before the end of the interval if it exceeds a size, such as `100M`.
+    /// Rotates a log file early if it grows larger than `size`, such as `100M`.
     pub fn maxsize(self, size: &str) -> Self {
         let bytes = parse_size(size);
         self.require(

@@ -17,8 +17,8 @@ const MOUNTED: &str = "mounted";
 /// Name of the diff property for the options of the mounted file system.
 const OPTIONS: &str = "options";
 
-/// Pairs of a mount flag and the option that clears it. The kernel's mount table lists the first word of a pair if and
-/// only if the flag is set.
+/// Mount flags, each paired with the option that clears it. The kernel's mount table lists a flag if and only if the
+/// flag is set.
 const FLAGS: [(&str, &str); 5] = [
     ("ro", "rw"),
     ("nosuid", "suid"),
@@ -43,7 +43,8 @@ pub struct Mount {
     pass: Option<u8>,
     /// `true` if `/etc/fstab` should have the entry, `false` if it should not, and `None` if the entry is unmanaged.
     listed: Option<bool>,
-    /// `true` if the file system should be mounted, `false` if it should not, and `None` if this is unmanaged.
+    /// `true` if the file system should be mounted, `false` if it should not, and `None` if the mount state is
+    /// unmanaged.
     mounted: Option<bool>,
 }
 
@@ -68,15 +69,16 @@ pub struct MountBuilder {
 /// # }
 /// ```
 ///
-/// A missing mount point is created, and never removed. A `directory` at or below the mount point is applied after the
-/// mount. `/etc/fstab` is changed only after the mount has succeeded, and its other lines are kept. If the path is
-/// already mounted, a new entry must name an existing device and the type of its file system.
+/// A missing mount point is created, but is never removed again. A `directory` resource at or below the mount point is
+/// applied after the mount. The `/etc/fstab` entry is written only after the mount has succeeded, and other lines in
+/// that file are kept. If the path is already mounted, a new entry must name an existing device and the correct file
+/// system type.
 ///
 /// An existing entry keeps its trailing comment. If `/etc/fstab` has several entries for the path, they are replaced by
 /// one entry.
 ///
 /// Changed options cause a remount. If the source has changed, the old file system is unmounted first. Unmounting fails
-/// while that file system is in use. Sandboxes contain only the entry in `/etc/fstab`.
+/// while that file system is in use. In a sandbox, only the `/etc/fstab` entry is written.
 pub fn mount(path: impl Into<String>) -> MountBuilder {
     MountBuilder {
         path: path.into(),
@@ -107,15 +109,15 @@ impl MountBuilder {
         self
     }
 
-    /// Sets the options, separated by commas. Defaults to `defaults`. All users can read them, so put passwords into a
-    /// file: `credentials=PATH`.
+    /// Sets the mount options, separated by commas. Defaults to `defaults`. All users can read the options, so keep
+    /// passwords in a file and use `credentials=PATH`.
     pub fn options(mut self, options: impl Into<String>) -> Self {
         self.mount.options = options.into();
         self
     }
 
-    /// Sets the fifth field of the entry, for the program `dump`. By default, an existing entry keeps its value, and a
-    /// new entry gets 0.
+    /// Sets the fifth field of the `/etc/fstab` entry, which the program `dump` reads. By default, an existing entry
+    /// keeps its value, and a new entry gets 0.
     pub const fn dump(mut self, dump: u8) -> Self {
         self.mount.dump = Some(dump);
         self
@@ -140,8 +142,8 @@ impl MountBuilder {
         self
     }
 
-    /// Ensures that the entry exists, but that the file system is not mounted now. Without the option `noauto`, the
-    /// next boot mounts it.
+    /// Ensures that the file system is listed in `/etc/fstab`, but is not mounted now. The next boot mounts it unless
+    /// the option `noauto` is set.
     pub const fn unmounted(mut self) -> Self {
         self.mount.mounted = Some(false);
         self
@@ -273,9 +275,9 @@ impl Mount {
         }
     }
 
-    /// Returns whether the source of the current mount is known to differ from the declared source. The kernel lists
-    /// many sources under another name, so the comparison can be inconclusive. Returns `false` in that case, because a
-    /// wrong `true` would unmount the file system in every run.
+    /// Returns whether the mounted source is known to differ from the declared source. The kernel lists many sources
+    /// under a different name, so the comparison can be inconclusive. An inconclusive comparison returns `false`,
+    /// because a wrong `true` would unmount the file system in every run.
     fn has_other_source(
         &self,
         current: &MountTableEntry,
@@ -322,8 +324,8 @@ impl Mount {
         // Ignore small differences in size, because the kernel rounds sizes up to whole pages.
         let sizes = size_option(&self.options).zip(size_option(&current.options));
         let size_differs = sizes.is_some_and(|(desired, current)| desired.abs_diff(current) >= 64 * 1024);
-        // The kernel's mount table rewrites or omits the remaining options, so compare them with the old entry in
-        // `/etc/fstab` instead.
+        // Compare all other options with the old `/etc/fstab` entry, because the kernel's mount table rewrites or omits
+        // them.
         let old = old.map_or("", |old| &old.options);
         let is_added = |option| !has(old, option) && !current.has(option);
         let is_dropped = |option: &str| !option.is_empty() && !has(&self.options, option);
@@ -375,8 +377,8 @@ impl Mount {
         Ok((found.ended == Ended::Exit(0)).then(|| String::from_utf8_lossy(&found.stdout).trim().to_owned()))
     }
 
-    /// Verifies a new source or type in the `/etc/fstab` entry of a path that is already mounted. The run does not call
-    /// `mount` in that case, so a wrong entry would otherwise fail only at the next boot.
+    /// Verifies a changed source or type before it is written to `/etc/fstab`. If the path is already mounted, the run
+    /// does not call `mount`. Without this check, a wrong entry would fail only at the next boot.
     fn verify_entry(&self, system: &dyn ReadSystem) -> Result<()> {
         let old = self.current_entries(system)?.pop();
         let is_kept = old.is_some_and(|old| old.source == self.source && old.fstype == self.fstype);
@@ -528,8 +530,8 @@ impl Converge for Mount {
         if let Some(change) = diff.change(MOUNTED) {
             let was_mounted = change.from != Shown::Absent;
             if was_mounted {
-                // The run keeps a directory open on each file system that it has changed, which would make `umount`
-                // fail. `sync` closes these directories, so call it first.
+                // For each file system that it has changed, the run holds a directory open. An open directory would
+                // make `umount` fail, so call `sync` first to close them all.
                 system.sync()?;
                 run(system, &["umount", self.path.as_str()])?;
             }

@@ -54,8 +54,8 @@ pub struct MysqlPrivilegesBuilder(MysqlPrivileges);
 
 /// Ensures that a `MySQL` or `MariaDB` account has or lacks privileges on a database, a table or the server.
 ///
-/// The database `*` means the whole server. In other names, `_` and `%` are not wildcards. Only grants at exactly the
-/// selected level (server, database or table) are compared.
+/// Pass `*` as the database to select the whole server. In a database name, `_` and `%` are not wildcards. The check
+/// compares only the grants at the selected level: server, database or table.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -96,8 +96,8 @@ impl MysqlPrivileges {
         format!("{}@{} on {}.{table}", self.user, self.host, self.database)
     }
 
-    /// Returns the privileges that at least one server version allows on the selected table or database. Returns
-    /// `None` for the global level, where all privileges can be granted.
+    /// Returns the privileges that can be granted on the selected table or database, in at least one server version.
+    /// Returns `None` if the whole server is selected, because any privilege can be granted there.
     fn possible_privileges(&self) -> Option<&'static [&'static str]> {
         match self.table {
             Some(_) => Some(&PRIVILEGES[..TABLE_PRIVILEGE_COUNT]),

@@ -201,8 +201,8 @@ impl Converge for MysqlUser {
         client
             .execute(system, &statements)
             .map_err(|error| without_hash(error, hash.as_deref()))?;
-        // Check the account again, unless the `mysql` client itself logs in with this account. In that case the login
-        // could fail, because the client's option file may still have the old password.
+        // Verify the result, unless the `mysql` client logs in with the account that just changed. That login could now
+        // fail, because the client's option file may still have the old password.
         match rows.first(&["login"]) == Some([&self.key]) {
             true => Ok(()),
             false => require_converged(self, system, "inspect the account with `SHOW CREATE USER`"),

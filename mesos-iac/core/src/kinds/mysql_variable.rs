@@ -24,7 +24,7 @@ pub struct MysqlVariable {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct MysqlVariableBuilder(MysqlVariable);
 
-/// Ensures that a global variable of a running `MySQL` or `MariaDB` server has a value.
+/// Ensures that a global variable has the given value on a running `MySQL` or `MariaDB` server.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -35,8 +35,9 @@ pub struct MysqlVariableBuilder(MysqlVariable);
 /// # }
 /// ```
 ///
-/// The value lasts until the server restarts. To keep it, also write it to an option file, as in the example. Write sizes
-/// in bytes. It is an error if the server rounds or expands the value. `--prune` keeps the value.
+/// The value lasts until the server restarts. To make it permanent, also write it to an option file, as in the example.
+/// Give sizes in bytes. The resource fails if the server rounds or expands the value. `--prune` does not reset the
+/// variable.
 pub fn mysql_variable(name: impl Into<String>, value: impl ToString) -> MysqlVariableBuilder {
     MysqlVariableBuilder(MysqlVariable {
         key: String::new(),

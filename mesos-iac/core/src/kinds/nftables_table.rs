@@ -18,14 +18,15 @@ const RUNNING_TABLE: &str = "now";
 /// Name of the diff property for the link that enables the unit.
 const AT_BOOT: &str = "loaded at boot";
 
-/// A table of nftables; see [`nftables_table()`].
+/// An nftables table; see [`nftables_table()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.nftables-table", key = table)]
 pub struct NftablesTable {
     /// The family and the name, such as `inet filter`.
     table: String,
-    /// The rule file, the unit file and the drop-in. Empty if the table must not exist.
+    /// The rule file, the systemd unit that loads it, and the drop-in for `nftables.service`. Empty if the table must
+    /// not exist.
     files: Vec<File>,
 }
 
@@ -39,7 +40,7 @@ pub struct NftablesTableBuilder {
     present: bool,
 }
 
-/// Ensures that a table of nftables has exactly these rules, now and after each boot. Other tables stay unchanged.
+/// Ensures that an nftables table has exactly the declared rules, now and after each boot. Other tables stay unchanged.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -58,13 +59,13 @@ pub struct NftablesTableBuilder {
 /// # }
 /// ```
 ///
-/// `nft` checks the rules first, and then replaces the table in one transaction. A run also finds and repairs changes
-/// that were made in the kernel with `nft`. The check ignores counters, and the elements of sets with the flag
-/// `dynamic` or `timeout`; loading the rules again resets these counters and elements.
+/// `nft` validates the rules first, and then replaces the table in one transaction. A run also detects and repairs
+/// manual changes to the table in the kernel. The comparison ignores counters. It also ignores the elements of any set
+/// that has the flag `dynamic` or `timeout`. Reloading the rules resets these counters and elements.
 ///
 /// The rules are stored in `/etc/mesos-iac-nftables`. The unit `mesos-iac-nftables-FAMILY-NAME.service` loads them
-/// before the network starts. A drop-in of `nftables.service` loads them again whenever that service flushes all tables.
-/// Sandboxes contain only the files.
+/// before the network starts. A drop-in for `nftables.service` reloads them whenever that service flushes all tables.
+/// In a sandbox, only the files are written.
 pub fn nftables_table(name: impl Into<String>) -> NftablesTableBuilder {
     NftablesTableBuilder {
         name: name.into(),
@@ -81,7 +82,8 @@ impl NftablesTableBuilder {
         self
     }
 
-    /// Sets the chains and sets of the table, as text or a template, without the enclosing `table … { }`.
+    /// Sets the body of the table, without the enclosing `table … { }`. The body is text or a template that defines
+    /// chains and sets.
     pub fn rules(mut self, rules: impl IntoContent) -> Self {
         self.rules = Some(rules.into_content());
         self
@@ -242,9 +244,9 @@ WantedBy=sysinit.target
         query(system, &words, |_, error| error.contains("No such file or directory"))
     }
 
-    /// Returns the first line of the `.loaded` file. This line contains the digest of the current rule file; the other
-    /// lines hold the output of `nft list table` after the last load. Because `nft` reformats rules, the check cannot
-    /// compare the running table with the declared rules, and uses that saved output instead.
+    /// Returns the first line of the `.loaded` file, which contains the digest of the current rule file. The rest of
+    /// the `.loaded` file is the output of `nft list table` after the last load. The check compares the running table
+    /// with that output instead of the declared rules, because `nft` reformats rules.
     fn loaded_file_header(&self, system: &dyn ReadSystem) -> Result<String> {
         let digest = system.digest(&AbsPath::new(self.path("nft"))?)?;
         let digest = digest.map(|digest| digest.to_string()).unwrap_or_default();

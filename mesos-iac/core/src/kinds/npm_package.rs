@@ -42,9 +42,9 @@ pub struct NpmPackageBuilder {
 
 /// Ensures that a Node.js package is installed with npm.
 ///
-/// By default, the package is global, with its programs in `/usr/local/bin`. The check reads the `package.json` of the
-/// installed package, so it needs neither npm nor a network. The exception is `.latest()`: the check then asks the
-/// registry for the version tagged `latest`.
+/// By default, the package is installed globally, with its programs in `/usr/local/bin`. The check reads the
+/// `package.json` of the installed package, so it needs neither npm nor a network. With `.latest()`, however, the check
+/// asks the registry for the version tagged `latest`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -77,14 +77,14 @@ pub fn npm_package(name: impl Into<String>) -> NpmPackageBuilder {
 impl NpmPackageBuilder {
     version_methods!();
 
-    /// Installs into the project in this directory, and records the package in its `package.json`.
+    /// Installs the package into the project at `path`, and records the dependency in the project's `package.json`.
     pub fn directory(mut self, path: &str) -> Self {
         self = self.prefix(path);
         self.package.is_global = false;
         self
     }
 
-    /// Installs globally below this directory. Defaults to `/usr/local`.
+    /// Installs the package globally, with `path` as the prefix. The default prefix is `/usr/local`.
     pub fn prefix(mut self, path: &str) -> Self {
         let path = self.tool.deferred_error.catch(AbsPath::new(path));
         self.package.prefix = path.map_or(self.package.prefix, |path| path.to_string());
@@ -98,7 +98,7 @@ impl NpmPackageBuilder {
         self
     }
 
-    /// Sets the URL of the registry. Defaults to the configuration of npm.
+    /// Sets the URL of the registry. By default, npm uses its configured registry.
     pub fn registry(mut self, url: impl Into<String>) -> Self {
         self.package.registry = Some(url.into());
         self
@@ -174,7 +174,7 @@ impl NpmPackage {
     }
 }
 
-/// Returns whether a text is a single version, not a range or a tag.
+/// Returns whether `version` is an exact version, rather than a range or a tag.
 fn is_exact_version(version: &str) -> bool {
     let release = version.split(['-', '+']).take(1);
     let numbers: Vec<&str> = release.flat_map(|part| part.split('.')).collect();

@@ -8,7 +8,7 @@ pub(super) struct PublicKey {
 }
 
 impl PublicKey {
-    /// Resolves and validates a key. `invalid` creates an error from a reason.
+    /// Resolves and validates a key. If the key is rejected, the closure `invalid` turns the reason into an error.
     pub(super) fn read(source: ContentSource, host: &HostView<'_>, invalid: impl Fn(&str) -> Error) -> Result<Self> {
         let content = source.resolve(host)?;
         let bytes = content.plain_bytes().ok_or_else(|| {

@@ -1,4 +1,5 @@
-//! Helpers that run `openssl`, and types for the subject and extensions of a certificate or signing request.
+//! Helpers that run `openssl`. This module also has the types that describe the subject and extensions of a certificate
+//! or signing request.
 
 use super::tool::{is_word, require};
 use crate::model::{Diff, Effect, Effects, Ended, Error, PrivateData, ReadSystem, Result, System, invoke, probe};
@@ -19,7 +20,7 @@ const PRINT_OPTIONS: [&str; 6] = [
     "utf8,sep_comma_plus,sname",
 ];
 
-/// The fields of a subject besides the common name, with their maximum lengths.
+/// The subject fields other than the common name, each with its maximum length.
 const FIELDS: [(&str, usize); 6] = [
     ("C", 2),
     ("ST", 128),
@@ -29,7 +30,7 @@ const FIELDS: [(&str, usize); 6] = [
     ("emailAddress", 128),
 ];
 
-/// Returns the output of a command that changes nothing, or `None` if `openssl` rejects its input.
+/// Runs a read-only `openssl` command and returns its output. Returns `None` if `openssl` rejects the input.
 pub(super) fn query(system: &dyn ReadSystem, arguments: &[&str]) -> Result<Option<String>> {
     let probe = probe([PROGRAM].iter().chain(arguments).copied())?.read_only();
     let output = system.probe_with(&probe, &PrivateData::default())?;
@@ -51,8 +52,7 @@ pub(super) fn generate(system: &dyn System, arguments: &[&str], data: &PrivateDa
     if output.ended == Ended::Exit(0) {
         return Ok(output.stdout);
     }
-    // Put all lines of the standard error into the message, because the last line that OpenSSL prints does not give the
-    // reason.
+    // Include all of stderr in the message, because OpenSSL's last line does not give the reason for the failure.
     let stderr = String::from_utf8_lossy(&output.stderr);
     let reason = stderr.lines().collect::<Vec<_>>().join("; ");
     Err(Error::message(format!(
@@ -80,7 +80,7 @@ pub(super) fn effects(effects: Effects) -> Effects {
     effects.read(Effect::Package(PROGRAM.to_owned()))
 }
 
-/// The properties of a signing request or certificate that the check compares with the declared values.
+/// Properties of a certificate or signing request. The check compares them with the declared values.
 #[derive(Default)]
 pub(super) struct Description {
     pub(super) subject: String,
@@ -178,7 +178,7 @@ fn normalize_host_name(name: &str) -> String {
         .map_or_else(|_| name.to_ascii_lowercase(), |address| address.to_string())
 }
 
-/// The declared subject and extensions.
+/// The declared subject and extensions of a certificate or signing request.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Profile {

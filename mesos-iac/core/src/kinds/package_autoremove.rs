@@ -35,10 +35,10 @@ pub struct PackageAutoremoveBuilder(PackageAutoremove);
 /// # }
 /// ```
 ///
-/// The plan lists every package to remove. The removal runs after the declared packages and after
-/// [`package_upgrade`](super::package_upgrade()). Declared packages stay, because they are marked as manually
-/// installed. A declared package that is applied later may not have that mark yet. The resource fails if the removal
-/// would include such a package.
+/// The plan lists every package to remove. The removal runs after the `package` resources and after
+/// [`package_upgrade`](super::package_upgrade()). Declared packages are kept, because they are marked as manually
+/// installed. However, a package that is ordered after the removal may not have that mark yet. The resource fails
+/// rather than remove such a package.
 pub fn package_autoremove() -> PackageAutoremoveBuilder {
     PackageAutoremoveBuilder(PackageAutoremove {
         name: "unused".to_owned(),
@@ -86,8 +86,8 @@ impl Converge for PackageAutoremove {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        // Refuse to remove a declared package. This test runs in `apply`, not in `check`, because during a plan the
-        // preceding package resources have not yet marked their packages as manually installed.
+        // Refuse to remove a declared package. `check` cannot do this: during a plan, the earlier package resources
+        // have not yet marked their packages as manually installed.
         let changes = system.foresee_package_maintenance(self.maintenance())?;
         let is_declared = |name: &&String| self.declared.iter().any(|declared| is_same_package(declared, name));
         if let Some(name) = changes.iter().map(|change| &change.name).find(is_declared) {
@@ -107,8 +107,8 @@ impl Converge for PackageAutoremove {
     }
 
     fn effects(&self) -> Effects {
-        // This resource must run after the declared packages are installed or removed. A resource normally runs before
-        // the removal of its dependencies. Reading `Repositories` turns that rule off.
+        // This resource must run after the declared packages are installed or removed. Normally, a resource runs before
+        // its dependencies are removed. Reading `Effect::Repositories` disables that ordering rule.
         Effects::none().read(Effect::Repositories).read(Effect::Packages)
     }
 }

@@ -24,7 +24,7 @@ pub struct PackageLists {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct PackageListsBuilder(Duration);
 
-/// Ensures that the package lists of all repositories were downloaded by a run at most `max_age` ago.
+/// Downloads the package lists of all repositories, unless a run has already done so within `max_age`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -36,8 +36,8 @@ pub struct PackageListsBuilder(Duration);
 /// ```
 ///
 /// The download runs after the repositories are configured and before packages are installed. Only `.latest()` and
-/// [`package_upgrade`](super::package_upgrade()) need this resource, because a run downloads the lists anyway if a
-/// package is not found.
+/// [`package_upgrade`](super::package_upgrade()) need this resource. A plain installation downloads the lists by itself
+/// if the package is not found.
 pub fn package_lists(max_age: Duration) -> PackageListsBuilder {
     PackageListsBuilder(max_age)
 }

@@ -24,7 +24,7 @@ pub struct PackageUpgrade {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct PackageUpgradeBuilder(PackageUpgrade);
 
-/// Ensures that all installed packages have the newest version in the package lists of the host.
+/// Ensures that every installed package is at the newest version that the host's package lists offer.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -37,8 +37,8 @@ pub struct PackageUpgradeBuilder(PackageUpgrade);
 /// ```
 ///
 /// The plan lists every package with its old and new version. The upgrade runs as one transaction, after the declared
-/// packages are applied. It does not start or restart services. Held packages, and packages with a declared version or
-/// file, keep their versions.
+/// packages are applied. It does not start or restart services. A package is not upgraded if it is held, or if it is
+/// declared with a version or a package file.
 pub fn package_upgrade() -> PackageUpgradeBuilder {
     PackageUpgradeBuilder(PackageUpgrade {
         name: "all".to_owned(),
@@ -55,7 +55,8 @@ impl PackageUpgradeBuilder {
         self
     }
 
-    /// Allows the removal of undeclared packages that are replaced or in conflict, like `apt-get dist-upgrade`.
+    /// Lets the upgrade remove replaced or conflicting packages, like `apt-get dist-upgrade`. Declared packages are
+    /// never removed.
     pub const fn allow_removals(mut self) -> Self {
         self.0.allows_removals = true;
         self

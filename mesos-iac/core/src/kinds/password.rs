@@ -11,7 +11,7 @@ pub(super) const PASSWORD: &str = "password";
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) enum Password {
     Hash(Secret),
-    /// The hash for a user who has no password yet.
+    /// A hash that is set only if the user has no password yet.
     InitialHash(Secret),
     Locked,
 }
@@ -65,7 +65,8 @@ impl Password {
     }
 }
 
-/// Returns the hash. Rejects a plain password, and text that would add fields or lines to the input of `chpasswd`.
+/// Returns the password hash that `secret` contains. Rejects a plain-text password. Also rejects text that would inject
+/// fields or lines into the input of `chpasswd`.
 fn reveal_hash(secret: &Secret, user: &str, system: &dyn ReadSystem) -> Result<String> {
     let value = system.reveal(secret.source())?;
     let hash = String::from_utf8_lossy(value.expose()).trim().to_owned();

@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Maximum number of files to read for one requirements file, counting the files that it includes.
+/// Maximum number of files to read when following the includes of a requirements file, counting that file itself.
 const MAX_FILES: usize = 100;
 
 /// The installed versions, by normalized package name.
@@ -49,8 +49,9 @@ pub struct PipPackageBuilder {
 
 /// Ensures that a Python package is installed with pip.
 ///
-/// The check reads the metadata of the installed packages, so it needs neither pip nor a network. Only `.latest()` asks
-/// the package index, with pip 21.2 or newer. `.latest()` ignores pre-releases and never downgrades.
+/// The check reads the metadata of the installed packages, so it needs neither pip nor a network. The exception is
+/// `.latest()`, which queries the package index and needs pip 21.2 or newer. `.latest()` ignores pre-releases and never
+/// downgrades.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -62,8 +63,8 @@ pub struct PipPackageBuilder {
 /// # }
 /// ```
 ///
-/// `--prune` uninstalls a package, but keeps its dependencies, the virtual environment, and the packages of a requirements
-/// file.
+/// `--prune` uninstalls the package, but keeps its dependencies and the virtual environment. Packages from a
+/// requirements file are also kept.
 pub fn pip_package(name: impl Into<String>) -> PipPackageBuilder {
     PipPackageBuilder {
         package: PipPackage {
@@ -88,22 +89,24 @@ pub fn pip_package(name: impl Into<String>) -> PipPackageBuilder {
 impl PipPackageBuilder {
     version_methods!();
 
-    /// Adds optional dependencies when the package is installed, like `celery[redis]`.
+    /// Installs the package with an extra (a set of optional dependencies), such as `redis` in `celery[redis]`.
     pub fn extra(mut self, name: impl Into<String>) -> Self {
         self.package.extras.push(name.into());
         self
     }
 
-    /// Installs the packages of a requirements file on the host; the name then only identifies the resource.
+    /// Installs the packages listed in a requirements file on the host. The name passed to `pip_package` then serves
+    /// only to identify the resource.
     ///
-    /// pip runs again if this file or an included file changes, or if a listed package is removed or no longer has its
-    /// `==` version. Requires a virtual environment.
+    /// pip runs again if the requirements file or an included file changes. It also runs again if a listed package is
+    /// missing or differs from the version pinned with `==`. This option requires a virtual environment.
     pub fn requirements(mut self, path: &str) -> Self {
         self.package.requirements = self.tool.deferred_error.catch(AbsPath::new(path));
         self
     }
 
-    /// Installs into a virtual environment, and creates it if it is missing. Defaults to the Python of the system.
+    /// Installs into a virtual environment, which is created if it is missing. By default, the package is installed for
+    /// the system's Python.
     #[doc(alias = "venv")]
     pub fn virtualenv(mut self, path: &str) -> Self {
         self.package.virtualenv = self.tool.deferred_error.catch(AbsPath::new(path));
@@ -117,8 +120,8 @@ impl PipPackageBuilder {
         self
     }
 
-    /// Sets the URL of the package index. If the URL contains a password, pass it as a secret in the variable
-    /// `PIP_INDEX_URL` instead.
+    /// Sets the URL of the package index. If the URL contains a password, pass the whole URL as a secret in the
+    /// variable `PIP_INDEX_URL` instead.
     pub fn index_url(mut self, url: impl Into<String>) -> Self {
         self.package.index_url = Some(url.into());
         self
@@ -130,7 +133,7 @@ impl PipPackageBuilder {
         self
     }
 
-    /// Uses no package index, only the location of `.find_links(…)`.
+    /// Ignores the package index, and searches only the location given to `.find_links(…)`.
     pub const fn no_index(mut self) -> Self {
         self.package.no_index = true;
         self
@@ -256,7 +259,7 @@ struct Requirements {
 }
 
 impl Requirements {
-    /// Reads the files. Returns `None` if one of them is missing.
+    /// Reads a requirements file and the files that it includes. Returns `None` if any file is missing.
     fn read(system: &dyn ReadSystem, path: &AbsPath) -> Result<Option<Self>> {
         let (mut digest, mut packages, mut files) = (Sha256::new(), Vec::new(), vec![(path.clone(), false)]);
         for _ in 0..MAX_FILES {
@@ -298,15 +301,16 @@ impl PipPackage {
         self.tool.call(system, name, &[&[program], arguments].concat())
     }
 
-    /// Returns whether the virtual environment contains pip, or `true` if no environment is declared. An existing
-    /// directory is not enough: if the system's `venv` package is missing, `venv` fails before it installs pip.
+    /// Returns whether the virtual environment contains pip. Returns `true` if no environment is declared. The
+    /// directory alone proves nothing: without the system's `venv` package, `python -m venv` fails before it installs
+    /// pip.
     fn has_environment(&self, system: &dyn ReadSystem) -> Result<bool> {
         let Some(path) = &self.virtualenv else { return Ok(true) };
         Ok(system.entry(&path.join("bin/pip")?)?.is_some())
     }
 
-    /// Returns the `site-packages` directories of the virtual environment. Returns `None` if only Python itself can
-    /// tell where the packages are.
+    /// Returns the `site-packages` directories of the virtual environment. Returns `None` if the package directories
+    /// can be found only by running Python.
     fn virtualenv_directories(&self, system: &dyn ReadSystem) -> Result<Option<Vec<AbsPath>>> {
         if let Some(path) = &self.virtualenv {
             let config = read_text(system, &path.join("pyvenv.cfg")?)?.unwrap_or_default();
@@ -330,8 +334,9 @@ impl PipPackage {
             let read = |directories| self.read_versions(system, directories).map(Arc::new);
             directories.map(read).transpose()
         })?;
-        // If a check runs a command, the plan assumes that earlier changes can affect the check's result. A
-        // requirements file needs that assumption, so run Python even if the package directories are already known.
+        // With a requirements file, run Python even if the package directories are already known. Running a command
+        // makes the plan assume that earlier changes can affect this check, and a requirements file needs that
+        // assumption.
         if let Some(installed) = &*from_files
             && (self.requirements.is_none() || !self.has_environment(system)?)
         {
@@ -397,7 +402,7 @@ impl PipPackage {
         Ok(diff)
     }
 
-    /// Returns the options of pip that select where it looks for packages.
+    /// Returns the options that tell pip where to look for packages.
     fn index_options(&self) -> Vec<&str> {
         let mut words = vec!["--disable-pip-version-check"];
         words.extend(self.index_url.iter().flat_map(|url| ["--index-url", url]));
@@ -441,7 +446,7 @@ impl PipPackage {
             } else {
                 format!("[{}]", self.extras.join(","))
             };
-            // An upgrade installs the version that the check found.
+            // When upgrading with `.latest()`, install exactly the version that the check found.
             let version = match diff.changes.first().map(|change| (&change.from, &change.to)) {
                 Some((Shown::Value(_), Shown::Value(latest))) if self.latest => Some(latest),
                 _ => self.version.as_ref(),
@@ -454,7 +459,8 @@ impl PipPackage {
         let requirements = Requirements::read(system, path)?;
         words.extend(["--requirement", path.as_str()]);
         let mut call = self.python_command(system, "pip install", &words)?;
-        // pip resolves the paths of local packages from its working directory.
+        // Run pip next to the requirements file, because pip resolves the paths of local packages from its working
+        // directory.
         call.invocation.directory = path.parent();
         call.run(system)?;
         let digest = requirements.map(|requirements| requirements.digest).unwrap_or_default();
@@ -541,7 +547,8 @@ impl Converge for PipPackage {
             &self.name,
         ];
         self.python_command(system, "pip uninstall", &words)?.run(system)?;
-        // Check again, because `pip uninstall` reports success even if it keeps a package of the operating system.
+        // Check again, because `pip uninstall` reports success even when it skips a package that belongs to the
+        // operating system.
         match self.check(system)? {
             Check::NoChange => Ok(()),
             Check::Change(_) => Err(Error::message(format!(

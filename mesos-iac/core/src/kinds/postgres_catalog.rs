@@ -1,11 +1,11 @@
-//! The state of a PostgreSQL server. One query reads all objects of the server or of a database, and the checks of all
-//! resources share its rows.
+//! Reads the state of a PostgreSQL server. A single query fetches all objects of the server or of one database. The
+//! resources share the resulting rows in their checks.
 
 use super::sql::{Postgres, Rows};
 use crate::model::{ReadSystem, Result};
 use std::sync::Arc;
 
-/// The keywords of the attributes of a role, with their columns in `pg_authid`.
+/// Role attributes, as pairs of the SQL keyword and the column in `pg_authid`.
 pub(super) const ATTRIBUTES: [(&str, &str); 7] = [
     ("login", "rolcanlogin"),
     ("superuser", "rolsuper"),
@@ -31,19 +31,19 @@ const DATABASE_OBJECTS: &str = "\
     UNION ALL SELECT 'future ' || lower(defaclobjtype::text), nspname, pg_get_userbyid(defaclrole), defaclacl \
     FROM pg_default_acl JOIN pg_namespace n ON n.oid = defaclnamespace";
 
-/// Returns a query whose rows start with a tag. The query replaces tabs and line breaks in values with `\x01`, which no
-/// declared name contains. Otherwise, a database user could forge rows by putting tabs and line breaks into a table
-/// name.
+/// Returns a query whose rows start with `tag`. The query replaces tabs and line breaks in values with `\x01`, so that
+/// a database user cannot forge rows with a crafted table name. No declared name contains `\x01`.
 fn select(tag: &str, columns: &[&str], source: &str) -> String {
     let escape = |column| format!(r", translate(({column})::text, E'\t\n\r', E'\x01\x01\x01')");
     let columns: Vec<String> = columns.iter().map(escape).collect();
     format!("SELECT '{tag}'{} FROM {source}", columns.concat())
 }
 
-/// Returns the queries for the privileges on `objects`. `codes` are their type codes for `acldefault`. The rows are:
+/// Returns the queries that read the privileges on the objects found by the query `objects`. `codes` lists the object
+/// types, as codes for `acldefault`. There are three kinds of result rows:
 /// - `object`, code, schema, name, access list;
 /// - `grant`, access list, grantee, privilege, grant option. The grantee is empty for `PUBLIC`;
-/// - `known`, code, privilege. These rows list every privilege that the server supports for the code.
+/// - `known`, code, privilege. These rows list every privilege that the server supports for that object type.
 fn select_privileges(objects: &str, codes: &[char]) -> String {
     let list = select("object", &["code", "space", "name", "acl"], "objects");
     let grantee = "CASE grantee WHEN 0 THEN '' ELSE pg_get_userbyid(grantee) END";
@@ -86,8 +86,7 @@ impl Postgres {
         })
     }
 
-    /// Returns the extensions and schemas of a database and the privileges on its objects, or `None` if the database
-    /// does not exist.
+    /// Returns a database's extensions, schemas and object privileges. Returns `None` if the database does not exist.
     pub(super) fn database_rows(self, system: &dyn ReadSystem, database: &str) -> Result<Option<Arc<Rows>>> {
         let server = self.server_rows(system)?;
         if !server.has(&["database", database]) {

@@ -29,8 +29,8 @@ pub struct PostgresDatabaseBuilder(PostgresDatabase);
 
 /// Ensures that a PostgreSQL database exists.
 ///
-/// PostgreSQL cannot change the encoding or locale of a database, so a difference is an error. `--prune` drops the
-/// database only if it is empty.
+/// PostgreSQL cannot change the encoding or locale of an existing database, so the resource fails if they differ from
+/// the declared values. `--prune` drops the database only if it is empty.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -60,7 +60,7 @@ impl PostgresDatabaseBuilder {
         self
     }
 
-    /// Sets both `lc_collate` and `lc_ctype`, such as `en_US.UTF-8`.
+    /// Sets both `lc_collate` and `lc_ctype` to one locale, such as `en_US.UTF-8`.
     pub fn locale(self, locale: &str) -> Self {
         self.lc_collate(locale).lc_ctype(locale)
     }
@@ -77,7 +77,8 @@ impl PostgresDatabaseBuilder {
         self
     }
 
-    /// Creates the database as a copy of another one. Defaults to `template0` if an encoding or locale is set.
+    /// Sets the template database that a new database is copied from. Defaults to `template0` if an encoding or locale
+    /// is set.
     pub fn template(mut self, database: impl Into<String>) -> Self {
         self.0.template = Some(database.into());
         self
@@ -106,8 +107,8 @@ impl PostgresDatabase {
     }
 
     fn is_empty(&self, system: &dyn ReadSystem) -> Result<bool> {
-        // Ignore system objects, whose IDs are below 16384. Also ignore the objects of extensions, except for their
-        // tables, which may hold data.
+        // Ignore system objects, whose IDs are below 16384. Also ignore objects that belong to an extension, except
+        // tables, because tables may hold data.
         let sql = "WITH extension AS (SELECT objid FROM pg_depend WHERE deptype = 'e') \
                    SELECT 'content' WHERE EXISTS (SELECT FROM pg_largeobject_metadata) \
                    OR EXISTS (SELECT FROM pg_proc WHERE oid >= 16384 AND oid NOT IN (TABLE extension)) \

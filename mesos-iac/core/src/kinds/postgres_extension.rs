@@ -46,8 +46,8 @@ pub fn postgres_extension(name: impl Into<String>, database: impl Into<String>) 
 }
 
 impl PostgresExtensionBuilder {
-    /// Sets the schema for the objects of the extension. By default, a new extension uses the schema that it specifies
-    /// itself, or else `public`.
+    /// Sets the schema that holds the extension's objects. By default, a new extension uses its own default schema, or
+    /// `public` if it has none.
     pub fn schema(mut self, schema: impl Into<String>) -> Self {
         self.0.schema = Some(schema.into());
         self

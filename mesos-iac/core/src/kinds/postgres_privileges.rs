@@ -45,7 +45,7 @@ impl Target {
         }
     }
 
-    /// Returns the code by which PostgreSQL's function `acldefault` identifies the type of the objects.
+    /// Returns the type code of the target objects, as PostgreSQL's function `acldefault` expects it.
     const fn code(&self) -> char {
         match self {
             Self::Database => 'd',
@@ -78,8 +78,8 @@ pub struct PostgresPrivilegesBuilder(PostgresPrivileges);
 
 /// Ensures that a PostgreSQL user has or lacks privileges on a database, or on objects in it.
 ///
-/// The privileges apply to the database itself, unless one `on_…` method selects other objects. The user `PUBLIC` means all
-/// users. Only direct grants count, not privileges that the user has through a role.
+/// The privileges apply to the database itself, unless an `on_…` method selects other objects. The user `PUBLIC` means
+/// all users. Only direct grants are compared. Privileges that the user inherits from a role are ignored.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -31,8 +31,8 @@ pub struct PostgresSchemaBuilder(PostgresSchema);
 /// # }
 /// ```
 ///
-/// A schema is dropped only if it is empty. Privileges in the database are applied after its schemas. If an extension
-/// uses the schema, order the extension after the schema with `.after(…)`.
+/// A schema is dropped only if it is empty. Schemas are applied before the privileges of the same database. If an
+/// extension uses the schema, order the extension after the schema with `.after(…)`.
 pub fn postgres_schema(name: impl Into<String>, database: impl Into<String>) -> PostgresSchemaBuilder {
     PostgresSchemaBuilder(PostgresSchema {
         name: name.into(),
@@ -136,8 +136,8 @@ impl Converge for PostgresSchema {
             .read(server.dropped_users())
             .removing(!self.present);
         match self.present {
-            // Reuse the effect `extensions in DATABASE` to order this schema before the privileges that may refer to it.
-            // All privileges already depend on that effect.
+            // Privileges may refer to this schema, so the schema must be applied first. Every privileges resource
+            // already depends on the effect `extensions in DATABASE`, so reuse that effect.
             true => effects.provide(server.object("extensions in", &self.database)),
             false => effects,
         }

@@ -20,7 +20,7 @@ pub struct PostgresUser {
     /// The managed attributes of the role, by SQL keyword, such as `login`.
     attributes: BTreeMap<String, bool>,
     connection_limit: Option<i32>,
-    /// The managed memberships: `true` for roles that the user must be a member of.
+    /// The managed memberships, by role: `true` if the user must be a member, `false` if it must not.
     memberships: BTreeMap<String, bool>,
 }
 
@@ -51,7 +51,8 @@ pub fn postgres_user(name: impl Into<String>) -> PostgresUserBuilder {
 }
 
 impl PostgresUserBuilder {
-    /// Sets the password, or its SCRAM or MD5 verifier. The server receives only a verifier.
+    /// Sets the password. The secret holds either plain text or a SCRAM or MD5 verifier (a password hash). The server
+    /// receives only a verifier.
     pub fn password(mut self, password: &Secret) -> Self {
         self.0.password = Some(password.clone());
         self

@@ -40,15 +40,17 @@ pub struct RecursivePermissionsBuilder {
 /// # }
 /// ```
 ///
-/// The directory must exist. Resources that create the directory or write into it, such as an [`archive`](super::archive()),
-/// are applied first. A path below the directory that another resource declares keeps its own attributes.
+/// The directory must exist. Resources that create the directory or write into it, such as an
+/// [`archive`](super::archive()), are applied first. If another resource declares a path inside the directory, that
+/// path keeps its own attributes.
 ///
-/// Symbolic links inside the directory are neither followed nor changed. Changing a file with several hard links affects
-/// all of its paths, even outside the directory. Such a change is an error unless root owns the file's directory.
+/// Symbolic links inside the directory are neither followed nor changed. If a file has several hard links, a change
+/// affects all of them, even those outside the directory. Changing such a file is an error unless root owns its parent
+/// directory.
 ///
-/// Mount points, devices, sockets and pipes are left out.
-/// System directories such as `/etc` and `/var/lib` are rejected. A plan shows the number of entries that differ. The
-/// old attributes are not saved, so `--confirm` and `--prune` do not restore them.
+/// Mount points, devices, sockets and pipes are skipped. System directories such as `/etc` and `/var/lib` are rejected.
+/// A plan shows the number of entries that differ. The old attributes are not saved, so neither `--prune` nor a revert
+/// by `--confirm` restores them.
 pub fn recursive_permissions(path: impl Into<String>) -> RecursivePermissionsBuilder {
     RecursivePermissionsBuilder {
         path: path.into(),

@@ -24,7 +24,7 @@ pub struct ReplacementBuilder {
 /// ```
 ///
 /// A match may span lines; `^` and `$` match at the start and end of each line. It is an error if applying the
-/// replacement a second time would change the file again. Pruning keeps the result.
+/// replacement a second time would change the file again. Pruning does not undo the replacement.
 pub fn replacement(path: impl Into<String>, pattern: &str) -> ReplacementBuilder {
     let mut options = EditOptions::new(path.into());
     ReplacementBuilder {

@@ -37,9 +37,9 @@ pub struct SelinuxBooleanBuilder {
 /// # }
 /// ```
 ///
-/// The value is stored as a local setting, even if it equals the default of the policy. While SELinux is disabled, the
-/// value is stored but not activated, and the host needs `semanage`. A host without a policy is an error. The value
-/// stays if the resource is removed from the definition.
+/// The value is stored as a local setting, even if it equals the policy's default. If SELinux is disabled, the value is
+/// stored but not activated; this requires `semanage` on the host. The resource fails if the host has no policy.
+/// Removing the resource from the definition does not reset the value.
 pub fn selinux_boolean(name: impl Into<String>) -> SelinuxBooleanBuilder {
     SelinuxBooleanBuilder {
         name: name.into(),
@@ -81,7 +81,7 @@ pub(super) fn policy(system: &dyn ReadSystem) -> Result<String> {
     Ok(name.to_owned())
 }
 
-/// Returns whether SELinux is in enforcing or permissive mode.
+/// Returns whether SELinux is enabled, in either enforcing or permissive mode.
 pub(super) fn is_enabled(system: &dyn ReadSystem) -> Result<bool> {
     exists(system, "/sys/fs/selinux/enforce")
 }
