@@ -7,7 +7,7 @@ use crate::words::ResourceId;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// A local file context of the SELinux policy; see [`selinux_context()`].
+/// A local SELinux rule that assigns a type to file paths; see [`selinux_context()`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.selinux-context", key = pattern)]
@@ -37,8 +37,8 @@ pub struct SelinuxContextBuilder {
 /// ```
 ///
 /// The rule is stored with `semanage fcontext` and applies to all types of files. When the rule changes, `restorecon`
-/// relabels the existing paths below the literal path that the expression starts with, unless that path is `/`. Later
-/// changes of labels are not detected. A host without a policy is an error.
+/// relabels the tree at the expression's literal prefix (`/srv/www` above), unless that prefix is `/`. Later changes to
+/// labels are not detected. The resource fails if the host has no SELinux policy.
 pub fn selinux_context(pattern: impl Into<String>) -> SelinuxContextBuilder {
     SelinuxContextBuilder {
         context: SelinuxContext {

@@ -1,4 +1,4 @@
-//! Helpers for the kinds that manage machine settings through the host's own tools and files.
+//! Helpers for resource kinds that manage machine settings by using the host's own tools and files.
 
 use crate::model::{
     Diff, Effect, Ended, Error, FileWrite, Output, PathAttributes, PathChange, PrivateData, ReadSystem, Resource,
@@ -21,7 +21,7 @@ pub(super) fn exists(system: &dyn ReadSystem, path: &str) -> Result<bool> {
     Ok(system.entry(&system.resolve(&AbsPath::new(path)?)?)?.is_some())
 }
 
-/// Resolves the links in a path. Returns the text unchanged if it is not a path that can be resolved.
+/// Resolves the symlinks in `path`. Returns `path` unchanged if it is invalid or cannot be resolved.
 pub(super) fn real_path(system: &dyn ReadSystem, path: &str) -> String {
     let resolved = AbsPath::new(path).ok().and_then(|path| system.resolve(&path).ok());
     resolved.map_or_else(|| path.to_owned(), |path| path.as_str().to_owned())
@@ -105,8 +105,8 @@ fn stdout_or_error(words: &[&str], output: Output) -> Result<String> {
     if output.ended == Ended::Exit(0) {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    // Join all lines of the standard error, because `SystemError::Tool` would otherwise display only the last line.
-    // `mount` and the LVM tools print general advice in that line, and the cause in an earlier one.
+    // Join all lines of stderr, because `SystemError::Tool` displays only the last line. `mount` and the LVM tools end
+    // with general advice and print the cause on an earlier line.
     let stderr = String::from_utf8_lossy(&output.stderr);
     Err(SystemError::Tool {
         command: invoke(words.iter().copied())?.command,
@@ -121,7 +121,7 @@ pub(super) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
     stdout_or_error(words, system.run(&invoke(words.iter().copied())?)?).map(drop)
 }
 
-/// The signature of a device or image file, as `blkid` reports it.
+/// The output of `blkid` for a device or image file. It identifies the content, such as a file system.
 pub(super) struct Signature(String);
 
 impl Signature {
@@ -140,7 +140,7 @@ impl Signature {
         stdout_or_error(&words, output).map(Self)
     }
 
-    /// Returns a tag, such as `TYPE` or `UUID`.
+    /// Returns the value of a tag such as `TYPE` or `UUID`.
     pub(super) fn tag(&self, name: &str) -> Option<&str> {
         variable(&self.0, name)
     }
@@ -203,7 +203,7 @@ pub(super) fn show_size(bytes: u64) -> String {
     )
 }
 
-/// Returns the [`Effect::Path`] for a text, or `None` if the text is not an absolute path.
+/// Converts `path` to an [`Effect::Path`]. Returns `None` if `path` is not an absolute path.
 pub(super) fn path_effect(path: &str) -> Option<Effect> {
     AbsPath::new(path).ok().map(Effect::Path)
 }
@@ -252,7 +252,7 @@ pub(super) fn apply_simulated(resource: &dyn Resource, diff: &Diff, system: &dyn
     Ok(true)
 }
 
-/// Decodes the octal escapes, such as `\040`, of a field in `fstab` or in a table of the kernel.
+/// Decodes octal escapes such as `\040` in a field from `fstab` or from a kernel table.
 pub(super) fn unescape(field: &str) -> Cow<'_, str> {
     if !field.contains('\\') {
         return field.into();

@@ -1,4 +1,5 @@
-//! The clients of PostgreSQL and `MySQL` on a host. They get SQL on standard input, and print rows with tabs between columns.
+//! Wrappers for the PostgreSQL and `MySQL` command-line clients on a host. The clients read SQL from standard input and
+//! print tab-separated rows.
 
 use crate::model::{
     Check, Converge, Diff, Effect, Effects, Ended, Error, Invocation, Output, PrivateData, ReadSystem, Result, Shown,
@@ -65,14 +66,14 @@ impl Rows {
 pub(super) struct Client {
     server: &'static str,
     invocation: Invocation,
-    /// Statements that make a session independent of the settings of the server and the database.
+    /// Statements that start each session, so that server and database settings do not affect it.
     preamble: &'static str,
     /// The SQL statement that makes a session read-only.
     read_only: &'static str,
 }
 
 impl Client {
-    /// Runs statements that change nothing.
+    /// Runs `sql` in a read-only session and returns the resulting rows.
     pub(super) fn query(&self, system: &dyn ReadSystem, sql: &str) -> Result<Rows> {
         let invocation = self.invocation.clone().time_out(QUERY_TIME_OUT);
         let input = self.input(&format!("{}\n{sql}", self.read_only));
@@ -131,9 +132,11 @@ impl Postgres {
         Self::psql("psql", self.port.map(|port| format!("--port={port}")), database)
     }
 
-    /// Returns a client for the server that [`Self::PRINT_CONNECTION`] described in `rows`.
+    /// Returns a client that runs the `psql` binary directly. Takes the version, host and port from the output of
+    /// [`Self::PRINT_CONNECTION`] in `rows`.
     ///
-    /// On Debian, `psql` is a slow Perl script that selects the program and the server. This client skips the script.
+    /// On Debian, the `psql` command is a slow Perl wrapper that selects the binary and the server. This client skips
+    /// the wrapper.
     pub(super) fn direct_client(self, system: &dyn ReadSystem, rows: &Rows, database: &str) -> Result<Client> {
         if let Some([version, host, port]) = rows.first(&["client"])
             && let Ok(version) = version.parse::<u32>()
@@ -167,7 +170,7 @@ impl Postgres {
         format!("\"{}\"", name.replace('"', "\"\""))
     }
 
-    /// Returns a string constant whose meaning does not depend on `standard_conforming_strings`.
+    /// Quotes `text` as an SQL string. The result is correct whether `standard_conforming_strings` is on or off.
     pub(super) fn text(text: &str) -> String {
         format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
     }
@@ -191,13 +194,13 @@ impl Postgres {
         Effect::Object(format!("PostgreSQL {noun}"), self.key(name))
     }
 
-    /// Returns the effect that orders resources before the removal of users. Every user with `.absent()` provides this
-    /// effect, and resources that read it are applied before those users are dropped.
+    /// Returns a marker effect for ordering. A resource that reads this effect is applied before any user declared with
+    /// `.absent()` is dropped.
     pub(super) fn dropped_users(self) -> Effect {
         self.object("users", "to drop")
     }
 
-    /// Returns the dependencies on the usual packages and units of the server.
+    /// Returns effects that make a resource depend on the server's usual packages, units and port.
     pub(super) fn effects(self) -> Effects {
         let mut packages = ["", "-server", "-contrib", "-client"]
             .map(|suffix| format!("postgresql{suffix}"))
@@ -237,8 +240,8 @@ impl Mysql {
         Ok(Client {
             server: "MySQL",
             invocation: invoke(words)?.variable("HOME", "/root"),
-            // Set the SQL mode so that a backslash is an escape character and `GRANT` does not create users. Use an
-            // empty mode on MySQL 8, which never creates users that way and rejects `NO_AUTO_CREATE_USER`.
+            // Set the SQL mode so that a backslash is an escape character and `GRANT` does not create users. MySQL 8
+            // gets an empty mode, because it rejects `NO_AUTO_CREATE_USER` and its `GRANT` never creates users.
             preamble: "SET sql_mode = IF(VERSION() LIKE '%MariaDB%' OR VERSION() LIKE '5.%', 'NO_AUTO_CREATE_USER', '');",
             read_only: "SET SESSION TRANSACTION READ ONLY;",
         })
@@ -270,8 +273,8 @@ impl Mysql {
         system.ask_once(&key, || self.client(system)?.query(system, sql))
     }
 
-    /// Returns all accounts and their privileges. A login that only manages databases may lack the permission to read
-    /// accounts, so this query is separate from the query for databases.
+    /// Returns all accounts and their privileges. This query is separate from the database query, because a login that
+    /// manages only databases may not be allowed to read accounts.
     pub(super) fn account_rows(&self, system: &dyn ReadSystem) -> Result<Arc<Rows>> {
         system.ask_once(&format!("MySQL accounts {:?}", self.option_file), || {
             let levels = [
@@ -315,7 +318,8 @@ impl Mysql {
         Effect::Object(format!("MySQL {noun}"), name.to_owned())
     }
 
-    /// Returns the dependencies on the usual packages and units of the server, and on the option file.
+    /// Returns effects that make a resource depend on the option file and on the server's usual packages, units and
+    /// port.
     pub(super) fn effects(&self) -> Effects {
         let packages = [
             "mariadb",
@@ -351,7 +355,7 @@ pub(super) fn unknown(noun: &str, name: &str) -> Error {
     ))
 }
 
-/// Returns the error for an object that pruning must not drop.
+/// Returns the error for an object that cannot be pruned because it is not empty.
 pub(super) fn not_empty_error(noun: &str, name: &str) -> Error {
     Error::message(format!(
         "cannot prune the {noun} `{name}`: it is not empty; declare it with `.absent()` to drop it with its data, or run \
@@ -382,10 +386,11 @@ pub(super) fn require_converged(resource: &dyn Converge, system: &dyn ReadSystem
     )))
 }
 
-/// Defines the method `port` of a builder that wraps a resource with the field `server`.
+/// Defines a builder's `port` method. The builder must wrap a resource that has a `server` field.
 macro_rules! port_method {
     () => {
-        /// Selects one of several servers on the host by its port number, which is part of the name of its socket.
+        /// Selects one of several servers on the host by port number. The name of a server's socket includes this
+        /// number.
         pub const fn port(mut self, port: u16) -> Self {
             self.0.server.port = Some(port);
             self
@@ -394,10 +399,11 @@ macro_rules! port_method {
 }
 pub(super) use port_method;
 
-/// Defines the method `option_file` of a builder that wraps a resource with the field `server`.
+/// Defines a builder's `option_file` method. The builder must wrap a resource that has a `server` field.
 macro_rules! option_file_method {
     () => {
-        /// Reads the socket, user and password of the client from this option file, in addition to the usual files.
+        /// Makes the client read its socket, user and password from this option file, in addition to its default option
+        /// files.
         pub fn option_file(mut self, path: impl Into<String>) -> Self {
             self.0.server.option_file = Some(path.into());
             self
@@ -406,7 +412,7 @@ macro_rules! option_file_method {
 }
 pub(super) use option_file_method;
 
-/// Defines the method `host` of a builder that wraps a resource with the field `host`.
+/// Defines a builder's `host` method. The builder must wrap a resource that has a `host` field.
 macro_rules! account_host_method {
     () => {
         /// Sets the host part of the account, such as `10.0.%` or `%`. Defaults to `localhost`.
@@ -418,7 +424,8 @@ macro_rules! account_host_method {
 }
 pub(super) use account_host_method;
 
-/// Defines the methods that grant and revoke, for a builder that wraps a resource with the field `privileges`.
+/// Defines a builder's methods for granting and revoking privileges. The builder must wrap a resource that has a
+/// `privileges` field.
 macro_rules! privilege_methods {
     () => {
         /// Grants these privileges, such as `SELECT` or `ALL`.
@@ -448,7 +455,7 @@ macro_rules! privilege_methods {
 }
 pub(super) use privilege_methods;
 
-/// Implements `Declare` for a builder that wraps a resource with the field `key` and the method `key`.
+/// Implements `Declare` for a builder. The builder must wrap a resource that has both a `key` field and a `key` method.
 macro_rules! impl_declare {
     ($builder:ident, $resource:ident) => {
         impl crate::model::Declare for $builder {

@@ -35,7 +35,8 @@ impl Password {
         }
     }
 
-    /// Like [`Self::reveal`], but rejects text that clients may normalise before they hash it (RFC 4013).
+    /// Like [`Self::reveal`], but rejects passwords that a PostgreSQL client might alter by Unicode normalization
+    /// before hashing (RFC 4013).
     pub(super) fn reveal_for_postgres(system: &dyn ReadSystem, secret: &Secret) -> Result<Self> {
         let password = Self::reveal(system, secret)?;
         match password.0.chars().all(|c| c.is_ascii() || ('À'..='ÿ').contains(&c)) {
@@ -48,7 +49,7 @@ impl Password {
         }
     }
 
-    /// Returns whether PostgreSQL would take the text as a verifier instead of a password.
+    /// Returns whether PostgreSQL would treat this password as an already computed hash (a verifier).
     fn is_verifier(&self) -> bool {
         let is_md5 = |digits: &str| digits.len() == 32 && digits.bytes().all(|c| b"0123456789abcdef".contains(&c));
         scram_parameters(&self.0).is_some() || self.0.strip_prefix("md5").is_some_and(is_md5)
@@ -110,8 +111,8 @@ impl Password {
         ))
     }
 
-    /// Returns whether the password matches a stored hash of either `MySQL` plugin. A `caching_sha2_password` hash
-    /// consists of `$A$`, the number of rounds in thousands, `$`, the salt and the digest.
+    /// Returns whether the password matches a stored `mysql_native_password` or `caching_sha2_password` hash. The
+    /// latter consists of `$A$`, the number of rounds in thousands, `$`, the salt and the digest.
     pub(super) fn matches_mysql(&self, stored: &[u8]) -> bool {
         let matches_sha2 = || {
             let (rounds, rest) = stored.strip_prefix(b"$A$")?.split_at_checked(3)?;
@@ -135,7 +136,7 @@ fn random_bytes<const N: usize>() -> Result<[u8; N]> {
     crate::random::bytes().map_err(|error| Error::message(format!("cannot create a random salt: {error}")))
 }
 
-/// Returns the iterations and the salt of a complete SCRAM verifier.
+/// Returns the iteration count and the salt of a SCRAM verifier, or `None` if the verifier is malformed.
 fn scram_parameters(verifier: &str) -> Option<(u32, Vec<u8>)> {
     let (parameters, keys) = verifier.strip_prefix(SCRAM)?.split_once('$')?;
     let ((iterations, salt), keys) = (parameters.split_once(':')?, keys.split_once(':')?);
@@ -143,7 +144,7 @@ fn scram_parameters(verifier: &str) -> Option<(u32, Vec<u8>)> {
     (is_key(keys.0) && is_key(keys.1)).then_some((iterations.parse().ok()?, STANDARD.decode(salt).ok()?))
 }
 
-/// Returns the digest of SHA-crypt with SHA-256. Unlike `crypt(3)`, it does not truncate the salt.
+/// Computes the SHA-256 variant of the SHA-crypt digest. Unlike `crypt(3)`, this function does not truncate the salt.
 fn sha256_crypt(password: &[u8], salt: &[u8], rounds: u32) -> String {
     let stretch = |digest: &[u8], length: usize| digest.iter().copied().cycle().take(length).collect::<Vec<_>>();
     let alternate = Sha256::digest([password, salt, password].concat());

@@ -1,4 +1,4 @@
-//! The comparison of declared and held privileges, for PostgreSQL and `MySQL`.
+//! Compares a user's declared privileges with the privileges that the user has on a PostgreSQL or `MySQL` server.
 
 use super::sql::invalid;
 use crate::model::{Diff, Error, Result, Shown};
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const GRANT_OPTION: &str = "GRANT OPTION";
 const ALL: &str = "ALL";
 
-/// Privilege aliases. Each pair has an alias that some servers accept, and the name that these servers report.
+/// Pairs of (alias, listed name). Some servers accept the alias but report the privilege under the listed name.
 const ALIASES: [(&str, &str); 4] = [
     ("TEMP", "TEMPORARY"),
     ("REPLICATION CLIENT", "BINLOG MONITOR"),
@@ -31,7 +31,7 @@ pub(super) struct Privileges {
 /// The privileges that a user has on some objects.
 #[derive(Default)]
 pub(super) struct Held {
-    /// All privileges that the server has for this type of object.
+    /// All privileges that the server supports for this type of object.
     pub(super) known: BTreeSet<String>,
     pub(super) objects: u64,
     /// Two counts for each privilege: the number of objects on which the user has it, and the number of objects on
@@ -40,8 +40,8 @@ pub(super) struct Held {
 }
 
 impl Held {
-    /// Records that the user has `grants` on a number of objects, given by `objects`. Each grant is the name of a
-    /// privilege, with `true` if the user may pass it on. Duplicate grants count once.
+    /// Records that the user has `grants` on `objects` more objects. Each grant is a privilege name and a flag that is
+    /// `true` if the user may grant the privilege to others. Duplicate grants count once.
     pub(super) fn add<'g>(&mut self, grants: impl Iterator<Item = (&'g str, bool)>, objects: u64) {
         let mut merged = BTreeMap::<&str, bool>::new();
         for (name, is_grantable) in grants {
@@ -123,8 +123,8 @@ impl Privileges {
         Ok(())
     }
 
-    /// Returns the privileges to grant and the privileges to revoke. A privilege named in `.revoke(…)` overrides `ALL`
-    /// in `.grant(…)`, and vice versa.
+    /// Returns the privileges to grant and the privileges to revoke. If one of `.grant(…)` and `.revoke(…)` contains
+    /// `ALL`, the privileges named in the other are exceptions.
     fn resolve<'h>(&self, held: &'h Held) -> Result<(BTreeSet<&'h str>, BTreeSet<&'h str>)> {
         let (mut grant, mut revoke) = (held.resolve(&self.grant)?, held.resolve(&self.revoke)?);
         if self.grant.contains(ALL) {
@@ -160,7 +160,8 @@ impl Privileges {
         Ok(diff)
     }
 
-    /// Returns the statements that remove the differences. `revoke_option` is the server's name for the grant option.
+    /// Returns the `GRANT` and `REVOKE` statements that turn `held` into the declared privileges. `revoke_option` is
+    /// the server's SQL name for the grant option.
     pub(super) fn statements(&self, held: &Held, on: &str, user: &str, revoke_option: &str) -> Result<Vec<String>> {
         let mut statements = Vec::new();
         let grant = Vec::from_iter(self.resolve(held)?.0).join(", ");
@@ -184,8 +185,8 @@ impl Privileges {
         Ok(statements)
     }
 
-    /// Returns whether all privileges to grant are new to the user. Only then can pruning revoke them without taking
-    /// away a privilege that the user had before.
+    /// Returns whether the user has none of the privileges to grant yet. Pruning may revoke them only in that case,
+    /// because otherwise the user would lose a privilege held before.
     pub(super) fn are_new(&self, held: &Held) -> Result<bool> {
         let grant = self.resolve(held)?.0;
         Ok(!grant.is_empty() && grant.iter().all(|name| held.counts_of(name).0 == 0))

@@ -1,4 +1,4 @@
-//! Lines of an `authorized_keys` file.
+//! Parses and validates the lines of an `authorized_keys` file.
 
 use crate::model::{Error, Result};
 use base64::Engine as _;
@@ -32,7 +32,7 @@ pub(super) fn fingerprint(line: &str) -> String {
     format!("SHA256:{}", STANDARD_NO_PAD.encode(Sha256::digest(bytes)))
 }
 
-/// Validates a declared line.
+/// Validates that a declared line has a complete public key and only options that `sshd` accepts.
 pub(super) fn validate(user: &str, line: &str) -> Result<()> {
     let Some((options, _)) = parse(line).filter(|_| !line.contains(|c: char| c.is_control() && c != '\t')) else {
         // Show only the start, because the text may be a private key.
@@ -67,7 +67,8 @@ fn parse(line: &str) -> Option<(&str, Vec<u8>)> {
     })
 }
 
-/// Decodes `TYPE BASE64`. The decoded key is a series of length-prefixed fields, and its first field repeats the type.
+/// Decodes a key written as `TYPE BASE64`. The decoded key is a series of length-prefixed fields, and the first field
+/// must repeat `TYPE`.
 fn decode(text: &str) -> Option<Vec<u8>> {
     let mut words = text.split_whitespace();
     let (kind, key) = (words.next()?, STANDARD.decode(words.next()?).ok()?);
@@ -78,7 +79,7 @@ fn decode(text: &str) -> Option<Vec<u8>> {
         fields.push(field);
         rest = after;
     }
-    // `sshd` also accepts the name of a signature algorithm as the type of an RSA key.
+    // For an RSA key, `sshd` also accepts a signature algorithm (`rsa-sha2-…`) in place of the key type.
     let kind = if kind.starts_with("rsa-sha2-") { "ssh-rsa" } else { kind };
     (fields.len() > 1 && fields.first() == Some(&kind.as_bytes())).then_some(key)
 }

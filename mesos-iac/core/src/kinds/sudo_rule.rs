@@ -4,7 +4,7 @@ use super::{File, file};
 use crate::model::{Declare, Error, HostView, Result};
 use crate::words::ResourceId;
 
-/// Builder for a rule of `sudo`; see [`sudo_rule()`].
+/// Builder for a `sudo` rule; see [`sudo_rule()`].
 #[derive(Debug, Clone, Default)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct SudoRuleBuilder {
@@ -30,8 +30,9 @@ pub struct SudoRuleBuilder {
 /// # }
 /// ```
 ///
-/// `visudo` checks the new file before it is put in place, so a syntax error never reaches `sudo`. The name consists of
-/// letters, digits, `-` and `_`. `sudo` reads the files in the order of their names, and the last matching rule applies.
+/// `visudo` checks the new file before it is put in place, so a syntax error never reaches `sudo`. `name` may contain
+/// only letters, digits, `-` and `_`. `sudo` reads the files in the order of their names, and the last matching rule
+/// applies.
 ///
 /// The rule takes effect only if `/etc/sudoers` contains `@includedir /etc/sudoers.d` or `#includedir /etc/sudoers.d`.
 /// The resource neither checks nor adds that line.
@@ -61,7 +62,7 @@ impl SudoRuleBuilder {
         self
     }
 
-    /// Adds an allowed command with its absolute path, or `ALL`. If the command is given without arguments, any
+    /// Adds an allowed command, given as an absolute path or as `ALL`. If the command is given without arguments, any
     /// arguments are allowed. `*` matches any text.
     pub fn command(mut self, command: &str) -> Self {
         self.commands.extend(self.deferred_error.catch(escape_command(command)));
@@ -80,7 +81,8 @@ impl SudoRuleBuilder {
         self
     }
 
-    /// Adds a line in the syntax of `sudoers` before the rule, such as `Defaults` or an alias.
+    /// Adds a raw `sudoers` line, such as a `Defaults` entry or an alias definition. The line is written before the
+    /// rule.
     pub fn line(mut self, line: &str) -> Self {
         self.lines
             .extend(self.deferred_error.catch(validate_single_line("sudoers line", line)));
@@ -99,7 +101,8 @@ impl SudoRuleBuilder {
     }
 }
 
-/// Formats the name of a user or group. Names from a directory service may need quotes.
+/// Formats a user or group name for `sudoers`. Quotes the name if it has special characters, as names from a directory
+/// service may.
 fn format_account(prefix: &str, name: &str) -> Result<String> {
     super::builder::account_name(name)?;
     if name.contains(['"', '\\']) || name.starts_with(['%', '#', '!']) {

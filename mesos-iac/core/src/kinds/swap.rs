@@ -17,7 +17,7 @@ const ALL: &str = "*";
 /// Name of the diff property for the swap file, or for the swap signature of a device.
 const AREA: &str = "swap area";
 
-/// Name of the diff property for the state in the running kernel.
+/// Name of the diff property for whether the kernel currently uses the swap area.
 const ACTIVE: &str = "active";
 
 const MEBIBYTE: u64 = 1 << 20;
@@ -50,9 +50,9 @@ pub struct SwapBuilder(Swap);
 /// # }
 /// ```
 ///
-/// A device is formatted only if it has no signature. An existing file must already be a swap file.
-/// `swap("*").absent()` turns off all swap areas and removes their entries from `/etc/fstab`, but deletes no files.
-/// Sandboxes contain only the entry in `/etc/fstab`.
+/// A device is formatted only if it has no signature, such as that of a file system. An existing file must already be a
+/// swap file. `swap("*").absent()` turns off all swap areas and removes their entries from `/etc/fstab`, but deletes no
+/// files. In a sandbox, only the entry in `/etc/fstab` is managed.
 pub fn swap(path: impl Into<String>) -> SwapBuilder {
     let path = path.into();
     SwapBuilder(Swap {
@@ -78,13 +78,14 @@ impl SwapBuilder {
         self
     }
 
-    /// Manages the area and its entry in `/etc/fstab`, but turns it neither on nor off.
+    /// Manages the swap file or device and its entry in `/etc/fstab`, but never turns swapping on or off.
     pub const fn fstab_only(mut self) -> Self {
         self.0.fstab_only = true;
         self
     }
 
-    /// Ensures that the area is off and has no entry in `/etc/fstab`. Deletes a swap file.
+    /// Ensures that the swap area is turned off and has no entry in `/etc/fstab`. If the area is a file, the file is
+    /// deleted.
     pub const fn absent(mut self) -> Self {
         self.0.present = false;
         self
@@ -147,9 +148,8 @@ impl Swap {
             .collect())
     }
 
-    /// Returns the desired `/etc/fstab` entry, which is normally the current entry with the declared priority.
-    /// Formatting changes the UUID or label that the current entry may refer to. A new entry is therefore built if the
-    /// area is about to be formatted (`will_format`).
+    /// Returns the desired `/etc/fstab` entry, normally `current` with the declared priority. If `will_format` is set,
+    /// builds a new entry instead, because `current` may refer to a UUID or label that formatting changes.
     fn desired_entry(&self, current: Option<&FstabEntry>, will_format: bool) -> Option<FstabEntry> {
         let mut entry = current.filter(|_| !will_format).cloned().unwrap_or_else(|| FstabEntry {
             source: self.path.clone(),

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 /// Maximum total size of the files in MiB. The limit is low because the files are part of each host's catalog.
 const MAX_MEBIBYTES: u64 = 8;
 
-/// Maximum number of entries.
+/// Maximum number of files, directories and links in the source directory.
 const MAX_ENTRIES: usize = 5_000;
 
 /// A directory on the host that is copied from a directory on the controller; see [`synchronized_directory()`].
@@ -73,15 +73,15 @@ pub struct SynchronizedDirectoryBuilder {
 /// # }
 /// ```
 ///
-/// The files are read when the program runs, and become part of the catalog. The digest of the catalog therefore covers
-/// their content, and the host needs no `rsync`. The limit is 8 MiB in 5,000 entries; use an
-/// [`archive`](super::archive()) for larger trees. The files must not contain secrets, because plans show their
+/// The files are read when your program runs on the controller, and become part of the catalog. The catalog digest
+/// therefore covers their content, and the host needs no `rsync`. The source is limited to 8 MiB and 5,000 entries; use
+/// an [`archive`](super::archive()) for larger trees. The files must not contain secrets, because plans show their
 /// content.
 ///
 /// New entries belong to root. Their mode is 0755 for directories and executable files, and 0644 for other files,
-/// whatever the umask of the controller is. Existing entries keep their attributes, but a file is executable only if
-/// its source is. Links are copied as links. Paths that other resources declare are left to those resources. The parent
-/// directory must exist.
+/// regardless of the controller's umask. Existing entries keep their attributes, except that a file is executable only
+/// if its source is. Links are copied as links. Paths that other resources declare are left to those resources. The
+/// parent directory must exist.
 pub fn synchronized_directory(path: impl Into<String>) -> SynchronizedDirectoryBuilder {
     SynchronizedDirectoryBuilder {
         path: path.into(),
@@ -93,7 +93,7 @@ pub fn synchronized_directory(path: impl Into<String>) -> SynchronizedDirectoryB
 }
 
 impl SynchronizedDirectoryBuilder {
-    /// Sets the directory on the controller. A relative path starts at the working directory.
+    /// Sets the source directory on the controller. A relative path is resolved against the working directory.
     pub fn from(mut self, directory: impl Into<PathBuf>) -> Self {
         self.from = Some(directory.into());
         self

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 const LINK: &str = "/etc/localtime";
 const ZONES: &str = "/usr/share/zoneinfo/";
 
-/// A file with the name of the zone, which Java and older Debian tools read.
+/// File that contains the name of the time zone. Java and older Debian tools read this file.
 const NAME_FILE: &str = "/etc/timezone";
 
-/// Name of the diff property for the link.
+/// Name of the diff property for the `/etc/localtime` link.
 const ZONE: &str = "zone";
 
 /// The time zone of a machine; see [`timezone()`].
@@ -40,9 +40,9 @@ pub struct TimezoneBuilder(Timezone);
 /// # }
 /// ```
 ///
-/// Sets the link `/etc/localtime`, and `/etc/timezone` if that file exists. The zone must be installed; the package is
-/// `tzdata`. Many services read the zone only when they start. The zone stays if the resource is removed from the
-/// definition.
+/// Sets the link `/etc/localtime`, and updates `/etc/timezone` if that file exists. The zone must already be installed,
+/// from the package `tzdata`. Many services read the zone only when they start. The machine keeps the zone if the
+/// resource is removed from the definition.
 pub fn timezone(name: impl Into<String>) -> TimezoneBuilder {
     TimezoneBuilder(Timezone { name: name.into() })
 }

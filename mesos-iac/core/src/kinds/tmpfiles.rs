@@ -43,7 +43,8 @@ pub struct TmpfilesBuilder {
 ///
 /// The entries are stored in `/etc/tmpfiles.d/NAME.conf`, and applied with `systemd-tmpfiles --create` when they
 /// change. They are also applied if the path of a `d`, `D`, `f`, `p` or `L` entry is missing, or has the wrong mode or
-/// owner. Pruning removes the file, but not the paths. Sandboxes contain only the file.
+/// owner. Pruning removes the configuration file, but keeps the created paths. In a sandbox, only the configuration
+/// file is written.
 pub fn tmpfiles(name: impl Into<String>) -> TmpfilesBuilder {
     TmpfilesBuilder {
         name: name.into(),
@@ -114,8 +115,8 @@ fn check_entry(line: &str) -> Result<()> {
     Err(invalid("tmpfiles entry", line, expected))
 }
 
-/// Returns the path that a `d`, `D`, `f`, `p` or `L` entry creates, with its attributes. Returns `None` for other
-/// entries, and for a path with specifiers or escapes, which only systemd can interpret.
+/// Returns the path that a `d`, `D`, `f`, `p` or `L` entry creates, and the path's attributes. Returns `None` for other
+/// entries. Also returns `None` if the path has specifiers or escapes, because only systemd can interpret those.
 fn created_path(line: &str) -> Option<(AbsPath, PathAttributes)> {
     let mut fields = line.split_whitespace();
     let kind = fields.next()?.trim_end_matches(['+', '=']);

@@ -17,7 +17,7 @@ const MAX_LINES: usize = 10;
 /// Environment variables whose templates are not rendered yet.
 pub(super) type VariableSources = BTreeMap<String, ContentSource>;
 
-/// The user, environment and time limit of a tool.
+/// The user, environment and time limit for running an external tool such as Git.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Tool {
@@ -41,7 +41,7 @@ impl Default for Tool {
 pub(super) struct ToolOptions {
     tool: Tool,
     pub(super) variables: VariableSources,
-    /// The first invalid value that any method of the builder received.
+    /// Error for the first invalid value that was passed to a builder method.
     pub(super) deferred_error: DeferredError,
 }
 
@@ -65,7 +65,7 @@ impl ToolOptions {
 /// Defines the methods `user`, `variable` and `timeout` for a builder that has [`ToolOptions`] in its field `tool`.
 macro_rules! tool_methods {
     () => {
-        /// Sets the user who runs the tool and owns a new directory. Defaults to root.
+        /// Sets the user who runs the tool. If the resource creates a directory, this user owns it. Defaults to root.
         pub fn user(mut self, user: &str) -> Self {
             self.tool.set_user(user);
             self
@@ -77,7 +77,7 @@ macro_rules! tool_methods {
             self
         }
 
-        /// Sets the time limit of each command of the tool. Defaults to ten minutes.
+        /// Sets the time limit for each command that the resource runs. Defaults to ten minutes.
         pub fn timeout(mut self, timeout: std::time::Duration) -> Self {
             self.tool.set_timeout(timeout);
             self
@@ -86,7 +86,7 @@ macro_rules! tool_methods {
 }
 pub(super) use tool_methods;
 
-/// Defines the methods that select the state of a package, for a builder with the field `package`.
+/// Defines the methods `version`, `latest` and `absent` for a builder that has a `package` field.
 macro_rules! version_methods {
     () => {
         /// Sets the exact version, and upgrades or downgrades to it. By default, any installed version is accepted.
@@ -95,7 +95,8 @@ macro_rules! version_methods {
             self
         }
 
-        /// Upgrades the package to the latest release. Each plan and run then starts the tool to ask for that release.
+        /// Upgrades the package to the latest release. Every plan and every run then calls the package manager to look
+        /// up that release.
         pub const fn latest(mut self) -> Self {
             self.package.latest = true;
             self
@@ -133,8 +134,8 @@ impl Tool {
         })
     }
 
-    /// Returns a copy without the variables that contain secrets. The inverse resource, which pruning applies, uses
-    /// this copy because secrets are not available during pruning.
+    /// Returns a copy without the variables that contain secrets. The inverse resource uses this copy, because it is
+    /// applied during pruning, when secrets are not available.
     pub(super) fn without_secrets(&self) -> Self {
         let mut tool = self.clone();
         tool.variables.retain(|_, value| value.plain_bytes().is_some());
@@ -175,13 +176,13 @@ impl Call {
         Ok(system.probe_with(&probe, &self.data)?)
     }
 
-    /// Returns the output of a command that changes nothing and must succeed.
+    /// Runs a read-only command that must succeed, and returns its standard output.
     pub(super) fn read(&self, system: &dyn ReadSystem) -> Result<String> {
         self.text(&self.probe(system)?, system)
     }
 
-    /// Like [`Call::read`], but caches the output, so that the command runs only once for all resources that pass the
-    /// same arguments and private data.
+    /// Like [`Call::read`], but caches the output. Resources that pass the same arguments and private data share a
+    /// single run of the command.
     pub(super) fn read_shared(&self, system: &dyn ReadSystem) -> Result<Arc<String>> {
         let data = &self.data;
         let key = (
@@ -231,8 +232,8 @@ pub(super) fn render_variables(sources: VariableSources, host: &HostView<'_>) ->
     sources.into_iter().map(render).collect()
 }
 
-/// Fails if `is_valid` is false. Always accepts a `text` that contains the placeholder of an observed value, because
-/// the host validates that text later, when the value is known.
+/// Fails if `is_valid` is false, unless `text` contains the placeholder of an observed value. The host validates such
+/// text later, when the value is known.
 pub(super) fn require(is_valid: bool, noun: &str, text: &str, expected: &str) -> Result<()> {
     match is_valid || placeholders(text).next().is_some() {
         true => Ok(()),

@@ -1,6 +1,7 @@
 //! Compares a list of files, directories and links with a tree on the host, and changes the tree to match the list.
 //!
-//! A property of an entry is named `PROPERTY of NAME` in the diff. Properties of the top entry have no suffix.
+//! In the diff, an entry's properties are named `PROPERTY of NAME`, such as `content of index.html`. Properties of the
+//! tree's root are named just `PROPERTY`.
 
 use super::builder::{compare_attributes, validate_owners};
 use super::exclusive::{self, matches};
@@ -16,13 +17,13 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Maximum number of entries in a source directory on the host. The number is limited because a diff lists each entry.
 const MAX_ENTRIES: usize = 50_000;
 
-/// Maximum total length of the file contents that a diff shows. Beyond this limit, the diff shows only the length of a
-/// file.
+/// Maximum total size of the file contents that a diff shows. Once the limit is exceeded, the diff shows only the
+/// length and digest of each further file.
 const MAX_SHOWN_BYTES: usize = 256 * 1024;
 
-/// An entry of the source.
+/// A file, directory or link in the source tree.
 pub(super) struct Item {
-    /// The relative path, which is empty for the top entry.
+    /// Path relative to the root of the tree. Empty for the root itself.
     pub(super) name: String,
     pub(super) node: Node,
     /// The default mode of a new entry.
@@ -32,7 +33,7 @@ pub(super) struct Item {
 pub(super) enum Node {
     Directory,
     Symlink(String),
-    /// A file on the host. It may contain secrets, so diffs never show its content.
+    /// A file that is copied from this path on the host. It may contain secrets, so diffs never show its content.
     Copy(AbsPath),
     Bytes(Vec<u8>),
 }
@@ -93,7 +94,7 @@ impl TreeOptions {
         matches_any(&self.excluding, name)
     }
 
-    /// Returns the dependencies on the owner and the group.
+    /// Returns effects that make a resource depend on the tree's owner and group.
     pub(super) fn effects(&self) -> Effects {
         Effects::none()
             .read_if(self.owner.clone().map(Effect::User))
@@ -113,7 +114,8 @@ fn validate_patterns(patterns: &[String]) -> Result<()> {
     })
 }
 
-/// Returns whether a relative path matches a pattern. A pattern without `/` is compared with the last component.
+/// Returns whether the relative path `name` matches any pattern. A pattern without `/` is matched against the path's
+/// last component.
 fn matches_any(patterns: &[String], name: &str) -> bool {
     patterns.iter().any(|pattern| match pattern.contains('/') {
         true => matches(pattern.trim_start_matches('/'), name),
@@ -133,8 +135,8 @@ pub(super) fn name_in<'p>(path: &'p AbsPath, top: &AbsPath) -> Option<&'p str> {
     path.is_within(top).then(|| rest.trim_start_matches('/'))
 }
 
-/// Returns the error for a required path that is missing. A simulated host lacks the files that packages install, so on
-/// that kind of host the error reports an unknown result instead of a failure.
+/// Returns the error for a required path that is missing. On a simulated host, the error reports an unknown result
+/// instead of a failure, because such a host lacks the files that packages install.
 pub(super) fn missing(path: &AbsPath, system: &dyn ReadSystem) -> Error {
     let error = match system.is_simulated() {
         true => SystemError::Unknowable {
@@ -191,14 +193,14 @@ pub(super) enum Existing {
     Share,
     /// Entries that also exist in the source are overwritten, and all other entries are removed.
     Remove,
-    /// All entries keep their type and content.
+    /// Existing entries keep their type and content.
     Keep,
 }
 
 /// A tree on the host with its desired entries.
 pub(super) struct Tree<'a> {
     pub(super) path: &'a AbsPath,
-    /// The entries, each directory before its content.
+    /// The desired entries, ordered so that each directory comes before its content.
     pub(super) items: Vec<Item>,
     pub(super) options: &'a TreeOptions,
     pub(super) existing: Existing,
@@ -246,7 +248,7 @@ impl Tree<'_> {
     pub(super) fn compare(&self, system: &dyn ReadSystem) -> Result<Diff> {
         let mut diff = Diff::new();
         // `created` collects the directories to create. `blocked` collects the directories that cannot be created
-        // because their path is occupied by a file that must be kept.
+        // because a file that must be kept is in the way.
         let (mut created, mut blocked) = (BTreeSet::new(), BTreeSet::new());
         let mut shown = 0;
         for item in self.own_items() {
@@ -309,7 +311,8 @@ impl Tree<'_> {
         Ok(diff)
     }
 
-    /// Returns whether the item's path is occupied by an entry that has another type and must not be replaced.
+    /// Returns whether an existing entry of type `current` must not be replaced by the item, which has a different
+    /// type.
     fn is_conflict(&self, item: &Item, current: &PathKind) -> bool {
         match current {
             PathKind::Other => true,
@@ -452,7 +455,7 @@ pub(super) fn touched(top: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
     exclusive::removed(top, diff).into_iter().chain(written).collect()
 }
 
-/// Returns whether a diff creates the top entry.
+/// Returns whether `diff` creates the root of the tree.
 pub(super) fn creates_top(diff: &Diff) -> bool {
     diff.change("type").is_some_and(|change| change.from == Shown::Absent)
 }

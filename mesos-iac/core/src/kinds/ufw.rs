@@ -49,9 +49,9 @@ pub struct UfwBuilder {
 /// # }
 /// ```
 ///
-/// Properties that are not set are left unchanged. The resource is applied after every [`ufw_rule`](super::ufw_rule())
-/// of the host, and is skipped if one of them fails. `--prune` disables ufw if a run enabled it, and keeps the
-/// policies.
+/// Properties that are not set are left unchanged. The resource is applied after all [`ufw_rule`](super::ufw_rule())
+/// resources of the host, and is skipped if one of them fails. `--prune` disables ufw if a run enabled it, but leaves
+/// the policies unchanged.
 pub fn ufw() -> UfwBuilder {
     UfwBuilder {
         ufw: Ufw {
@@ -138,7 +138,7 @@ pub(super) fn is_enabled(system: &dyn ReadSystem) -> Result<bool> {
     Ok(setting(system, CONFIG, "ENABLED")?.is_some_and(|value| value.eq_ignore_ascii_case("yes")))
 }
 
-/// Returns whether the rules are in the kernel.
+/// Returns whether ufw's rules are loaded in the kernel.
 pub(super) fn is_running(system: &dyn ReadSystem) -> Result<bool> {
     if system.is_simulated() || !system.has_program("iptables")? {
         return is_enabled(system);
@@ -239,7 +239,8 @@ impl Converge for Ufw {
 
 impl Revert for Ufw {
     fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        // Include the `after` files, because a change of the policies or the log level rewrites their logging rules.
+        // Include `after.rules` and `after6.rules`, because ufw rewrites the logging rules in these files when a policy
+        // or the log level changes.
         let after = ["/etc/ufw/after.rules", "/etc/ufw/after6.rules"];
         resolve_all(system, &[[CONFIG, DEFAULTS], RULES, after].concat())
     }
@@ -247,7 +248,8 @@ impl Revert for Ufw {
     fn reload(&self, system: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
         let command = match is_running(system)? {
             true => ["ufw", "reload"],
-            // Stop ufw with its init script, because `ufw disable` would also write `ENABLED=no` into the restored file.
+            // Stop ufw with its init script, because `ufw disable` would also write `ENABLED=no` into the restored
+            // `ufw.conf`.
             false if is_enabled(system)? => match exists(system, RPM_INIT)? {
                 true => [RPM_INIT, "force-stop"],
                 false => [INIT, "force-stop"],

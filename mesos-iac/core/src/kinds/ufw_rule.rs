@@ -13,7 +13,7 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// A rule of ufw; see [`ufw_rule()`].
+/// A ufw firewall rule; see [`ufw_rule()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.ufw-rule", key = name)]
@@ -48,7 +48,7 @@ pub struct UfwRuleBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that the firewall ufw has a rule, and keeps its other rules.
+/// Ensures that a rule exists in the ufw firewall. Other rules are kept.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -61,9 +61,9 @@ pub struct UfwRuleBuilder {
 /// # }
 /// ```
 ///
-/// The first matching rule applies. A new rule is added at the end, and an existing rule keeps its position. Rules have
-/// an effect only if [`ufw`](super::ufw()) is enabled. Declared rules are compared with the rule files of ufw, not with
-/// the rules in the kernel.
+/// The first matching rule applies. A new rule is added at the end, and an existing rule keeps its position. Rules take
+/// effect only if [`ufw`](super::ufw()) is enabled. Declared rules are compared with ufw's rule files, not with the
+/// rules in the kernel.
 pub fn ufw_rule() -> UfwRuleBuilder {
     UfwRuleBuilder {
         rule: UfwRule {
@@ -94,12 +94,13 @@ impl UfwRuleBuilder {
         self.action("reject")
     }
 
-    /// Accepts the connections, unless an address opens six or more within 30 seconds.
+    /// Accepts the connections, unless one address opens six or more connections within 30 seconds.
     pub fn limit(self) -> Self {
         self.action("limit")
     }
 
-    /// Sets the destination ports: `53` for TCP and UDP, `22/tcp`, `80,443/tcp` or `6000-6007/udp`.
+    /// Sets the destination ports, such as `22/tcp`, `80,443/tcp` or `6000-6007/udp`. A bare port such as `53` covers
+    /// both TCP and UDP.
     pub fn port(mut self, port: impl ToString) -> Self {
         if let Some((ports, protocol)) = self.deferred_error.catch(parse_ports(&port.to_string())) {
             (self.rule.traffic.ports, self.rule.traffic.protocol) = (Some(ports), protocol);
@@ -115,13 +116,13 @@ impl UfwRuleBuilder {
         self
     }
 
-    /// Sets the source address or network. The default is any.
+    /// Sets the source address or network. Defaults to any address.
     pub fn from(mut self, source: impl ToString) -> Self {
         self.rule.traffic.from = self.deferred_error.catch(network(&source.to_string()));
         self
     }
 
-    /// Sets the destination address or network. The default is any.
+    /// Sets the destination address or network. Defaults to any address.
     pub fn to(mut self, destination: impl ToString) -> Self {
         self.rule.traffic.to = self.deferred_error.catch(network(&destination.to_string()));
         self
@@ -153,7 +154,7 @@ impl UfwRuleBuilder {
         self
     }
 
-    /// Adds a new rule before all others.
+    /// Inserts the rule before all other rules if it does not exist yet.
     pub const fn prepend(mut self) -> Self {
         self.rule.prepend = true;
         self
@@ -222,11 +223,11 @@ impl Declare for UfwRuleBuilder {
     }
 }
 
-/// A rule in a file of ufw.
+/// A rule as it is stored in one of ufw's rule files.
 struct StoredRule {
     /// The action, with the suffix `_log` or `_log-all` if the rule logs packets.
     action: String,
-    /// The comment in hexadecimal digits.
+    /// The rule's comment, hex-encoded.
     comment: String,
 }
 
@@ -235,7 +236,7 @@ impl Traffic {
         if self.is_outgoing { "out" } else { "in" }
     }
 
-    /// Returns the arguments of `ufw` after the action.
+    /// Returns the `ufw` arguments that select this traffic. They follow the action on the command line.
     fn arguments(&self) -> Vec<&str> {
         let mut words = Vec::new();
         if !self.is_routed || self.interface.is_some() {
@@ -382,7 +383,7 @@ impl Converge for UfwRule {
             return self.run_ufw(system);
         }
         // ufw is enabled, but its rules are not in the kernel. In this state, a rule change fails halfway, so mark ufw
-        // as disabled during the change. Do not start ufw instead: some rules may still be missing, so the firewall
+        // as disabled during the change. Starting ufw instead would be unsafe: some rules may still be missing, so it
         // could block SSH.
         let path = AbsPath::new(CONFIG)?;
         let config = system.read(&path)?.unwrap_or_default();

@@ -37,10 +37,10 @@ pub struct UnitFileBuilder {
 /// # }
 /// ```
 ///
-/// Settings are written in the order of the calls, and repeated settings are kept. Their names and values are not
-/// checked: use `systemd-analyze verify`. The file is owned by root and has mode 0644, or 0600 if it contains a secret.
-/// systemd reloads the file before a declared service is started or restarted. The directory of a drop-in,
-/// `/etc/systemd/system/UNIT.d`, has to be declared.
+/// Settings are written in the order in which you add them, and repeated settings are kept. Their names and values are
+/// not checked: use `systemd-analyze verify`. The file is owned by root and has mode 0644, or 0600 if it contains a
+/// secret. systemd reloads the file before a declared service is started or restarted. For a drop-in, you must also
+/// declare the directory `/etc/systemd/system/UNIT.d`.
 pub fn unit_file(name: impl AsRef<str>) -> UnitFileBuilder {
     UnitFileBuilder {
         name: full_unit_name(name.as_ref()),
@@ -53,7 +53,7 @@ pub fn unit_file(name: impl AsRef<str>) -> UnitFileBuilder {
 }
 
 impl UnitFileBuilder {
-    /// Writes a drop-in with this name instead of the unit file: `/etc/systemd/system/UNIT.d/NAME.conf`. It extends an
+    /// Writes the drop-in `/etc/systemd/system/UNIT.d/NAME.conf` instead of the unit file. A drop-in extends an
     /// existing unit.
     pub fn drop_in(mut self, name: impl Into<String>) -> Self {
         self.drop_in = Some(name.into());
@@ -95,7 +95,7 @@ impl UnitFileBuilder {
         self.service("ExecStart", words.join(" "))
     }
 
-    /// Starts the unit together with this target, such as `multi-user.target`, if the unit is enabled.
+    /// Sets `WantedBy=`, so that the enabled unit starts together with `target`, such as `multi-user.target`.
     pub fn wanted_by(self, target: &str) -> Self {
         self.install("WantedBy", target)
     }
@@ -167,7 +167,8 @@ impl UnitFileBuilder {
     }
 }
 
-/// Validates that a setting fits on one line of its section.
+/// Validates the names of the section and the key, and checks that the value is a single line. Returns the key and the
+/// value.
 fn check_setting(section: &str, key: &str, value: &str) -> Result<(String, String)> {
     let is_word = |word: &str| !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
     if !is_word(section) || !is_word(key) {
@@ -187,7 +188,7 @@ fn check_setting(section: &str, key: &str, value: &str) -> Result<(String, Strin
     Ok((key.to_owned(), value))
 }
 
-/// Quotes a word of a command for systemd, and escapes specifiers and variables.
+/// Quotes one word of a command line for systemd, and escapes specifiers (`%`) and variables (`$`).
 fn quote_word(word: &str) -> String {
     let mut quoted = String::with_capacity(word.len() + 2);
     for c in word.chars() {

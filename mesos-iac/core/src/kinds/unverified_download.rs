@@ -41,26 +41,26 @@ impl UnverifiedDownloadBuilder {
         }
     }
 
-    /// Downloads the file again whenever its modification time differs from the server's `Last-Modified` header. Every plan
-    /// and run then asks the server.
+    /// Downloads the file again whenever its modification time differs from the server's `Last-Modified` header. Every
+    /// plan and every run then sends a request to the server.
     pub const fn update_when_modified(mut self) -> Self {
         self.follows_server = true;
         self
     }
 
-    /// Calls [`DownloadBuilder::mode`].
+    /// Sets the file's mode; see [`DownloadBuilder::mode`].
     pub fn mode<M: TryInto<Mode, Error: Into<Error>>>(mut self, mode: M) -> Self {
         self.download = self.download.mode(mode);
         self
     }
 
-    /// Calls [`DownloadBuilder::owner`].
+    /// Sets the file's owner; see [`DownloadBuilder::owner`].
     pub fn owner(mut self, user: &str) -> Self {
         self.download = self.download.owner(user);
         self
     }
 
-    /// Calls [`DownloadBuilder::group`].
+    /// Sets the file's group; see [`DownloadBuilder::group`].
     pub fn group(mut self, group: &str) -> Self {
         self.download = self.download.group(group);
         self
@@ -93,7 +93,7 @@ impl Declare for UnverifiedDownloadBuilder {
 }
 
 impl UnverifiedDownload {
-    /// Returns the modification time on the server.
+    /// Asks the server for the file's modification time.
     fn remote_time(&self, system: &dyn ReadSystem) -> Result<String> {
         // Request one byte with `GET`, because servers reject a `HEAD` request for a signed URL.
         let options = "--fail --location --range 0-0 --dump-header - --output /dev/null";
@@ -119,7 +119,8 @@ impl UnverifiedDownload {
     }
 }
 
-/// Returns the `Last-Modified` header of the last response, without the weekday.
+/// Returns the value of the `Last-Modified` header, without the weekday. If `headers` includes redirects, only the
+/// final response is used.
 fn last_modified(headers: &str) -> Option<String> {
     let lines = headers.lines().rev().take_while(|line| !line.starts_with("HTTP/"));
     let mut fields = lines.filter_map(|line| line.split_once(':'));

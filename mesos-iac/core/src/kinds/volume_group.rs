@@ -36,9 +36,9 @@ pub struct VolumeGroupBuilder(VolumeGroup);
 /// # }
 /// ```
 ///
-/// The group only grows: new devices are added, and the physical volume of an enlarged device is resized. Other devices
-/// stay in the group. A device that has other content or belongs to another group is an error. Pruning never removes a
-/// group.
+/// The group never shrinks. New devices are added, and undeclared devices stay in the group. If a device has been
+/// enlarged, its physical volume is resized. The resource fails if a declared device holds other data or belongs to
+/// another group. Pruning never removes a group.
 pub fn volume_group(name: impl Into<String>) -> VolumeGroupBuilder {
     VolumeGroupBuilder(VolumeGroup {
         name: name.into(),
@@ -79,14 +79,14 @@ pub(super) fn check_lvm_name(label: &str, name: &str) -> Result<()> {
     check_word(label, name, "+_.-")
 }
 
-/// A row of an LVM report: two names, followed by numbers.
+/// A row of `pvs`, `vgs` or `lvs` output: the object's name, its volume group, and `N` numbers.
 pub(super) struct Row<const N: usize> {
     pub(super) name: String,
     pub(super) group: String,
     pub(super) numbers: [u64; N],
 }
 
-/// Runs `pvs`, `vgs` or `lvs`. Sizes are in bytes.
+/// Runs `pvs`, `vgs` or `lvs` and returns the parsed rows. Sizes are in bytes.
 pub(super) fn report<const N: usize>(system: &dyn ReadSystem, command: &str, columns: &str) -> Result<Vec<Row<N>>> {
     let words = [
         "lvm",
