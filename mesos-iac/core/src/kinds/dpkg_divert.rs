@@ -10,7 +10,7 @@ use std::collections::HashMap;
 
 const DATABASE: &str = "/var/lib/dpkg/diversions";
 
-/// The package name that marks a local diversion in the database of dpkg.
+/// The value that dpkg's database stores in place of a package name for a local diversion.
 const LOCAL_DIVERSION_MARKER: &str = ":";
 
 /// A diversion of a packaged file; see [`dpkg_divert()`].
@@ -125,11 +125,11 @@ impl Declare for DpkgDivertBuilder {
     }
 }
 
-/// The target and the package of each diverted path.
+/// A map from each diverted path to its new path and the package that owns the diversion.
 struct Diversions(HashMap<String, (String, String)>);
 
 impl Diversions {
-    /// Parses the database, in which each diversion has three lines.
+    /// Parses dpkg's database of diversions. Each diversion has three lines: original path, new path and package.
     fn parse(database: &str) -> Self {
         let (mut lines, mut diversions) = (database.split('\n').map(str::to_owned), HashMap::new());
         while let (Some(from), Some(to), Some(package)) = (lines.next(), lines.next(), lines.next()) {
@@ -181,8 +181,8 @@ impl Converge for DpkgDivert {
                     self.path
                 )));
             }
-            // Do not check here that the original path is free, because the run may delete the file at that path before
-            // it removes the diversion.
+            // A file at the original path is not an error yet, because the run may delete that file before it removes
+            // the diversion.
             Some((to, _)) if !self.present => diff.push("diverted to", to, Shown::Absent),
             _ => {}
         }

@@ -1,4 +1,4 @@
-//! The resource behind `line`, `block`, `ini_setting`, `replacement` and `hosts_entry`.
+//! The resource type that implements `line`, `block`, `ini_setting`, `replacement` and `hosts_entry`.
 
 use super::block::Block;
 use super::builder::DeferredError;
@@ -55,7 +55,7 @@ impl fmt::Display for Target {
     }
 }
 
-/// The way in which an edit finds and changes the part of the file that it manages.
+/// The rule by which an edit finds and changes its part of a file.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Rule {
@@ -66,7 +66,7 @@ pub(super) enum Rule {
     Host(HostNames),
 }
 
-/// The options that the builders of all edits share.
+/// Options common to all edit builders.
 #[derive(Debug, Clone)]
 pub(super) struct EditOptions {
     pub(super) path: String,
@@ -97,7 +97,7 @@ impl EditOptions {
         Ok(ResourceId::new(Edit::KIND, self.target(part)?.to_string())?)
     }
 
-    /// Returns `text` as a pattern. If the regular expression is invalid, stores the error until the edit is built.
+    /// Converts `text` to a pattern. An invalid regular expression is reported later, when the edit is built.
     pub(super) fn pattern(&mut self, text: &str) -> Pattern {
         let pattern = Pattern(text.to_owned());
         self.deferred_error.catch(pattern.matcher());
@@ -157,12 +157,12 @@ impl Edit {
         &self.target.0
     }
 
-    /// Returns whether the edit writes a secret that only the owner of the file may read.
+    /// Returns whether the edit writes a secret. A file with a secret must be readable only by its owner.
     pub(crate) const fn writes_secret(&self) -> bool {
         self.secret && !self.absent && !matches!(self.rule, Rule::Host(_))
     }
 
-    /// Returns whether the edit creates a missing file that all users can read.
+    /// Returns whether the edit would create a missing file with read access for all users.
     pub(crate) const fn creates_public_file(&self) -> bool {
         self.create && !self.writes_secret()
     }
@@ -193,7 +193,7 @@ impl Edit {
         }))
     }
 
-    /// Applies the rule, and returns whether it changed the lines.
+    /// Applies the edit's rule to `lines`, and returns whether they changed.
     fn modify(&self, lines: &mut Lines<'_>, text: Option<&[u8]>) -> Result<bool> {
         let (revision, whole) = (lines.revision, text.unwrap_or_default());
         match (&self.rule, self.absent) {
@@ -218,7 +218,7 @@ impl Edit {
         })
     }
 
-    /// Applies the edit to the `current` content of the file, which is `None` for a missing file. Returns `None` if
+    /// Applies the edit to `current`, the content of the file (`None` if the file is missing). Returns `None` if
     /// nothing changes.
     pub(crate) fn edit(&self, current: Option<&[u8]>, system: &dyn ReadSystem) -> Result<Option<Edited>> {
         if current.is_none() && !self.create && !self.absent {
@@ -289,7 +289,7 @@ impl Edit {
         Ok(diff.into())
     }
 
-    /// Returns an edit that removes the lines that this edit writes. The returned edit needs no secrets or observed
+    /// Returns the opposite edit, which removes the lines written by this one. The removal needs no secrets or observed
     /// values. Returns `None` if this edit is itself a removal, or uses back references.
     fn removal_edit(&self) -> Option<Self> {
         if self.absent || self.has_back_references() {
@@ -346,8 +346,8 @@ impl Edit {
         catalog.resources().find(is_successor).map(|entry| &entry.id)
     }
 
-    /// Finds two edits of one file that contradict each other, by applying all edits to sample content. Returns two
-    /// indexes: first the edit that is undone, then the later edit that undoes it.
+    /// Applies all `edits` of one file to sample content, to find two that contradict each other. Returns the index of
+    /// the earlier edit and the index of the later edit that undoes it.
     pub(crate) fn contradiction(edits: &[&Self]) -> Option<(usize, usize)> {
         let samples: Vec<_> = edits.iter().map(|edit| edit.sample_content()).collect();
         let changes = |index: usize, lines: &mut Lines<'_>| {
@@ -377,7 +377,7 @@ impl Edit {
     }
 }
 
-/// The reason for rejecting an edit that changes its own result.
+/// The error message for an edit that would change the file again in every run.
 pub(super) const NEVER_CONVERGES: &str = "the pattern matches the result, so every run would change the file again; expected a pattern that excludes the result";
 
 impl Converge for Edit {

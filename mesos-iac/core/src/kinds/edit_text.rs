@@ -1,4 +1,4 @@
-//! The lines of an edited file, and the patterns that select them.
+//! Line-based editing of file content, and patterns that select lines.
 
 use crate::model::{Diff, Error, Result, Shown, line_changes};
 use memchr::memmem::Finder;
@@ -16,7 +16,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// The lines of a file in any encoding that extends ASCII. Unchanged lines keep their bytes and their line endings.
 #[derive(Clone, Default)]
 pub(super) struct Lines<'t> {
-    /// Each line without its ending, and whether that ending is CRLF.
+    /// The text of each line without its line ending, paired with a flag that is true if the ending is CRLF.
     lines: Vec<(Cow<'t, [u8]>, bool)>,
     has_byte_order_mark: bool,
     /// True if the first line ends with CRLF. New lines get the same ending.
@@ -88,7 +88,7 @@ impl<'t> Lines<'t> {
         self.splice(index..index, &[text]);
     }
 
-    /// Removes the lines at these ascending indices.
+    /// Removes the lines at `indices`, which must be in ascending order.
     pub(super) fn remove(&mut self, indices: &[usize]) {
         if !indices.is_empty() {
             let mut numbers = 0..;
@@ -101,7 +101,7 @@ impl<'t> Lines<'t> {
         }
     }
 
-    /// Returns the content after the byte order mark.
+    /// Returns the file content without the byte order mark.
     pub(super) fn body(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         for (index, (text, is_crlf)) in self.lines.iter().enumerate() {
@@ -114,7 +114,7 @@ impl<'t> Lines<'t> {
         bytes
     }
 
-    /// Replaces the content after the byte order mark.
+    /// Replaces the whole file content except for the byte order mark.
     pub(super) fn set_body(&mut self, body: &[u8]) {
         let new = Lines::parse(body);
         let own = |(text, is_crlf): (Cow<'_, [u8]>, bool)| (Cow::Owned(text.into_owned()), is_crlf);
@@ -131,7 +131,7 @@ impl<'t> Lines<'t> {
     }
 
     /// Lists the lines that differ between `self` and `new`. Unchanged context lines are omitted, because they may
-    /// contain passwords that the definition does not know.
+    /// contain passwords that are not declared as secrets.
     pub(super) fn diff(&self, new: &Lines<'_>, is_secret: bool) -> Diff {
         let show = |lines: &[&[u8]], is_multiline: bool| match lines {
             [] => Shown::Absent,
@@ -167,7 +167,7 @@ const fn line_ending(is_crlf: bool) -> &'static [u8] {
 pub(super) struct Pattern(pub(super) String);
 
 impl Pattern {
-    /// Parses the pattern, once per process.
+    /// Returns the parsed pattern. The result is cached for the whole process.
     pub(super) fn matcher(&self) -> Result<Arc<Matcher>> {
         static MATCHERS: LazyLock<Mutex<HashMap<String, Arc<Matcher>>>> = LazyLock::new(Mutex::default);
         let matchers = || MATCHERS.lock().unwrap_or_else(PoisonError::into_inner);
@@ -208,8 +208,8 @@ impl Matcher {
             groups: syntax.properties().explicit_captures_len(),
             regex: OnceLock::new(),
         };
-        // If the pattern has counted repetitions or flags, compile it immediately, because such a pattern can fail to
-        // compile although its syntax is valid.
+        // Compile patterns with counted repetitions or flags immediately. They can fail to compile even if their syntax
+        // is valid.
         if text.contains('{') || text.contains("(?") {
             matcher.regex()?;
         }
@@ -234,7 +234,7 @@ impl Matcher {
         Ok(self.may_match(line) && self.regex()?.is_match(line))
     }
 
-    /// Returns whether a text has back references. Fails if a reference names a group that the pattern lacks.
+    /// Returns whether `text` has back references. Fails if one of them refers to a group that is not in the pattern.
     pub(super) fn has_references(&self, text: &[u8]) -> Result<bool> {
         let groups = parse_pieces(text).filter_map(|piece| match piece {
             Piece::Group(group) => Some(group),
@@ -307,7 +307,7 @@ pub(super) fn expand(text: &[u8], captures: &Captures<'_>, newline: &[u8]) -> Ve
     bytes
 }
 
-/// The place for a new line or block.
+/// The position in a file at which a new line or block is inserted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Position {
@@ -318,8 +318,8 @@ pub(super) enum Position {
 }
 
 impl Position {
-    /// Returns the index at which new lines are inserted. If no line matches the pattern, they go at the end of the
-    /// file.
+    /// Returns the index at which to insert new lines. If the pattern of `After` or `Before` matches no line, returns
+    /// the end of the file.
     pub(super) fn index(&self, lines: &Lines<'_>) -> Result<usize> {
         let found = match self {
             Self::Start => Some(0),

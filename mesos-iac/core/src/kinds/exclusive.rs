@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 /// few leftover files.
 const MAX_REMOVALS: usize = 10_000;
 
-/// Prefix of the diff property for an entry. The relative path of the entry follows.
+/// Prefix of the property name under which a diff lists a removed entry. The rest of the name is the entry's relative
+/// path.
 const PROPERTY_PREFIX: &str = "entry ";
 
 /// Directories that, together with all their subdirectories, belong to packages or the kernel.
@@ -98,7 +99,7 @@ impl Exclusive {
         })
     }
 
-    /// Adds the names of the managed entries of `directory`.
+    /// Returns a copy that also keeps the managed entries of `directory`.
     pub(super) fn with_owned(&self, directory: &AbsPath, paths: &OwnedPaths) -> Self {
         Self {
             keeping: self.keeping.clone(),
@@ -111,8 +112,8 @@ impl Exclusive {
         self.owned.iter().any(|owned| owned == name) || self.keeping.iter().any(|pattern| matches(pattern, name))
     }
 
-    /// Records in the diff each entry that must be removed, including the contents of subdirectories, so that a plan
-    /// lists every file that would be deleted.
+    /// Adds every entry that must be removed to `diff`. The contents of subdirectories are included, so that a plan
+    /// lists each file that would be deleted.
     pub(super) fn compare(&self, diff: &mut Diff, directory: &AbsPath, system: &dyn ReadSystem) -> Result<()> {
         let mut count = 0;
         let mut pending = system.list(directory)?.unwrap_or_default();
@@ -161,7 +162,7 @@ pub(super) fn remove(directory: &AbsPath, diff: &Diff, system: &dyn System) -> R
 }
 
 /// Rejects an archive's target directory if it is shared with packages, users or the system. Subdirectories such as
-/// `/usr/lib/jvm/jdk-17` are allowed, because unpacking never replaces a non-empty directory unless it came from an
+/// `/usr/lib/jvm/jdk-17` are allowed, because unpacking replaces a directory only if it is empty or came from an
 /// archive.
 pub(super) fn reject_archive_directory(path: &AbsPath) -> Result<()> {
     let depth = path.as_str().split('/').filter(|part| !part.is_empty()).count();
@@ -194,8 +195,8 @@ pub(super) fn reject_removal(path: &AbsPath) -> Result<()> {
     })
 }
 
-/// Rejects a directory whose permissions must not be changed recursively. Home directories, non-standard top-level
-/// directories such as `/data`, and directories that belong to one program are allowed.
+/// Fails if a recursive change of permissions is not allowed in a directory. It is allowed in home directories, in
+/// directories that belong to one program, and in non-standard top-level directories such as `/data`.
 pub(super) fn reject_system_tree(path: &AbsPath) -> Result<()> {
     const STANDARD_TOP_DIRECTORIES: [&str; 12] = [
         "/", "/etc", "/home", "/lib32", "/libx32", "/media", "/mnt", "/opt", "/root", "/srv", "/tmp", "/var",
@@ -246,7 +247,7 @@ fn shared_directory_reason(path: &AbsPath) -> Option<&'static str> {
 /// Returns whether a name matches a pattern. `*` matches any text, and `?` matches any character.
 pub(super) fn matches(pattern: &str, name: &str) -> bool {
     let (pattern, name): (Vec<char>, Vec<char>) = (pattern.chars().collect(), name.chars().collect());
-    // `matched[n]` is true if the pattern up to the current symbol matches the first `n` characters of the name.
+    // `matched[n]` is true if the pattern symbols processed so far match the first `n` characters of the name.
     let mut matched = vec![false; name.len() + 1];
     matched[0] = true;
     for symbol in pattern {

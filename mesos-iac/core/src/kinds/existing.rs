@@ -34,9 +34,9 @@ pub(super) fn is_link_a_setting(path: &AbsPath) -> bool {
     path.as_str() == "/etc/localtime" || is_named(&parent) || is_drop_in
 }
 
-/// Fails if changes to `target`, the target of the link at `path`, would not last. This is the case if the target
-/// belongs to a package or the kernel, or is lost at boot. To change such a target, the definition must declare its
-/// path explicitly. `way_out` is an alternative fix to include in the error message.
+/// Fails if the link at `path` leads to a `target` where changes would not last. That is the case if `target` belongs
+/// to a package or the kernel, or is lost at boot. To change such a target, the definition must declare it directly.
+/// `way_out` is an alternative fix to suggest in the error message.
 pub(super) fn require_lasting_target(path: &AbsPath, target: &AbsPath, way_out: &str) -> Result<()> {
     let leads_to = |directories: &[&str]| is_in(target, directories) && !is_in(path, directories);
     let reason = if leads_to(&PACKAGE_DIRECTORIES) && !is_in(target, &["/usr/local"]) {
@@ -56,7 +56,7 @@ pub(super) fn require_lasting_target(path: &AbsPath, target: &AbsPath, way_out: 
     .into())
 }
 
-/// Returns an error if an existing entry can't be replaced by one of another type.
+/// Fails if the existing entry at `path` cannot be replaced by an entry of another type.
 pub(super) fn require_replaceable(system: &dyn ReadSystem, path: &AbsPath, current: &PathKind) -> Result<()> {
     match current {
         PathKind::File | PathKind::Symlink(_) | PathKind::Directory => {
@@ -95,8 +95,8 @@ pub(super) fn path_conflict(path: &AbsPath, current: &PathKind, desired: &str) -
     conflict_error(path, current, desired, "remove it, or use another path")
 }
 
-/// Returns the same error as [`path_conflict`], but suggests the option `replace_existing`. Only for kinds that have
-/// this option.
+/// Returns the same error as [`path_conflict`], but suggests `replace_existing`. Use it only for resource kinds that
+/// have that option.
 pub(super) fn replaceable_conflict(path: &AbsPath, current: &PathKind, desired: &str) -> SystemError {
     match current {
         PathKind::File | PathKind::Symlink(_) | PathKind::Directory => {

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 /// The kernel's flag for an immutable file.
 pub(super) const IMMUTABLE: u32 = 0x10;
 
-/// The supported attributes: the letter of `chattr`, the kernel's flag, and the name in diffs.
+/// The supported attributes. Each entry has the `chattr` letter, the kernel flag and the name shown in diffs.
 const ATTRIBUTES: [(char, u32, &str); 7] = [
     ('a', 0x20, "append only"),
     ('A', 0x80, "no atime updates"),
@@ -28,7 +28,7 @@ const ATTRIBUTES: [(char, u32, &str); 7] = [
 #[resource(kind = "core.file-attributes", key = path)]
 pub struct FileAttributes {
     path: AbsPath,
-    /// The managed attributes by their `chattr` letters: `true` to set an attribute, `false` to clear it.
+    /// The managed attributes, keyed by `chattr` letter. `true` sets an attribute and `false` clears it.
     letters: BTreeMap<char, bool>,
 }
 
@@ -41,7 +41,7 @@ pub struct FileAttributesBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a file or directory has the given attributes of `chattr`, such as immutable or append-only.
+/// Ensures that a file or directory has the given `chattr` attributes, such as immutable or append-only.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -51,8 +51,9 @@ pub struct FileAttributesBuilder {
 /// # }
 /// ```
 ///
-/// Other attributes are left unchanged. The path must exist, and a link is followed. The host does not need `chattr`.
-/// `--prune` clears the attributes if the path had none of them before. Sandboxes report the result as unknown.
+/// Other attributes are left unchanged. The path must exist. Symbolic links are followed. The host does not need
+/// `chattr`. `--prune` clears the declared attributes if the path originally had none of them. Sandboxes report the
+/// result as unknown.
 ///
 /// No resource can change an immutable or append-only path. To manage the content of an immutable file, use
 /// [`file(…).immutable()`](super::FileBuilder::immutable) instead.
@@ -75,12 +76,12 @@ impl FileAttributesBuilder {
         self.with("a")
     }
 
-    /// Sets attributes by their letters, from `aACdDiS`.
+    /// Sets the attributes with the given `chattr` letters. The supported letters are `aACdDiS`.
     pub fn with(self, letters: &str) -> Self {
         self.set_desired_state(letters, true)
     }
 
-    /// Clears attributes by their letters, from `aACdDiS`.
+    /// Clears the attributes with the given `chattr` letters. The supported letters are `aACdDiS`.
     pub fn without(self, letters: &str) -> Self {
         self.set_desired_state(letters, false)
     }

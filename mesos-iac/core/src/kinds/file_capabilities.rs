@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 const ATTRIBUTE: &str = "security.capability";
 
-/// The first word of the extended attribute. It selects format revision 2, which has 64 bits per capability set. The
-/// lowest bit of the word holds the effective flag.
+/// The first 32-bit word of the extended attribute. It selects format revision 2, which has 64 bits per capability set.
+/// The lowest bit of this word is reserved for the `effective` flag.
 const REVISION_2_HEADER: u32 = 0x0200_0000;
 
-/// The capabilities of Linux, in the order of their bits.
+/// The names of the Linux capabilities, ordered by bit number.
 const NAMES: &str = "chown dac_override dac_read_search fowner fsetid kill setgid setuid setpcap linux_immutable \
     net_bind_service net_broadcast net_admin net_raw ipc_lock ipc_owner sys_module sys_rawio sys_chroot sys_ptrace \
     sys_pacct sys_admin sys_boot sys_nice sys_resource sys_time sys_tty_config mknod lease audit_write audit_control \
@@ -42,7 +42,7 @@ pub struct FileCapabilitiesBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a program has exactly the given Linux capabilities, as `setcap` sets them.
+/// Ensures that a program has exactly the given Linux capabilities, like `setcap`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -52,8 +52,8 @@ pub struct FileCapabilitiesBuilder {
 /// # }
 /// ```
 ///
-/// The example equals `cap_net_bind_service=ep`. The file must exist, and a link is followed. The host does not need
-/// `setcap`. Sandboxes report the result as unknown.
+/// The example is equivalent to `cap_net_bind_service=ep`. The file must exist. Symbolic links are followed. The host
+/// does not need `setcap`. Sandboxes report the result as unknown.
 ///
 /// A file loses its capabilities if a package replaces it. To restore them in the same run, declare them `.after(…)` the
 /// package.
@@ -69,8 +69,8 @@ pub fn file_capabilities(path: impl Into<String>) -> FileCapabilitiesBuilder {
 }
 
 impl FileCapabilitiesBuilder {
-    /// Adds capabilities that every process of the program gets (`p`). Names are case-insensitive, and the prefix
-    /// `cap_` is optional.
+    /// Adds permitted capabilities (`p`), which every process that runs the program gets. Names are case-insensitive,
+    /// and the prefix `cap_` is optional.
     pub fn permitted(mut self, names: impl IntoIterator<Item: AsRef<str>>) -> Self {
         self.permitted |= self.parse_capabilities(names);
         self
@@ -138,7 +138,7 @@ impl Declare for FileCapabilitiesBuilder {
     }
 }
 
-/// Formats the capabilities in the extended attribute, using the notation of `setcap`.
+/// Decodes the `bytes` of the extended attribute, and formats the capabilities in the notation of `setcap`.
 fn format_capabilities(bytes: &[u8]) -> String {
     let has = |offset: usize, bit: usize| {
         let byte = bytes.get(offset + bit / 32 * 8 + bit % 32 / 8);
@@ -155,8 +155,8 @@ fn format_capabilities(bytes: &[u8]) -> String {
 }
 
 impl FileCapabilities {
-    /// Encodes the capabilities as the extended attribute, or returns `None` if there are none. After the header come
-    /// the lower 32 bits of the permitted and inheritable sets, and then their upper 32 bits.
+    /// Encodes the capabilities as the value of the extended attribute, or returns `None` if there are none. The layout
+    /// is: the header, the lower 32 bits of the permitted and inheritable sets, then the upper 32 bits of both sets.
     fn encode_attribute(&self) -> Option<Vec<u8>> {
         let header = (REVISION_2_HEADER | u32::from(self.is_effective)).to_le_bytes();
         let (permitted, inheritable) = (self.permitted.to_le_bytes(), self.inheritable.to_le_bytes());
@@ -210,8 +210,8 @@ impl Converge for FileCapabilities {
         Some(&self.path)
     }
 
-    /// Returns the path of the file, so that a plan knows that earlier changes to the file affect this check. Replacing
-    /// a file or changing its owner removes its capabilities.
+    /// Returns the path of the file, because replacing the file or changing its owner removes its capabilities. A plan
+    /// must take such earlier changes into account.
     fn inspects(&self) -> Option<&AbsPath> {
         Some(&self.path)
     }

@@ -7,7 +7,7 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// The tools for one type of file system.
+/// The commands that create and label one type of file system.
 struct Tools {
     fstype: &'static str,
     package: &'static str,
@@ -121,14 +121,14 @@ impl FilesystemBuilder {
         self
     }
 
-    /// Adds arguments for `mkfs`, which have no effect on an existing file system.
+    /// Adds arguments for `mkfs`. They have no effect if the file system already exists.
     pub fn mkfs_options<W: Into<String>>(mut self, options: impl IntoIterator<Item = W>) -> Self {
         self.0.options.extend(options.into_iter().map(Into::into));
         self
     }
 
-    /// Formats a device that has other content, such as another file system, instead of failing. **This destroys the
-    /// data on the device.** A file system of the declared type is always kept.
+    /// Formats the device even if it holds other content, such as another file system. **This destroys the data on the
+    /// device.** A file system of the declared type is always kept.
     pub const fn overwrite(mut self) -> Self {
         self.0.overwrite = true;
         self

@@ -1,4 +1,4 @@
-//! Code that the firewall kinds share.
+//! Helpers shared by all kinds of firewall resources.
 
 use crate::model::{
     Check, Converge, Diff, Ended, Error, Output, PrivateData, ReadSystem, RefreshAction, Refreshed, Result, System,
@@ -9,15 +9,15 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// The command that restores the earlier state of a running firewall. This resource is never declared, and exists only
-/// in the log of `apply --confirm`.
+/// A command that restores the earlier state of a running firewall. Definitions never declare this resource. It exists
+/// only in the log of `apply --confirm`.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.firewall", key = name)]
 pub(super) struct FirewallReload {
     pub(super) name: String,
     pub(super) command: Vec<String>,
-    /// The content of a temporary file whose path replaces `{}` in the command.
+    /// The content of a temporary file. The path of that file replaces `{}` in `command`.
     pub(super) file: Option<String>,
     /// The systemd unit of the firewall. If a unit is set, the command runs only while that unit is active.
     pub(super) unit: Option<String>,
@@ -58,14 +58,14 @@ impl Converge for FirewallReload {
     }
 }
 
-/// Runs a command that must succeed.
+/// Runs a command, and fails if it does not succeed.
 pub(super) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
     system.run_checked(&invoke(words.iter().copied())?)?;
     Ok(())
 }
 
-/// Runs a command that changes nothing, and returns its output. Returns `None` if the command fails and `is_no`
-/// recognizes the failure as a negative answer.
+/// Runs a read-only command, and returns its output. Some commands answer "no" by failing. Returns `None` if `is_no`
+/// recognizes such a failure.
 pub(super) fn query(system: &dyn ReadSystem, words: &[&str], is_no: fn(Ended, &str) -> bool) -> Result<Option<String>> {
     let probe = crate::model::probe(words.iter().copied())?.read_only();
     let Output { ended, stdout, stderr } = system.capture(&probe.invocation, 64 << 20)?;

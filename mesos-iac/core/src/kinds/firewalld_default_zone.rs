@@ -22,7 +22,8 @@ pub struct FirewalldDefaultZone {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct FirewalldDefaultZoneBuilder(FirewalldDefaultZone);
 
-/// Ensures that a zone of firewalld is the default zone, which applies to all interfaces that have no other zone.
+/// Ensures that the given zone is firewalld's default zone. The default zone applies to all interfaces that have no
+/// other zone.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -34,9 +35,9 @@ pub struct FirewalldDefaultZoneBuilder(FirewalldDefaultZone);
 /// # }
 /// ```
 ///
-/// Rules without `.zone(…)` belong to this zone. The default zone is switched after the zone and its rules are applied,
-/// and only if all of them succeed. A new zone admits no connections, so declare a rule for SSH. `--prune` does not
-/// switch back, so keep the rule for SSH until another zone is the default.
+/// Rules without `.zone(…)` belong to this zone. It becomes the default only after the zone and all its rules have been
+/// applied successfully. A new zone admits no connections, so declare a rule for SSH. `--prune` does not restore the
+/// previous default zone, so keep the SSH rule until another zone is the default.
 pub fn firewalld_default_zone(name: impl Into<String>) -> FirewalldDefaultZoneBuilder {
     FirewalldDefaultZoneBuilder(FirewalldDefaultZone { name: name.into() })
 }

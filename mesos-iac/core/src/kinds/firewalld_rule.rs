@@ -66,9 +66,9 @@ pub struct FirewalldRuleBuilder {
 /// # }
 /// ```
 ///
-/// Each resource manages one entry, and the other entries of the zone stay. A running daemon gets the change without a
-/// reload. If the daemon is stopped, only the permanent configuration changes, so rules can be applied before the
-/// daemon first starts.
+/// Each resource manages one entry, and leaves the zone's other entries unchanged. A running daemon gets the change
+/// without a reload. If the daemon is stopped, only the permanent configuration changes, so rules can be applied before
+/// the daemon first starts.
 pub fn firewalld_rule() -> FirewalldRuleBuilder {
     FirewalldRuleBuilder {
         present: true,
@@ -80,7 +80,8 @@ pub fn firewalld_rule() -> FirewalldRuleBuilder {
 impl FirewalldRuleBuilder {
     /// Opens a port or a range of ports: `8080/tcp` or `6000-6007/udp`.
     ///
-    /// `--prune` keeps a range if some of its ports were open before. [`absent`](Self::absent) closes all ports of a range.
+    /// `--prune` leaves a range open if some of its ports were already open before the rule was applied.
+    /// [`absent`](Self::absent) closes all ports of a range.
     pub fn port(self, port: impl ToString) -> Self {
         let port = port.to_string();
         let (ports, protocol) = port.split_once('/').unwrap_or((&port, ""));
@@ -101,7 +102,7 @@ impl FirewalldRuleBuilder {
         self.add_item(network(&source).map(|_| Item::Source(source)))
     }
 
-    /// Adds a rule in the rich language of firewalld.
+    /// Adds a rule written in firewalld's rich rule syntax.
     pub fn rich_rule(self, rule: &str) -> Self {
         self.add_item(
             validate_single_line("rich rule", rule).and_then(|rule| match rule.starts_with("rule ") {
@@ -118,7 +119,8 @@ impl FirewalldRuleBuilder {
         self.add_item(Ok(Item::Masquerade))
     }
 
-    /// Sets the zone. Defaults to the zone of `firewalld_default_zone`, or else to the default zone of the host.
+    /// Sets the zone. Defaults to the zone declared with `firewalld_default_zone`, or else to the host's current
+    /// default zone.
     pub fn zone(mut self, zone: impl Into<String>) -> Self {
         self.zone = Some(zone.into());
         self
@@ -176,7 +178,8 @@ impl Declare for FirewalldRuleBuilder {
 }
 
 impl Item {
-    /// Returns the option of `firewall-cmd` without its verb, such as `port=80/tcp`.
+    /// Returns the `firewall-cmd` option for this item without the prefix `--add-` or `--remove-`, such as
+    /// `port=80/tcp`.
     fn option(&self) -> String {
         match self {
             Self::Port(range, protocol) => format!("port={}/{protocol}", format_range(*range, '-')),
@@ -273,7 +276,8 @@ impl Item {
     }
 }
 
-/// Calls a method of the daemon's interface for zones. Returns `""` if the daemon has not loaded the zone or service.
+/// Calls a method of the daemon's D-Bus interface for zones. Returns `""` if the daemon has not loaded the requested
+/// zone or service.
 fn call_daemon(system: &dyn ReadSystem, call: &[&str]) -> Result<String> {
     let busctl = [
         "busctl",
@@ -349,8 +353,8 @@ impl FirewalldRule {
         };
         let (what, name) = (what.to_owned(), name.to_owned());
         Err(match self.item {
-            // Convert `SystemError::Missing` to a plain message, because an earlier resource may still create the
-            // service's file. A plan considers that possibility only for a plain message.
+            // Report a missing service as a plain message, not as `SystemError::Missing`. Only then does a plan
+            // consider that an earlier resource may still create the service's file.
             Item::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
             _ => SystemError::Missing { what, name }.into(),
         })

@@ -43,9 +43,9 @@ pub struct FirewalldZoneBuilder {
 /// # }
 /// ```
 ///
-/// The daemon need not be running. If the daemon is running, a new zone or target requires a reload of the daemon,
-/// which discards all settings that are not permanent. `--prune` deletes a zone that a run created, and fails if that
-/// zone is the default zone.
+/// The daemon need not be running. If it is running, creating a zone or changing its target reloads the daemon, which
+/// discards all non-permanent settings. `--prune` deletes a zone that a run created, and fails if that zone is the
+/// default zone.
 pub fn firewalld_zone(name: impl Into<String>) -> FirewalldZoneBuilder {
     FirewalldZoneBuilder {
         zone: FirewalldZone {
@@ -131,7 +131,7 @@ pub(super) fn find_elements<'x>(xml: &'x str, name: &str) -> Vec<&'x str> {
     found
 }
 
-/// Returns the value of an attribute of an element.
+/// Returns the value of the attribute `name`, given the attribute text of an XML element.
 pub(super) fn attribute<'x>(attributes: &'x str, name: &str) -> Option<&'x str> {
     let mut parts = attributes.split(['"', '\'']);
     while let (Some(key), Some(value)) = (parts.next(), parts.next()) {
@@ -154,7 +154,7 @@ pub(super) fn permanent_command(is_running: bool) -> Vec<&'static str> {
     }
 }
 
-/// Returns the effect that identifies a zone in dependencies. Pass `None` for the default zone.
+/// Returns the effect that resources use to depend on a zone. Pass `None` for the default zone.
 pub(super) fn zone_effect(zone: Option<&str>) -> Effect {
     Effect::Object("firewalld zone".to_owned(), zone.unwrap_or("(default)").to_owned())
 }
@@ -272,7 +272,7 @@ impl Converge for FirewalldZone {
         let effects = prerequisites().write(zone_effect(Some(&self.name)));
         match self.present {
             true => effects,
-            // Delete the zone only after the default zone has been set, because the current default zone cannot be
+            // Delete the zone only after any change of the default zone, because the current default zone cannot be
             // deleted.
             false => effects.read(zone_effect(None)).removing(true),
         }

@@ -1,10 +1,10 @@
-//! Entries of `/etc/fstab`, for mounts and swap areas.
+//! Reads and writes the `/etc/fstab` entries of mounts and swap areas.
 
 use super::settings::{exists, is_real, read_text, require_writable, set_line, unescape};
 use crate::model::{Diff, ReadSystem, Result, System};
 use std::fmt;
 
-/// Path of the file system table. The path is also the name of the diff property for its entries.
+/// Path of the file system table. Diffs also use this path as the property name for changed entries.
 pub(super) const FSTAB: &str = "/etc/fstab";
 
 /// One entry of `/etc/fstab`, with its escape sequences decoded.
@@ -22,7 +22,8 @@ pub(super) struct FstabEntry {
 pub(super) type Filter<'f> = &'f dyn Fn(&str, &str, &str) -> bool;
 
 impl FstabEntry {
-    /// Parses a line if the filter accepts it. The last three fields are optional.
+    /// Parses a line. Returns `None` unless it is an entry that `is_own` accepts. The last three fields of a line are
+    /// optional.
     fn parse(line: &str, is_own: Filter<'_>) -> Option<Self> {
         let mut fields = split_comment(line).0.split_ascii_whitespace();
         let source = unescape(fields.next().filter(|source| !source.starts_with('#'))?);
@@ -83,7 +84,7 @@ impl fmt::Display for FstabEntry {
     }
 }
 
-/// Returns the entries that the filter accepts.
+/// Returns the entries of `/etc/fstab` that `is_own` accepts.
 pub(super) fn find(system: &dyn ReadSystem, is_own: Filter<'_>) -> Result<Vec<FstabEntry>> {
     let text = read_text(system, FSTAB)?;
     Ok(text
@@ -108,8 +109,8 @@ pub(super) fn compare(
     Ok(())
 }
 
-/// Replaces the entries that the filter accepts. If the replaced entries have trailing comments, the new entry keeps
-/// the last of these comments.
+/// Replaces all entries that `is_own` accepts with `entry`. If the old entries have trailing comments, the new entry
+/// keeps the last one.
 pub(super) fn write(system: &dyn System, is_own: Filter<'_>, entry: Option<&FstabEntry>) -> Result<()> {
     let text = read_text(system, FSTAB)?;
     let replaced = text.lines().filter(|line| FstabEntry::parse(line, is_own).is_some());

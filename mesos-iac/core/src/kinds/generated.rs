@@ -1,4 +1,4 @@
-//! Helpers for files whose content the host computes. The owner, group and mode of such a file are managed by a
+//! Helpers for files whose content is generated on the host. The owner, group and mode of such a file are managed by a
 //! [`File`] resource that has no content.
 
 use super::File;

@@ -7,8 +7,8 @@ use crate::words::{AbsPath, ResourceId, Secret};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// The Git reference that records the commit most recently checked out by a run. Without this reference, the commit
-/// would look like local work once a forced push has removed it upstream.
+/// The Git reference that records the last commit that a run checked out. If a force push removes that commit upstream,
+/// this reference shows that the commit is not local work.
 const APPLIED_REFERENCE: &str = "refs/mesos-iac/applied";
 
 /// The Git reference that records the last fetched commit.
@@ -17,13 +17,13 @@ const FETCHED_REFERENCE: &str = "refs/mesos-iac/fetched";
 /// Arguments of `git rev-list` that exclude all commits that came from the remote repository.
 const NOT_REMOTE: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/mesos-iac/*"];
 
-/// A Git credential helper that prints the login and token from environment variables. Git appends an action as an
-/// argument, which the final no-op command `:` ignores.
+/// A Git credential helper that prints the login and token from environment variables. Git appends an action argument,
+/// so the helper ends with the no-op command `:`, which ignores it.
 const CREDENTIAL_HELPER: &str = r#"!printf 'username=%s\npassword=%s\n' "$MESOS_IAC_LOGIN" "$MESOS_IAC_TOKEN"; :"#;
 
-/// A shell script that starts Git with the SSH key in the file `$0`, which is an inherited file descriptor. `ssh`
-/// closes the descriptors that it inherits. The script therefore gives `ssh` a path in `/proc` that refers to the same
-/// descriptor in the Git process.
+/// A shell script that starts Git with an SSH key. `$0` is the path of an inherited file descriptor that holds the key.
+/// Because `ssh` closes inherited descriptors, the script gives `ssh` the `/proc` path of that descriptor in the Git
+/// process.
 const GIT_WITH_KEY_SCRIPT: &str =
     r#"GIT_SSH_COMMAND="$GIT_SSH_COMMAND -o IdentitiesOnly=yes -i /proc/$$/fd/${0##*/}" exec git "$@""#;
 
@@ -78,8 +78,9 @@ pub struct GitCheckoutBuilder {
 
 /// Ensures that a directory is a checkout of a branch, tag or commit of a Git repository.
 ///
-/// By default, the checkout follows the default branch. Each plan and run asks the repository for the commit of the branch
-/// or tag. A checkout that is at its declared [`commit`](GitCheckoutBuilder::commit) needs no network.
+/// By default, the checkout follows the default branch. Each plan and run asks the remote repository which commit the
+/// branch or tag points to. No network access is needed if the checkout is already at its declared
+/// [`commit`](GitCheckoutBuilder::commit).
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -145,7 +146,7 @@ impl GitCheckoutBuilder {
         self
     }
 
-    /// Creates a missing checkout, but never updates an existing one.
+    /// Clones the repository if the checkout is missing, but never updates an existing checkout.
     pub const fn clone_only(mut self) -> Self {
         self.options.clone_only = true;
         self
@@ -266,7 +267,8 @@ impl GitCheckout {
         self.git_command(system, arguments)?.run(system)
     }
 
-    /// Returns the output of a query, or `None` if Git reports with status 1 that the value does not exist.
+    /// Runs a read-only Git command and returns its output. Returns `None` on exit status 1, which means that the
+    /// requested value does not exist.
     fn read_optional(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Option<String>> {
         let call = self.git_command(system, arguments)?;
         let output = call.probe(system)?;

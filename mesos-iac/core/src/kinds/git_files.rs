@@ -8,7 +8,7 @@ use crate::words::AbsPath;
 /// The commit that is checked out.
 pub(super) struct Head {
     pub(super) commit: String,
-    /// The reference that `HEAD` names, such as `refs/heads/main`. `None` if `HEAD` is detached.
+    /// The reference that `HEAD` points to, such as `refs/heads/main`. `None` if `HEAD` is detached.
     pub(super) reference: Option<String>,
 }
 
@@ -25,8 +25,7 @@ pub(super) fn read_head(system: &dyn ReadSystem, checkout: &AbsPath) -> Option<H
     let reference = head.trim_end().strip_prefix("ref: ");
     let commit = match reference {
         None => head.trim_end().to_owned(),
-        // Prefer the reference's own file below `.git`, because that file overrides the reference's line in
-        // `packed-refs`.
+        // If the reference has its own file in `.git`, read that file, because it overrides the entry in `packed-refs`.
         Some(name)
             if system
                 .entry(&checkout.join(&format!(".git/{name}")).ok()?)

@@ -34,8 +34,9 @@ pub struct GroupMemberBuilder(GroupMember);
 /// # }
 /// ```
 ///
-/// Several roles may each add a group to the same user. `user(…).groups(…)` keeps these memberships. If a package
-/// creates the group, add `.after(package)`. The membership applies from the user's next login.
+/// Several roles may each add the same user to a different group. `user(…).groups(…)` does not remove memberships that
+/// are declared this way. If a package creates the group, add `.after(package)`. The membership takes effect at the
+/// user's next login.
 pub fn group_member(group: impl Into<String>, user: impl Into<String>) -> GroupMemberBuilder {
     let (group, user) = (group.into(), user.into());
     GroupMemberBuilder(GroupMember {

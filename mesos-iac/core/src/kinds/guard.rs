@@ -1,4 +1,4 @@
-//! Command guards, and command inputs (such as secrets) whose values are known only on the host.
+//! Guards and inputs of commands. Some inputs, such as secrets, have values that are known only on the host.
 
 use crate::model::{
     Content, ContentSource, Effects, Ended, Error, HostView, Output, PrivateData, Probe, ReadSystem, Result,
@@ -53,7 +53,7 @@ impl<G: IntoGuard, E: Into<Error>> IntoGuard for std::result::Result<G, E> {
 }
 
 impl Guard {
-    /// Renders the templates for a host.
+    /// Renders the templates in the guard's inputs for `host`.
     pub(super) fn build(self, host: &HostView<'_>) -> Result<RenderedGuard> {
         Ok(RenderedGuard {
             private: self.private.build(&self.probe.invocation.command, host)?,
@@ -62,7 +62,7 @@ impl Guard {
     }
 }
 
-/// A [`Guard`] whose templates are rendered for a host, as stored in a catalog.
+/// A [`Guard`] after its templates have been rendered for a host. Catalogs store guards in this form.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RenderedGuard {
@@ -86,7 +86,7 @@ impl RenderedGuard {
     }
 }
 
-/// An argument that is appended to a command, and whose value may be known only on the host.
+/// An argument that is appended to a command. Its value might not be known until the command runs on the host.
 #[derive(Debug, Clone)]
 pub(super) struct Argument {
     pub(super) source: ContentSource,
@@ -168,7 +168,7 @@ impl CommandInputs {
         format_command_line(command, self.arguments.iter().map(Content::to_string))
     }
 
-    /// Returns the data, with each secret replaced by its actual value.
+    /// Returns the inputs, with each secret replaced by its actual value.
     pub(super) fn reveal(&self, system: &dyn ReadSystem) -> Result<PrivateData> {
         let reveal = |content: &Content| content.reveal(system);
         let variables = self.variables.iter();
@@ -182,8 +182,8 @@ impl CommandInputs {
         })
     }
 
-    /// Runs the guard `probe` with this private data. Returns `true` for exit status 0 and `false` for status 1. Any
-    /// other status is an error.
+    /// Runs the guard `probe` with these inputs. Returns `true` for exit status 0 and `false` for status 1. Any other
+    /// status is an error.
     pub(super) fn ask(&self, probe: &Probe, system: &dyn ReadSystem) -> Result<bool> {
         if self.is_empty() {
             return Ok(system.probe(probe)?);

@@ -1,4 +1,4 @@
-//! Home directories of users. `useradd` creates a home directory only when it creates the user.
+//! Creates missing home directories. `useradd` does that only for new users.
 
 use crate::model::{FileWrite, PathAttributes, PathKind, ReadSystem, Result, System};
 use crate::words::{AbsPath, Mode};
@@ -6,7 +6,7 @@ use crate::words::{AbsPath, Mode};
 /// Directory with the initial files of a home directory.
 const SKELETON: &str = "/etc/skel";
 
-/// Returns whether a home directory does not exist, or its creation was interrupted.
+/// Returns whether a home directory is missing, or is incomplete because its creation was interrupted.
 ///
 /// # Errors
 /// The path is invalid or cannot be read.

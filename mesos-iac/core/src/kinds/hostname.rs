@@ -77,8 +77,8 @@ impl Converge for Hostname {
         parts::apply(&self.file, diff, system)?;
         match diff.has(RUNNING_NAME_PROPERTY) {
             false => Ok(()),
-            // Prefer `hostname`, because `hostnamectl` needs D-Bus. Fall back to `hostnamectl`, because minimal rpm
-            // systems lack `hostname`.
+            // Prefer `hostname`, because `hostnamectl` needs D-Bus. Minimal rpm systems lack `hostname`, so
+            // `hostnamectl` is the fallback.
             true if system.has_program("hostname")? => run(system, &["hostname", &self.name]),
             true => run(system, &["hostnamectl", "set-hostname", "--transient", &self.name]),
         }

@@ -25,8 +25,9 @@ pub struct HostsEntryBuilder {
 /// # }
 /// ```
 ///
-/// The name and its aliases are removed from the lines of other addresses. Other names on these lines stay, including
-/// former aliases. IPv4 and IPv6 are independent: declare a name twice to give it an address of each type.
+/// The name and its aliases are removed from lines that have a different address. All other names on those lines are
+/// kept, including former aliases. IPv4 and IPv6 are independent: declare a name twice to give it an address of each
+/// type.
 pub fn hosts_entry(name: impl Into<String>) -> HostsEntryBuilder {
     HostsEntryBuilder {
         options: EditOptions::new("/etc/hosts".to_owned()),
@@ -50,8 +51,8 @@ impl HostsEntryBuilder {
 
     verify_method!();
 
-    /// Ensures that the file does not contain the name and its aliases. With `.address(…)`, the names are removed only
-    /// from that address.
+    /// Ensures that the file contains neither the name nor its aliases. With `.address(…)`, the names are removed only
+    /// from lines with that address.
     pub const fn absent(mut self) -> Self {
         self.options.absent = true;
         self
@@ -135,7 +136,7 @@ impl HostNames {
         if own.is_none()
             && let Some(position) = others.iter().position(|(index, _)| is_exclusive(*index))
         {
-            // Only the address changes, so the line keeps its place, spacing and comment.
+            // Replace only the address, so that the line keeps its position, spacing and comment.
             let (index, _) = others.remove(position);
             let line = lines.get(index).trim_ascii_start();
             let old = split_fields(line).next().unwrap_or_default();

@@ -9,11 +9,11 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
-/// Pause between two attempts.
+/// Pause before a check or guard request is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Name of a diff property that is set if the guard's URL already had an object before the change. Pruning must not
-/// delete that object.
+/// Name of a diff property that records that an object already existed at the guard's URL before the change. Pruning
+/// must not delete that object.
 const OBJECT_PROPERTY: &str = "object";
 
 /// An HTTP request that checks or changes a server; see [`http_request()`].
@@ -29,7 +29,7 @@ pub struct HttpRequest {
     undo: Option<Request>,
 }
 
-/// The role of a request, which determines when it is sent.
+/// The purpose of a request, which determines when it is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Purpose {
@@ -67,7 +67,7 @@ pub struct HttpRequestBuilder {
     body: Option<ContentSource>,
     login: Option<(String, ContentSource)>,
     purposes: Vec<Purpose>,
-    /// The guards. The flag is `true` for an `only_if` guard and `false` for an `unless` guard.
+    /// The guard requests, each paired with `true` for `only_if` or `false` for `unless`.
     guards: Vec<(Self, bool)>,
     until: Option<HumanDuration>,
     undo: Option<Box<Self>>,
@@ -91,18 +91,19 @@ pub struct HttpRequestBuilder {
 /// # }
 /// ```
 ///
-/// A `GET`, `HEAD` or `OPTIONS` request without a guard is a check. Plans send checks too, and a check never counts as
-/// a change. Other requests are changes, which plans never send. A change needs [`unless`](HttpRequestBuilder::unless),
-/// [`only_if`](HttpRequestBuilder::only_if), [`refresh_only`](HttpRequestBuilder::refresh_only) or
-/// [`on_every_apply`](HttpRequestBuilder::on_every_apply).
+/// A request is either a check or a change. A `GET`, `HEAD` or `OPTIONS` request without a guard is a check. Checks are
+/// also sent during planning, and are never reported as changes. Any other request is a change, and is never sent
+/// during planning. A change needs [`unless`](HttpRequestBuilder::unless), [`only_if`](HttpRequestBuilder::only_if),
+/// [`refresh_only`](HttpRequestBuilder::refresh_only) or [`on_every_apply`](HttpRequestBuilder::on_every_apply).
 ///
 /// The host sends the request with `curl`, using the proxy settings in `/etc/environment` except for loopback
-/// addresses. Declare the package `curl`, which is then installed first. Headers, the password and the body may contain
-/// secrets, and never appear in the process list. The URL does appear there. Sandboxes and fake hosts report an unknown
-/// result.
+/// addresses. Declare the package `curl`; it is then installed before the request is sent. Headers, the password and
+/// the body may contain secrets, and never appear in the process list. The URL does appear there. Sandboxes and fake
+/// hosts report an unknown result.
 ///
-/// A `GET` request to a loopback IP address with a port, such as `http://127.0.0.1:8080/health`, is faster if it has no
-/// headers, login or redirects. It is sent without starting `curl`, and its response may have up to 32 MiB.
+/// For speed, simple requests are sent without starting `curl`. This applies to a `GET` request to a loopback IP
+/// address with a port, such as `http://127.0.0.1:8080/health`, that has no headers, login or redirects. The response
+/// is limited to 32 MiB.
 pub fn http_request(url: impl Into<String>) -> HttpRequestBuilder {
     HttpRequestBuilder {
         name: None,
@@ -131,7 +132,8 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Sets the body to text, bytes, a secret or a template. Its type defaults to `application/x-www-form-urlencoded`.
+    /// Sets the body to text, bytes, a secret or a template. The content type defaults to
+    /// `application/x-www-form-urlencoded`.
     pub fn body(mut self, body: impl IntoContent) -> Self {
         self.body = Some(body.into_content());
         self
@@ -179,7 +181,8 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Also expects a text in the response body. A check searches up to 16 MiB, and a change up to 64 KiB.
+    /// Requires the response body to contain `text`. Up to 16 MiB of the body are searched for a check, and up to 64
+    /// KiB for a change.
     pub fn containing(mut self, text: impl Into<String>) -> Self {
         self.request.text = Some(text.into());
         self
@@ -192,14 +195,14 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Repeats a check until it gets the expected response, for at most this time. A request that makes a change is
-    /// sent only once. Its guard is repeated instead, until the guard confirms the change.
+    /// Repeats a check until it gets the expected response or `limit` has passed. A request that makes a change is sent
+    /// only once; instead, its guard is repeated until it confirms the change.
     pub fn until(mut self, limit: Duration) -> Self {
         self.until = self.deferred_error.catch(validate_time_limit("time limit", limit));
         self
     }
 
-    /// Sends the change unless `guard` gets its expected response. Plans send the guard too.
+    /// Sends this request unless `guard` gets its expected response. The guard is also sent during planning.
     ///
     /// An unexpected status in the guard's response is an error, unless that status is 200-299, 404 or 410. After the
     /// change, the guard is sent again and must confirm that the change took effect.
@@ -208,19 +211,20 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Sends the change only if `guard` gets its expected response. The other rules of [`unless`](Self::unless) apply.
+    /// Sends this request only if `guard` gets its expected response. In all other respects, this method works like
+    /// [`unless`](Self::unless).
     pub fn only_if(mut self, guard: Self) -> Self {
         self.guards.push((guard, true));
         self
     }
 
-    /// Sends the change only when a watched resource changes, as in `.refresh_only().rerun_on(config)`.
+    /// Sends this request only when a watched resource changes, as in `.refresh_only().rerun_on(config)`.
     pub fn refresh_only(mut self) -> Self {
         self.purposes.push(Purpose::RefreshOnly);
         self
     }
 
-    /// Sends the change in every `apply`, unless its guard prevents it.
+    /// Sends this request in every `apply`, unless a guard prevents it.
     pub fn on_every_apply(mut self) -> Self {
         self.purposes.push(Purpose::EveryApply);
         self
@@ -235,10 +239,11 @@ impl HttpRequestBuilder {
     /// Sets the request that `--prune` sends to undo the change. The request is sent only if the first run made the
     /// change, and the guard shows that the change is still in effect.
     ///
-    /// A `DELETE` of the guard's URL is never sent if that URL had an object before the change.
+    /// If the undo request is a `DELETE` of the guard's URL, it is skipped when an object already existed at that URL
+    /// before the change.
     ///
-    /// A run has only the secrets that its definition uses. When this resource is pruned, another resource of the host
-    /// must therefore still use the secrets that the guard and the undo request need.
+    /// A run has only the secrets that its definition uses. If the guard or the undo request needs secrets, another
+    /// resource on the host must therefore still use them when this resource is pruned.
     pub fn undo(mut self, request: Self) -> Self {
         self.undo = Some(Box::new(request));
         self

@@ -24,11 +24,11 @@ pub struct IniSettingBuilder {
 /// # }
 /// ```
 ///
-/// The section `""` is the part before the first header. An existing key keeps its indentation and spacing, and its
-/// duplicates in the section are removed. A new key is inserted after its commented-out default, or else after the last
-/// setting of the section. If indented lines follow that place, the key is inserted after them. A missing section is
-/// added. Names are case-sensitive, and a value is the whole rest of one line. It is an error to change or remove any
-/// line of a setting that has several lines, joined by backslashes or by deeper indentation.
+/// Pass `""` as the section for the part before the first header. An existing key keeps its indentation and spacing,
+/// and its duplicates in the section are removed. A new key is inserted after its commented-out default, or else after
+/// the last setting of the section. If indented lines follow that line, the key is inserted after them. A missing
+/// section is added. Names are case-sensitive, and a value extends to the end of its line. A setting can span several
+/// lines through backslashes or deeper indentation. Changing or removing any of those lines is an error.
 pub fn ini_setting(path: impl Into<String>, section: &str, key: &str) -> IniSettingBuilder {
     IniSettingBuilder {
         options: EditOptions::new(path.into()),
@@ -211,7 +211,7 @@ impl Setting {
         Ok(())
     }
 
-    /// Appends the header of the section, and returns the index after it.
+    /// Appends the section header, and returns the line index that follows the header.
     fn add_section(&self, lines: &mut Lines<'_>) -> usize {
         if lines.iter().next_back().is_some_and(|last| !last.is_empty()) {
             lines.insert(lines.len(), b"");
@@ -241,14 +241,15 @@ fn indentation(line: &[u8]) -> usize {
     line.len() - line.trim_ascii_start().len()
 }
 
-/// Returns whether a setting has an empty value or ends with a comma. Indented lines after it are then list items, even
-/// if they look like settings or headers.
+/// Returns whether a setting starts a list, because its value is empty or ends with a comma. The indented lines after
+/// such a setting are list items, even if they look like settings or headers.
 fn opens_list(line: &[u8]) -> bool {
     let value = line.splitn(2, |byte| *byte == b'=').nth(1);
     value.is_some_and(|value| matches!(value.trim_ascii(), [] | [.., b',']))
 }
 
-/// Returns the index of the setting whose list contains the line at `index`, or `None` if the line is not a list item.
+/// If the line at `index` is a list item, returns the index of the setting that starts the list. Returns `None`
+/// otherwise.
 fn find_list_start(lines: &Lines<'_>, index: usize) -> Option<usize> {
     let depth = Some(indentation(lines.get(index))).filter(|depth| *depth > 0)?;
     let is_outer = |line: &[u8]| has_content(line) && indentation(line) < depth;
@@ -306,8 +307,8 @@ fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     for &index in indices {
         reject_continuation_line(lines, index)?;
         let line = lines.get(index);
-        // A next line with deeper indentation continues this setting. There are two exceptions: the next line is a
-        // header, or it looks like a setting and this setting does not open a list.
+        // The next line continues this setting if it is indented more deeply, unless it is a header. A line that looks
+        // like a setting is a continuation only if this setting starts a list.
         let next = (index + 1..lines.len()).find(|next| has_content(lines.get(*next)));
         let is_continued = next.is_some_and(|next| {
             indentation(lines.get(next)) > indentation(line)

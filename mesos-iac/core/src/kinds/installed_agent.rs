@@ -36,9 +36,10 @@ pub struct InstalledAgentBuilder {
 /// # }
 /// ```
 ///
-/// The copy is owned by root and has mode 0755. It is replaced atomically if it differs from the running agent. By
-/// default the agent is the cluster program itself and changes with every edit; with a separate agent (`--agent FILE`)
-/// it changes only when that file is rebuilt. Sandboxes contain a placeholder. The parent directory must exist.
+/// The installed copy is owned by root and has mode 0755. It is replaced atomically if it differs from the running
+/// agent. By default, the agent is the cluster program itself, so the copy changes whenever that program is edited. A
+/// separate agent (`--agent FILE`) changes only when its file is rebuilt. In a sandbox, a placeholder is installed
+/// instead. The parent directory must exist.
 pub fn installed_agent(path: impl Into<String>) -> InstalledAgentBuilder {
     InstalledAgentBuilder { path: path.into() }
 }

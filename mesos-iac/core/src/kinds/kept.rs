@@ -1,4 +1,4 @@
-//! Explains why pruning keeps some resources. Such resources hold data, or their changes cannot be undone.
+//! Reasons why pruning keeps a resource. For example, the resource may hold data, or its changes cannot be undone.
 
 use super::{
     Archive, ArchiveFiles, AuthorizedKeys, Container, ContainerVolume, CopiedPath, Debconf, File, Filesystem,
@@ -7,7 +7,7 @@ use super::{
 use crate::model::Kind as _;
 use crate::words::ResourceId;
 
-/// Returns the reason why pruning keeps an orphaned resource that has no inverse (no resource that undoes it).
+/// Returns the reason why pruning keeps an orphaned resource that cannot be undone.
 pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
     match id.kind.as_str() {
         Archive::KIND => "its directory may hold data; remove it with `directory(…).absent().recursive()`",
@@ -30,13 +30,13 @@ pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
     }
 }
 
-/// Returns whether a resource maintains all packages of a host. Such a resource owns no object, but pruning must still
-/// explain why it is not undone.
+/// Returns whether a resource performs host-wide package maintenance, such as an upgrade. Such a resource owns no
+/// object, but pruning must still explain why its changes are not undone.
 pub(crate) fn is_maintenance(id: &ResourceId) -> bool {
     [PackageAutoremove::KIND, PackageLists::KIND, PackageUpgrade::KIND].contains(&id.kind.as_str())
 }
 
-/// Returns the reason why pruning keeps an orphan that the declared resource `successor` still needs.
+/// Returns the reason why pruning keeps `orphan` when the declared resource `successor` still needs it.
 pub(crate) fn reason_to_hand_over(orphan: &ResourceId, successor: &ResourceId) -> String {
     match successor.kind.as_str() {
         AuthorizedKeys::KIND if orphan.kind != successor.kind => {

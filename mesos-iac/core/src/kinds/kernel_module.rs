@@ -11,7 +11,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Name of the diff property for the state in the running kernel.
+/// Name of the diff property that shows whether the module is loaded in the running kernel.
 const LOADED: &str = "loaded";
 
 /// A kernel module; see [`kernel_module()`].
@@ -23,7 +23,7 @@ pub struct KernelModule {
     /// The desired state in the running kernel: `true` for loaded, `false` for unloaded, or `None` if that state is
     /// unmanaged.
     loaded: Option<bool>,
-    /// The files in `/etc/modprobe.d` and `/etc/modules-load.d`.
+    /// The module's configuration files, one in `/etc/modprobe.d` and one in `/etc/modules-load.d`.
     files: [File; 2],
 }
 
@@ -58,9 +58,9 @@ pub struct KernelModuleBuilder {
 /// # }
 /// ```
 ///
-/// The settings are stored as `60-NAME.conf` in `/etc/modules-load.d` and `/etc/modprobe.d`. The initial RAM disk is not
-/// rebuilt. A module that is built into the kernel counts as loaded. Pruning removes the files, but does not unload the
-/// module. If `modprobe` fails, the files are restored. Sandboxes contain only the files.
+/// The settings are stored as `60-NAME.conf` in `/etc/modules-load.d` and `/etc/modprobe.d`. The initial RAM disk is
+/// not rebuilt. A module that is built into the kernel counts as loaded. Pruning removes the files, but does not unload
+/// the module. If `modprobe` fails, the files are restored. In a sandbox, only the files are managed.
 pub fn kernel_module(name: impl Into<String>) -> KernelModuleBuilder {
     KernelModuleBuilder {
         // Normalize the name, because the kernel treats `-` and `_` in module names as the same character.
@@ -73,26 +73,27 @@ pub fn kernel_module(name: impl Into<String>) -> KernelModuleBuilder {
 }
 
 impl KernelModuleBuilder {
-    /// Sets a parameter of the module. A loaded module keeps its old value until it is loaded again.
+    /// Sets a parameter of the module. If the module is already loaded, the new value takes effect the next time it is
+    /// loaded.
     pub fn option(mut self, name: &str, value: impl ToString) -> Self {
         self.deferred_error.catch(check_word("module parameter", name, "_-."));
         self.options.insert(name.to_owned(), value.to_string());
         self
     }
 
-    /// Ensures that the module is not loaded, and that neither hardware nor `modprobe` can load it.
+    /// Ensures that the module is not loaded, and cannot be loaded by hardware detection or `modprobe`.
     pub const fn blacklist(mut self) -> Self {
         self.state = State::Blacklisted;
         self
     }
 
-    /// Manages only the files, and neither loads nor unloads the module now.
+    /// Manages only the configuration files, without loading or unloading the module now.
     pub const fn boot_only(mut self) -> Self {
         self.boot_only = true;
         self
     }
 
-    /// Ensures that the module is not loaded, and that its two files do not exist.
+    /// Ensures that the module is not loaded, and that its two configuration files do not exist.
     pub const fn absent(mut self) -> Self {
         self.state = State::Absent;
         self

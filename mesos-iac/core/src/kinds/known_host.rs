@@ -59,11 +59,12 @@ pub struct KnownHostBuilder {
 /// # }
 /// ```
 ///
-/// For each declared key type, the server's other keys are removed, even from lines with hashed names. If a line also
-/// lists other servers, those servers keep the key. Lines with wildcards, `@cert-authority` or `@revoked` are not
-/// changed.
+/// For each declared key type, the server's other keys are removed, even from lines with hashed names. If such a line
+/// also lists other servers, it is kept for those servers. Lines with wildcards, `@cert-authority` or `@revoked` are
+/// not changed.
 ///
-/// A missing file is created for root with mode 0644. For the file of a user, also declare `file(PATH).owner(…)`.
+/// If the file is missing, it is created with owner root and mode 0644. To manage a user's `known_hosts` file, also
+/// declare `file(PATH).owner(…)`.
 pub fn known_host(host: impl Into<String>) -> KnownHostBuilder {
     KnownHostBuilder {
         host: host.into().to_ascii_lowercase(),
@@ -77,7 +78,8 @@ pub fn known_host(host: impl Into<String>) -> KnownHostBuilder {
 }
 
 impl KnownHostBuilder {
-    /// Adds keys: a `.pub` file or the output of `ssh-keyscan`, as text or as an observed value.
+    /// Adds public keys, given as text or as an observed value. Accepts the content of a `.pub` file or the output of
+    /// `ssh-keyscan`.
     pub fn key(mut self, key: impl IntoContent) -> Self {
         self.keys.push(key.into_content());
         self
@@ -93,13 +95,13 @@ impl KnownHostBuilder {
         self
     }
 
-    /// Sets the file. Defaults to `/etc/ssh/ssh_known_hosts`, which applies to all users.
+    /// Sets the path of the `known_hosts` file. Defaults to `/etc/ssh/ssh_known_hosts`, which applies to all users.
     pub fn path(mut self, path: impl Into<String>) -> Self {
         self.path = path.into();
         self
     }
 
-    /// Hashes the name in new lines, like `HashKnownHosts`.
+    /// Hashes the server's name in newly added lines, like the SSH option `HashKnownHosts`.
     pub const fn hashed(mut self) -> Self {
         self.is_hashed = true;
         self
@@ -205,7 +207,7 @@ impl KnownHost {
         name.eq_ignore_ascii_case(&self.name) || salt().and_then(|salt| self.hash_name(&salt)).as_deref() == Some(name)
     }
 
-    /// Returns the edited file, the keys that the server had before, and the declared keys.
+    /// Returns the new content of the file, the server's current keys, and its declared keys.
     fn edit(&self, system: &dyn ReadSystem) -> Result<(Vec<u8>, Keys, Keys)> {
         let (mut current, mut desired) = (Keys::new(), Keys::new());
         for content in &self.keys {
