@@ -1,4 +1,4 @@
-//! Configurations for Terraform and OpenTofu, in JSON syntax.
+//! Creates machines with Terraform or OpenTofu, from a generated configuration in JSON syntax.
 
 use super::error::{MachineError, Result};
 use super::provider::{merge, named_method};
@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 
 const PLAN_FILE: &str = "saved.tfplan";
 
-/// A provider that runs `terraform`, or `tofu` if Terraform is not installed. Its name is `terraform`.
+/// A provider that runs `terraform`, or `tofu` if Terraform is not installed. The provider's default name is
+/// `terraform`.
 ///
 /// Create it with [`Terraform::aws`], [`Terraform::resource`], [`Terraform::module`] or [`Terraform::lab`].
 #[must_use]
@@ -72,13 +73,14 @@ impl<T> Terraform<T> {
 
     named_method!();
 
-    /// Selects the program by name or absolute path, such as `tofu`.
+    /// Sets the program to run, such as `tofu`. Accepts a name or an absolute path.
     pub fn program(mut self, program: impl Into<String>) -> Self {
         self.program = Some(program.into());
         self
     }
 
-    /// Merges a JSON object into the configuration, to add providers, a backend or resources, or to override arguments.
+    /// Merges a JSON object into the Terraform configuration. Use this to override arguments, or to add providers,
+    /// resources or a backend.
     pub fn with(mut self, addition: Json) -> Self {
         merge(&mut self.additions, addition);
         self
@@ -167,7 +169,7 @@ fn require_state(terraform: &Tool<'_>) -> Result<()> {
 /// expression for the machine's cloud-init configuration.
 type BuildArguments = Box<dyn Fn(&MachineSpec, &str) -> Json + Send + Sync>;
 
-/// One Terraform resource or module call for each machine; see [`Terraform::resource`].
+/// A Terraform target that creates each machine with one resource or module call. See [`Terraform::resource`].
 pub struct Blocks {
     kind: BlockKind,
     arguments: BuildArguments,
@@ -214,15 +216,14 @@ impl Terraform<Blocks> {
         })
     }
 
-    /// Sets the name of the resource attribute or module output that contains the address of the machine's network
-    /// card.
+    /// Selects the resource attribute or module output that holds the machine's own network address.
     pub fn address_from(mut self, attribute: impl Into<String>) -> Self {
         self.target.address = Some(attribute.into());
         self
     }
 
-    /// Sets the name of the resource attribute or module output that contains the address for SSH connections. Needed
-    /// only if that address differs from the machine's own address.
+    /// Selects the resource attribute or module output that holds the address for SSH connections. Needed only if that
+    /// address differs from the machine's own address.
     pub fn connect_from(mut self, attribute: impl Into<String>) -> Self {
         self.target.connect = Some(attribute.into());
         self
@@ -272,8 +273,8 @@ impl Target for Blocks {
     }
 }
 
-/// Adds the addresses of a machine to the Terraform output `machines`. The parameters `address` and `connect` are the
-/// names of the attributes of `block` that hold these addresses.
+/// Adds a machine's addresses to the Terraform output `machines`. The addresses are read from two attributes of
+/// `block`, whose names are given by `address` and `connect`.
 pub(super) fn add_output(
     configuration: &mut Json,
     machine: &MachineSpec,

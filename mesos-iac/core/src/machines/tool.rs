@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 const START_SCRIPT: &str = r#"umask 077; other=$1; shift
 for program in "$0" "$other"; do command -v "$program" >/dev/null && exec "$program" "$@"; done; exit 127"#;
 
-/// Number of output lines that an error shows.
+/// Maximum number of output lines to include in an error message.
 const MAX_ERROR_LINES: usize = 40;
 
 /// Length of a base64 line in an OpenSSH private key. Error messages hide all base64 strings that are at least this
@@ -29,8 +29,8 @@ pub(super) struct Tool<'a> {
 impl Tool<'_> {
     /// Runs the program and returns its standard output.
     pub(super) fn run(&self, arguments: &[&str]) -> Result<String> {
-        // Capture the output in files instead of pipes. With a pipe, stopping this program with Ctrl-C would close the
-        // pipe, and SIGPIPE would kill the tool before it could save its state.
+        // Capture the output in files instead of pipes. If Ctrl-C stopped mesos-iac, a pipe would close, and SIGPIPE
+        // would kill the tool before it could save its state.
         let [stdout, stderr] = ["stdout.log", "stderr.log"].map(|name| self.directory.join(name));
         let status = Command::new("/bin/sh")
             .args(["-c", START_SCRIPT, self.program, self.fallback.unwrap_or(self.program)])

@@ -1,4 +1,4 @@
-//! Mirrors in a definition, and the roles that serve and use them.
+//! Package mirrors, and the roles that make a host a mirror server or a mirror client.
 
 use super::index::{self, Index};
 use super::lock::{Lock, PackageFormat};
@@ -50,16 +50,16 @@ pub struct Mirror {
 enum PackageOrigin<'w> {
     /// The host is the mirror's server, and therefore stores both the deb and the rpm packages.
     Serving,
-    /// The host has no server or URL to download from, so it keeps a local copy of the packages in its own format (deb
-    /// or rpm).
+    /// The host has no server or URL to download from, so it stores the packages locally. It stores only the format
+    /// that it uses (deb or rpm).
     Local(PackageFormat),
     Server(HostView<'w>, u16),
     Url(String),
 }
 
 impl Mirror {
-    /// Creates a mirror from `lock`, the content of its lock file. `directory` contains the packages and is read only
-    /// by `apply`. A relative path is resolved against the working directory.
+    /// Creates a mirror. `lock` is the content of the lock file. `directory` contains the packages and is not read
+    /// until `apply` runs. If `directory` is relative, it is resolved against the working directory.
     ///
     /// # Errors
     /// The name or the lock file is invalid.
@@ -85,14 +85,15 @@ impl Mirror {
         })
     }
 
-    /// Makes hosts download the packages from a web server that has the output of `mirror build`.
+    /// Makes hosts download the packages from `url`. The web server at that URL must serve the output of
+    /// `mirror build`.
     pub fn url(mut self, url: &str) -> Self {
         self.url = Some(url.trim_end_matches('/').to_owned());
         self
     }
 
-    /// Adds the repository to the host. Returns a package that is pinned to its locked version. Pass the package to
-    /// `cx.add`.
+    /// Adds the mirror's repository to the host, and returns the package `name` pinned to its version in the lock file.
+    /// Pass the result to `cx.add`.
     ///
     /// # Errors
     /// See [`Mirror::version`] and [`Mirror::declare`].
@@ -130,7 +131,8 @@ impl Mirror {
     /// Adds the mirror's package repository to the host. The repository is set up before any package is installed.
     ///
     /// # Errors
-    /// The mirror has no packages for the family of the host, its URL is invalid, or its server has no address.
+    /// The mirror has no packages for the host's OS family, the mirror's URL is invalid, or the mirror's server has no
+    /// address.
     pub fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let format = self.format_for(cx)?;
         let package_origin = self.package_origin(cx, format)?;
@@ -281,8 +283,8 @@ impl Mirror {
     }
 }
 
-/// A role that adds the package repositories of mirrors to a host. These repositories take priority over the host's
-/// other repositories.
+/// A role that configures a host to install packages from mirrors. The mirrors take priority over the host's other
+/// repositories.
 #[derive(Debug, Clone, Role)]
 #[role(name = "mirror-client")]
 #[must_use = "a role has no effect until a host has it"]
@@ -291,7 +293,7 @@ pub struct MirrorClient {
 }
 
 impl MirrorClient {
-    /// Creates the role for these mirrors.
+    /// Creates a client role that uses the given mirrors.
     pub fn new<'m>(mirrors: impl IntoIterator<Item = &'m Mirror>) -> Self {
         Self {
             mirrors: mirrors.into_iter().cloned().collect(),
@@ -305,7 +307,8 @@ impl Declares for MirrorClient {
     }
 }
 
-/// A role that stores the packages of mirrors and serves them over HTTP. It needs systemd, and installs no packages.
+/// A role that stores the packages of mirrors and serves them over HTTP. The role requires systemd, but does not
+/// install any package on the host.
 #[derive(Debug, Clone, Role)]
 #[role(name = "mirror-server")]
 #[must_use = "a role has no effect until a host has it"]
@@ -320,7 +323,7 @@ struct MirrorEndpoint(MirrorServer);
 impl Endpoint for MirrorEndpoint {}
 
 impl MirrorServer {
-    /// Creates the role for these mirrors.
+    /// Creates a server role that serves the given mirrors.
     pub fn new<'m>(mirrors: impl IntoIterator<Item = &'m Mirror>) -> Self {
         Self {
             mirrors: mirrors.into_iter().cloned().collect(),
@@ -370,8 +373,8 @@ impl Declares for MirrorServer {
                 .unit("Description", "Package mirrors")
                 .set("Socket", "ListenStream", self.port.to_string())
                 .set("Socket", "Accept", "yes")
-                // Raise systemd's connection limits, because the defaults would reject hosts when many hosts install
-                // packages at once.
+                // Raise systemd's connection limits. With the defaults, systemd would refuse connections when many
+                // hosts install packages at once.
                 .set("Socket", "MaxConnections", "1024")
                 .set("Socket", "TriggerLimitBurst", "0")
                 .wanted_by("sockets.target"),

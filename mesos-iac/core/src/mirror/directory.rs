@@ -33,7 +33,7 @@ pub(crate) enum DirectoryError {
     Output(PathBuf),
 }
 
-/// An invalid package file.
+/// The reason why a package file is invalid.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PackageError {
     #[error("unreadable: {0}")]
@@ -94,9 +94,9 @@ fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<L
     })
 }
 
-/// Shortens the file list of each rpm package to the files that other packages might depend on. Keeps the paths that
-/// start with `/etc/` or contain `bin/`, as is usual in rpm indexes. Also keeps each path that any of the packages
-/// depends on.
+/// Removes the files that other packages are unlikely to depend on from each rpm package's file list. Keeps the paths
+/// that start with `/etc/` or contain `bin/`, as is usual in rpm indexes. Also keeps every path that appears in a
+/// dependency.
 fn shorten_file_lists(packages: &mut [LockedPackage]) {
     let relations = packages.iter().flat_map(|package| &package.relations);
     let dependencies = relations.filter(|(key, _)| *key != FILES).flat_map(|(_, list)| list);
@@ -110,7 +110,7 @@ fn shorten_file_lists(packages: &mut [LockedPackage]) {
     }
 }
 
-/// Checks that a directory contains exactly the locked packages.
+/// Checks that `directory` contains exactly the packages listed in `lock`.
 pub(crate) fn verify(directory: &Path, lock: &Lock) -> Result<()> {
     let mut files = list_package_files(directory)?;
     let mut problems = Vec::new();
@@ -155,7 +155,7 @@ fn describe_difference(path: &Path, package: &LockedPackage) -> io::Result<Optio
     Ok((size != package.size).then(|| format!("{size} bytes, expected {}", package.size)))
 }
 
-/// Verifies a directory, and writes its packages and their indexes to `output`.
+/// Verifies `directory` against `lock`, then writes the packages and their indexes to `output`.
 pub(crate) fn build(directory: &Path, lock: &Lock, output: &Path) -> Result<()> {
     verify(directory, lock)?;
     let is_usable = is_usable_output(directory, output).map_err(|error| DirectoryError::Write(output.into(), error))?;
@@ -200,7 +200,8 @@ fn is_usable_output(directory: &Path, output: &Path) -> io::Result<bool> {
     if existing == output {
         return Ok(fs::read_dir(existing)?.next().is_none());
     }
-    // Reject `..` after a missing directory: `new/../old` becomes an existing directory once `new` is created.
+    // Reject a path in which `..` follows a missing directory. Once `new` is created, `new/../old` could refer to an
+    // existing directory.
     let mut missing = output.components().skip(existing.components().count());
     Ok(missing.all(|part| part != Component::ParentDir))
 }

@@ -1,10 +1,11 @@
-//! The indexes of apt and rpm repositories. They are reproducible: the same lock file always gives the same bytes.
+//! Generates the indexes of apt and rpm repositories. The same lock file always produces the same bytes.
 
 use super::POOL;
 use super::lock::{Lock, LockedPackage, PackageFormat, RpmVersion};
 use crate::model::Sha256Digest;
 
-/// Value of the `Origin` field of all apt mirrors. An apt pin selects the mirrors by this value.
+/// Value of the `Origin` field in the apt index of every mirror. An apt pin matches this value to give the mirrors
+/// priority.
 pub(super) const ORIGIN: &str = "mesos-iac-mirror";
 
 /// Keys in `LockedPackage::relations` for an rpm package's file list and its install-time requirements.

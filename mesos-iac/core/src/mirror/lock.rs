@@ -1,4 +1,4 @@
-//! The lock file: the identity, digest and dependencies of each package.
+//! The lock file of a mirror, which records the identity, digest and dependencies of each package.
 
 use super::is_plain;
 use crate::model::Sha256Digest;
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Version of the file format.
+/// Version of the lock file format.
 const FORMAT: u32 = 1;
 
 /// The content of a lock file.
@@ -18,7 +18,7 @@ pub(crate) struct Lock {
     pub(crate) packages: Vec<LockedPackage>,
 }
 
-/// An invalid lock file.
+/// The reason why a lock file is invalid.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LockError {
     #[error("expected the JSON that `mirror lock` writes: {0}")]
@@ -61,7 +61,7 @@ pub(crate) struct LockedPackage {
     pub(crate) version: String,
     pub(crate) architecture: String,
     pub(crate) format: PackageFormat,
-    /// Path relative to the locked directory.
+    /// Path of the package file, relative to the package directory.
     pub(crate) file: String,
     pub(crate) size: u64,
     pub(crate) sha256: Sha256Digest,
@@ -72,8 +72,7 @@ pub(crate) struct LockedPackage {
 }
 
 impl Lock {
-    /// Sorts `packages` and creates the content of a lock file from them. Rejects an empty list, invalid fields and
-    /// duplicate packages.
+    /// Creates a `Lock` with `packages` in sorted order. Rejects an empty list, invalid fields and duplicate packages.
     pub(super) fn new(mut packages: Vec<LockedPackage>) -> Result<Self, LockError> {
         if packages.is_empty() {
             return Err(LockError::Empty);
@@ -140,7 +139,8 @@ impl LockedPackage {
         name == self.name || name.rsplit_once(separator) == Some((&self.name, &self.architecture))
     }
 
-    /// Returns whether `.version(version)` selects this package. An rpm version may omit the epoch and the release.
+    /// Returns whether `version`, as passed to `.version(…)`, matches this package. For an rpm package, `version` may
+    /// omit the epoch and the release.
     pub(super) fn has_version(&self, version: &str) -> bool {
         if self.format == PackageFormat::Deb {
             return version == self.version;

@@ -1,7 +1,9 @@
-//! Package repositories for hosts without the internet: a directory of packages, pinned by a lock file.
+//! Package repositories for hosts without internet access. Each repository, called a mirror, is a directory of packages
+//! that a lock file pins.
 //!
-//! The index of a repository is derived from the lock file alone, and each host receives it with its catalog. The package
-//! manager verifies every package against this index, so a mirror needs no signing key and no trusted server.
+//! A repository's index is generated from the lock file alone, and is sent to each host as part of the host's catalog.
+//! The package manager verifies every package against this index, so a mirror needs no signing key and no trusted
+//! server.
 
 // The mesos-iac agent needs only the modules `packages` and `serve`. The modules for cluster definitions are gated on
 // the feature `lint`, because every build that compiles definitions enables that feature.
@@ -26,10 +28,10 @@ pub(crate) use definition::SOCKET;
 pub use definition::{Mirror, MirrorClient, MirrorServer};
 pub use packages::MirrorPackages;
 
-/// Directory on a host with one subdirectory for each mirror.
+/// Directory in which a host stores its mirrors, each in its own subdirectory.
 pub(crate) const ROOT: &str = "/var/lib/mesos-iac-mirrors";
 
-/// Subdirectory of a repository that contains the packages.
+/// Name of the subdirectory in which a repository stores its packages.
 const POOL: &str = "packages";
 
 /// Returns whether a character needs no escaping in paths, URLs and indexes.
@@ -37,7 +39,7 @@ const fn is_plain(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '-' | '_' | '.')
 }
 
-/// Returns whether a name is valid for a mirror or a file in [`POOL`].
+/// Returns whether `name` is a valid name for a mirror or for a package file in [`POOL`].
 fn is_plain_name(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_plain)
 }

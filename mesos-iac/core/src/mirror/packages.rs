@@ -29,7 +29,7 @@ pub struct MirrorPackages {
 }
 
 impl MirrorPackages {
-    /// Returns the names of the files.
+    /// Returns the file names of the packages that the host stores.
     pub fn files(&self) -> impl Iterator<Item = &str> {
         self.files.keys().map(String::as_str)
     }
@@ -75,8 +75,8 @@ impl Converge for MirrorPackages {
             .iter()
             .filter(|change| change.property != DIRECTORY)
             .collect();
-        // Sort the removals of old packages after the uploads. If an upload fails, the old packages must still exist,
-        // because the hosts' indexes still refer to them.
+        // Upload the new packages before removing the old ones. If an upload fails, the hosts' indexes still refer to
+        // the old packages, so those must still exist.
         changes.sort_by_key(|change| !self.files.contains_key(&change.property));
         for change in changes {
             let path = self.path.join(&change.property)?;

@@ -7,7 +7,7 @@ use std::fs::File;
 
 type Result<T> = std::result::Result<T, PackageError>;
 
-/// Signature header tags that hold the combined size of the main header and the payload.
+/// Tags in the signature header. Their value is the combined size of the main header and the payload.
 const SIGNED_SIZE: u64 = 1000;
 const LONG_SIGNED_SIZE: u64 = 270;
 
@@ -27,8 +27,7 @@ const DIRECTORIES: u64 = 1118;
 const LONG_SIZE: u64 = 5009;
 const PAYLOAD_SHA256: u64 = 5092;
 
-/// The kinds of dependencies. Each tuple has the name of the kind and the header tags for package names, flags and
-/// versions.
+/// Header tags for each kind of dependency, as `(kind, names tag, flags tag, versions tag)`.
 const RELATIONS: [(&str, u64, u64, u64); 8] = [
     ("provides", 1047, 1112, 1113),
     ("requires", 1049, 1048, 1050),
@@ -101,7 +100,7 @@ fn read_relations(header: &Header) -> BTreeMap<String, Vec<String>> {
             .texts(names)
             .zip(header.numbers(flags))
             .zip(header.texts(versions));
-        // Skip `rpmlib` requirements: rpm itself provides them, so no repository can satisfy them.
+        // Skip `rpmlib` requirements, because they are satisfied by rpm itself and never by a repository.
         for ((name, flags), version) in entries.filter(|((name, _), _)| !name.starts_with("rpmlib(")) {
             let signs = [(2, '<'), (4, '>'), (8, '=')].into_iter();
             let operator: String = signs
@@ -155,8 +154,8 @@ impl Header {
         })
     }
 
-    /// Looks up a tag. Returns the tag's type, the header's bytes from the tag's first value onwards, and the number of
-    /// values.
+    /// Looks up a tag and returns its type, its data and its number of values. The data starts at the tag's first value
+    /// and extends to the end of the header.
     fn find(&self, tag: u64) -> Option<(u64, &[u8], usize)> {
         let entry = self
             .entries

@@ -1,4 +1,5 @@
-//! The agent command `serve-mirrors NAME...`: an HTTP server for packages. systemd starts it for each connection.
+//! The agent command `serve-mirrors NAME...`, which serves packages over HTTP. systemd starts one instance per
+//! connection.
 
 use super::{POOL, ROOT, is_plain_name};
 use std::ffi::OsString;
@@ -49,7 +50,7 @@ fn serve(mirrors: &[OsString]) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the lines of a request, or `None` if the input ends first.
+/// Reads the lines of an HTTP request up to the first empty line. Returns `None` if the input ends before that line.
 fn read_request(input: impl BufRead) -> io::Result<Option<Vec<String>>> {
     let mut lines = Vec::new();
     for line in input.lines() {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 ///
 /// Anchors keep the dependency graph small. Ordering a thousand resources before a thousand others takes two thousand
 /// edges with an anchor, and a million edges without one. An anchor finishes when all of its dependencies have
-/// finished. If a dependency fails, the anchor passes the failure on to the resources that depend on it.
+/// finished. If one of them fails, the anchor passes the failure on to the resources that wait for it.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.anchor", key = name)]

@@ -2,7 +2,7 @@ use super::host::Settings;
 use super::{AttributeValue, IntoValue, Key, Role, RoleInstance};
 use crate::words::Location;
 
-/// A named type of host: a set of roles and attributes.
+/// A named set of roles and attributes that describes one type of host.
 #[derive(Clone)]
 #[must_use = "an appliance has no effect until it is passed to `Cluster::new(…).appliance(…)`"]
 pub struct Appliance {
@@ -39,7 +39,7 @@ impl Appliance {
     }
 }
 
-/// The attributes of an environment or an operating system.
+/// Attributes for all hosts that are in one environment or run one operating system.
 #[derive(Clone)]
 #[must_use = "attributes have no effect until they are passed to `Cluster::new(…).environment(…)` or `.os(…)`"]
 pub struct AttributeGroup {

@@ -6,14 +6,14 @@ use std::fmt;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::str::FromStr;
 
-/// The name of the marker file in an unpacked directory. The file records which archive was unpacked there.
+/// Name of the marker file that records which archive was unpacked into a directory.
 const MARKER_FILE_NAME: &str = ".mesos-iac-archive";
 
 /// A SHA-256 digest: 64 hexadecimal digits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sha256Digest(String);
 
-/// An invalid digest.
+/// The error returned when a text is not a valid SHA-256 digest.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid SHA-256 digest {0:?}: expected 64 hexadecimal digits, as printed by `sha256sum`")]
 pub struct Sha256DigestError(String);
@@ -25,8 +25,8 @@ impl Sha256Digest {
         Self(super::hex(&Sha256::digest(content)))
     }
 
-    /// Checks that `actual`, the digest of a file, equals this expected digest. `source` is the file's path or URL, for
-    /// the error message.
+    /// Checks that a file's digest, `actual`, equals `self`. `source` is the file's path or URL, and appears in the
+    /// error message.
     ///
     /// # Errors
     /// The digests differ.
@@ -79,7 +79,7 @@ impl<'de> Deserialize<'de> for Sha256Digest {
 /// A file to download.
 #[derive(Debug, Clone, Copy)]
 pub struct Fetch<'a> {
-    /// The URL.
+    /// The URL to download from.
     pub url: &'a str,
     /// The expected digest.
     pub sha256: &'a Sha256Digest,
@@ -87,9 +87,9 @@ pub struct Fetch<'a> {
     pub attributes: &'a PathAttributes,
 }
 
-/// A source of files that the cluster program uploads to a host on request, such as the packages of a mirror.
+/// A source of files, such as the packages of a mirror. The cluster program uploads these files to a host on request.
 pub trait Uploads: fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
-    /// Writes the file with this digest to `target`. The caller verifies the content.
+    /// Writes the file whose digest is `sha256` to `target`. The caller verifies the content.
     ///
     /// # Errors
     /// The file cannot be read, transferred or written.
@@ -105,7 +105,7 @@ pub struct Unpack<'a> {
     pub sha256: &'a Sha256Digest,
     /// The number of leading path components to strip from the names in the archive.
     pub strip: u32,
-    /// The owner, group and mode of the directory.
+    /// The owner, group and mode of the directory that the archive is unpacked into.
     pub attributes: &'a PathAttributes,
 }
 

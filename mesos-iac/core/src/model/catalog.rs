@@ -12,23 +12,23 @@ use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// The version of the serialised form of [`Catalog`].
+/// The version of the serialized form of [`Catalog`].
 pub const CATALOG_FORMAT: u32 = 1;
 
 /// The compiled resources of one host.
 ///
-/// The same definition always produces the same serialised catalog. A catalog contains neither source locations nor the
+/// The same definition always produces the same serialized catalog. A catalog contains neither source locations nor the
 /// values of secrets.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Catalog {
-    /// The version of the serialised form, [`CATALOG_FORMAT`].
+    /// The version of the serialized form, [`CATALOG_FORMAT`].
     pub format: u32,
     /// The cluster's name.
     pub cluster: String,
     /// The host's name in the definition.
     pub host: HostName,
-    /// The facts that the definition declares about the host. A run verifies them when it connects.
+    /// The facts that the definition declares about the host. A run verifies these facts when it connects to the host.
     pub declared: DeclaredFacts,
     /// The resources in dependency order, with ties broken by declaration order. The list includes
     /// [anchors](Entry::is_anchor), which have no effect on the host; [`Catalog::resources`] omits them.
@@ -45,7 +45,7 @@ pub struct Entry {
     pub resource: Box<dyn Resource>,
     /// The dependencies, sorted.
     pub after: Vec<Edge>,
-    /// The resources whose changes refresh this one, sorted.
+    /// The resources that trigger a refresh of this resource when they change. The list is sorted.
     pub refresh_on: Vec<Subscription>,
     /// The retry policy.
     pub retry: Option<Retry>,
@@ -60,18 +60,18 @@ impl Entry {
         resource.is::<Anchor>() || resource.is::<Branches>()
     }
 
-    /// Returns the hexadecimal SHA-256 digest of the desired state, without dependencies.
+    /// Returns the hexadecimal SHA-256 digest of the desired state. The entry's dependencies do not affect the digest.
     ///
     /// # Errors
-    /// The resource can't be serialised.
+    /// The resource cannot be serialized.
     pub fn digest(&self) -> Result<String, serde_json::Error> {
         let mut text = Vec::new();
         write_sorted(&serde_json::to_value(&self.resource)?, &mut text)?;
         Ok(super::hex(&Sha256::digest(text)))
     }
 
-    /// Returns a digest of both the desired state and the values of its secrets. The digest changes when a secret is
-    /// rotated.
+    /// Returns a digest that covers the desired state and the values of the resource's secrets. The digest changes when
+    /// a secret is rotated.
     ///
     /// Without secrets, the result equals [`Entry::digest`]. With secrets, the format is `DIGEST:KEY:VALUES`. `KEY` is
     /// a short hash of `key`, and `VALUES` is an HMAC of the secret values under `key`. An attacker who can read only
@@ -102,7 +102,7 @@ impl Entry {
     /// Returns the secrets that the resource refers to, sorted. References to observed values are not included.
     ///
     /// # Errors
-    /// The resource can't be serialised.
+    /// The resource cannot be serialized.
     pub fn secrets(&self) -> Result<BTreeSet<SecretSource>, serde_json::Error> {
         let mut secrets = BTreeSet::new();
         collect_secrets(&serde_json::to_value(&self.resource)?, &mut secrets);
@@ -112,7 +112,7 @@ impl Entry {
 }
 
 impl PartialEq for Entry {
-    /// Compares the resources by their serialised form, so that resource types need not implement `PartialEq`.
+    /// Compares the resources by their serialized form, so that resource types need not implement `PartialEq`.
     fn eq(&self, other: &Self) -> bool {
         self.id == other.id
             && self.after == other.after
@@ -138,7 +138,8 @@ pub struct Edge {
 pub enum Reason {
     /// The definition declares the dependency explicitly.
     Declared,
-    /// The definition declares a refresh, such as `.restart_on(…)`, which also orders the two resources.
+    /// The definition declares a refresh, such as `.restart_on(…)`. A refresh implies a dependency on the resource that
+    /// triggers it.
     Refresh,
     /// The dependency is the nearest managed parent directory.
     Directory,
@@ -154,7 +155,8 @@ pub enum Reason {
     Unit,
     /// The dependency is a package that provides something the resource needs, such as a unit or a path.
     Provider,
-    /// The dependency is a package repository that the resource needs, or the download of its package lists.
+    /// The dependency manages a package repository that the resource needs, or downloads that repository's package
+    /// lists.
     Repository,
     /// The dependency owns a network port that the resource needs.
     Port,
@@ -247,7 +249,7 @@ impl Catalog {
         })
     }
 
-    /// Returns the names of all kinds in the catalog, sorted.
+    /// Returns the sorted names of all resource kinds in the catalog.
     #[must_use]
     pub fn kinds(&self) -> BTreeSet<&str> {
         self.entries.iter().map(|entry| entry.id.kind.as_str()).collect()
@@ -256,7 +258,7 @@ impl Catalog {
     /// Returns the secrets that the resources refer to, sorted. References to observed values are not included.
     ///
     /// # Errors
-    /// A resource can't be serialised.
+    /// A resource cannot be serialized.
     pub fn secrets(&self) -> Result<BTreeSet<SecretSource>, serde_json::Error> {
         let mut secrets = BTreeSet::new();
         for entry in &self.entries {
@@ -269,7 +271,7 @@ impl Catalog {
     /// Returns the resources that refer to a secret.
     ///
     /// # Errors
-    /// A resource can't be serialised.
+    /// A resource cannot be serialized.
     pub fn users_of(&self, secret: &SecretSource) -> Result<Vec<&ResourceId>, serde_json::Error> {
         let mut users = Vec::new();
         for entry in &self.entries {
@@ -282,11 +284,11 @@ impl Catalog {
         Ok(users)
     }
 
-    /// Finds the secrets whose value in `values` cannot be written in the format that a resource requires. Returns each
-    /// such secret, paired with the resource that uses it.
+    /// Checks that each secret in `values` can be written in the formats that the resources require. Returns the
+    /// secrets that fail this check, each paired with the resource that uses it.
     ///
     /// # Errors
-    /// A resource can't be serialised.
+    /// A resource cannot be serialized.
     pub fn unfit_secrets(
         &self,
         values: &BTreeMap<SecretSource, SecretText>,
@@ -302,12 +304,12 @@ impl Catalog {
         Ok(invalid)
     }
 
-    /// Serialises the catalog as JSON with sorted keys, so that the bytes depend only on the definition.
+    /// Serializes the catalog as JSON with sorted keys, so that the bytes depend only on the definition.
     ///
     /// # Errors
-    /// A resource can't be serialised.
+    /// A resource cannot be serialized.
     pub fn to_canonical_json(&self) -> Result<String, serde_json::Error> {
-        // Serialise the catalog without entries first, then insert the entries one by one. Serialising a large catalog
+        // Serialize the catalog without entries first, then insert the entries one by one. Serializing a large catalog
         // in one call takes three times as long.
         let head = Self {
             format: self.format,
@@ -318,7 +320,7 @@ impl Catalog {
         };
         let mut text = Vec::new();
         write_sorted(&serde_json::to_value(&head)?, &mut text)?;
-        // Find the empty list of entries in the JSON text. The marker cannot occur inside a JSON string, because quotes
+        // Find the empty list of entries in the JSON text. `marker` cannot match inside a JSON string, because quotes
         // are escaped there.
         let marker = b"\"entries\":[";
         let Some(start) = text.windows(marker.len()).position(|window| window == marker) else {
@@ -338,13 +340,13 @@ impl Catalog {
     /// Returns the hexadecimal SHA-256 digest of [`Catalog::to_canonical_json`].
     ///
     /// # Errors
-    /// A resource can't be serialised.
+    /// A resource cannot be serialized.
     pub fn digest(&self) -> Result<String, serde_json::Error> {
         Ok(super::hex(&Sha256::digest(self.to_canonical_json()?)))
     }
 }
 
-/// Returns the observed values that the JSON refers to. Finds only references that are serialised as JSON objects, not
+/// Returns the observed values that `json` refers to. Finds references that are serialized as JSON objects, but not
 /// placeholders inside strings.
 pub(crate) fn observed_references(json: &Json) -> impl Iterator<Item = ValueRef> {
     let mut sources = BTreeSet::new();
@@ -400,8 +402,8 @@ fn write_entry(entry: &Entry, text: &mut Vec<u8>) -> Result<(), serde_json::Erro
     Ok(())
 }
 
-/// Writes JSON with sorted keys. The function sorts the keys itself, because the maps of `serde_json` keep insertion
-/// order if any crate of the program enables the feature `preserve_order`.
+/// Writes JSON with sorted keys. `serde_json` cannot be relied on to sort them: its maps keep insertion order if any
+/// crate in the program enables the feature `preserve_order`.
 fn write_sorted(json: &Json, text: &mut Vec<u8>) -> Result<(), serde_json::Error> {
     match json {
         Json::Object(map) => {

@@ -29,16 +29,16 @@ impl From<Diff> for Check {
 
 /// The properties in which a resource on the host differs from its desired state.
 ///
-/// All resource kinds report their differences with this type, so plans, reports and saved files need no code for
-/// specific kinds.
+/// All resource kinds report their differences with this type. Plans, reports and saved files therefore need no
+/// kind-specific code.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Diff {
-    /// The properties that differ, in the order in which the resource's check added them.
+    /// The properties that differ, in the order in which they were added.
     pub changes: Vec<Change>,
 }
 
-/// A property that differs.
+/// A property whose value on the host differs from its desired value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Change {
@@ -60,7 +60,7 @@ pub enum Shown {
     Value(String),
     /// A text with several lines, to be compared line by line.
     Text(String),
-    /// Content that is too long to show, or binary.
+    /// Content that is binary or too long to show.
     Bytes {
         /// The length in bytes.
         length: u64,
@@ -167,13 +167,13 @@ impl Diff {
         }
     }
 
-    /// Returns whether nothing differs.
+    /// Returns whether the diff has no changes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty()
     }
 
-    /// Returns the change of a property, if it differs.
+    /// Returns the change to `property`, or `None` if that property does not differ.
     #[must_use]
     pub fn change(&self, property: &str) -> Option<&Change> {
         self.changes.iter().find(|change| change.property == property)

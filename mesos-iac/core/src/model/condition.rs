@@ -74,7 +74,7 @@ impl Test for AttributeIsTrue {
     }
 }
 
-/// The text that starts the description of a condition on the distribution family, as in `family is debian`.
+/// Prefix for describing a condition that tests the distribution family, as in `family is debian`.
 pub(crate) const FAMILY_CONDITION_PREFIX: &str = "family is";
 
 enum FactTest {
@@ -157,7 +157,8 @@ impl Condition {
         })))
     }
 
-    /// Tests whether the declared operating system of the host has this `ID`, such as `debian`. The version is ignored.
+    /// Creates a condition that holds if the host's declared operating system has the given `ID`, such as `debian`. The
+    /// version is ignored.
     ///
     /// Evaluating the condition fails for a host without a declared operating system.
     #[must_use]
@@ -165,7 +166,8 @@ impl Condition {
         Self(Node::Test(Arc::new(FactTest::Os(id.into()))))
     }
 
-    /// Tests whether the declared operating system of the host belongs to one of the given distribution families.
+    /// Creates a condition that holds if the host's declared operating system belongs to one of the given distribution
+    /// families.
     ///
     /// Evaluating the condition fails for a host whose family is unknown.
     #[must_use]
@@ -173,7 +175,7 @@ impl Condition {
         Self(Node::Test(Arc::new(FactTest::Family(families.as_ref().to_vec()))))
     }
 
-    /// Tests the declared architecture of the host.
+    /// Creates a condition that holds if the host's declared architecture is `arch`.
     ///
     /// Evaluating the condition fails for a host without a declared architecture.
     #[must_use]
@@ -258,8 +260,8 @@ impl fmt::Debug for Condition {
 }
 
 impl<T: AttributeValue> Key<T> {
-    /// Tests whether the attribute equals `value`, which is either a typed value or text. Text that cannot be parsed
-    /// causes an error when the condition is evaluated.
+    /// Creates a condition that holds if the attribute equals `value`. `value` is either a typed value or text. If the
+    /// text cannot be parsed, evaluating the condition fails.
     #[must_use]
     pub fn is(self, value: impl IntoValue<T>) -> Condition {
         let value = value.into_value();

@@ -5,7 +5,8 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The content of a file: a sequence of text, bytes, and references to secrets and observed values.
+/// The content of a file, as a sequence of parts. Each part is text, bytes, or a reference to a secret or an observed
+/// value.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Content(Vec<Segment>);
 
@@ -108,11 +109,11 @@ impl Content {
         lengths.sum::<usize>() as u64
     }
 
-    /// Returns the final content, with the values of all secrets.
+    /// Returns the final content, with the values of all secrets filled in.
     ///
     /// # Errors
-    /// A secret has no value in this run or is invalid where it is used, the base64 encoding is corrupt, or the content with
-    /// its secrets is longer than [`MOST_BYTES`].
+    /// A secret has no value in this run, a secret's value does not fit its output format, the base64 encoding is
+    /// corrupt, or the final content is longer than [`MOST_BYTES`].
     pub fn reveal(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
         for segment in &self.0 {
@@ -168,7 +169,8 @@ impl Content {
         parts.collect()
     }
 
-    /// Returns the text with each secret replaced by its source in `«»`, or `None` if a part is binary.
+    /// Returns the text with each secret replaced by its source, as in `«env:DB»`. Returns `None` if any part of the
+    /// content is binary.
     #[must_use]
     pub fn redacted(&self) -> Option<String> {
         let parts = self.0.iter().map(|segment| match segment {
@@ -181,7 +183,7 @@ impl Content {
     }
 }
 
-/// Checks that a content length is at most [`MOST_BYTES`]. Otherwise, returns an error message.
+/// Returns an error message if `length` exceeds [`MOST_BYTES`].
 pub(crate) fn check_content_length(length: u64) -> std::result::Result<(), String> {
     if length <= MOST_BYTES {
         return Ok(());
@@ -225,7 +227,7 @@ pub enum ContentSource {
     Ready(Content),
     /// A template that reads attributes of the host.
     Attributes(AttributeTemplate),
-    /// An error, reported when the resource is built.
+    /// An error from creating the content. It is reported when the resource is built.
     Failed(Error),
 }
 
@@ -233,7 +235,7 @@ impl ContentSource {
     /// Returns the content for a host.
     ///
     /// # Errors
-    /// The template fails.
+    /// The template cannot be rendered.
     pub fn resolve(self, host: &HostView<'_>) -> Result<Content> {
         match self {
             Self::Ready(content) => Ok(content),
@@ -336,7 +338,7 @@ mod tests {
         assert!(content.is_secret());
         let json = serde_json::to_string(&content).unwrap();
         assert_eq!(serde_json::from_str::<Content>(&json).unwrap(), content);
-        // Content that was serialised before `SecretForm` existed must still be readable.
+        // Content that was serialized before `SecretForm` existed must still be readable.
         let old = r#"[{"text":"x"},{"secret":{"mesos_iac.secret":{"environment":"DB"}}}]"#;
         assert_eq!(
             serde_json::from_str::<Content>(old).unwrap().reveal(&system).unwrap(),

@@ -20,7 +20,8 @@ impl Damage {
         self.parts.is_empty()
     }
 
-    /// Describes the damage and lists the resources of the catalog whose refreshes may have been lost.
+    /// Returns a message that describes the damage. The message lists the resources in `catalog` whose pending
+    /// refreshes may have been lost.
     #[must_use]
     pub fn told(&self, catalog: &Catalog) -> String {
         let join =

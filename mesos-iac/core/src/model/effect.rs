@@ -38,7 +38,7 @@ pub enum Effect {
     /// A named part of a file, such as a line. Resources that read the file are applied after the resources that own
     /// parts of the file.
     FilePart(AbsPath, String),
-    /// An object that a program manages, by type and name, such as a container.
+    /// An object that a program manages, such as a container. The fields are the object's type and name.
     Object(String, String),
     /// The owners and modes of everything in a directory.
     Permissions(AbsPath),
@@ -80,15 +80,16 @@ impl fmt::Display for Effect {
 /// The effects of a resource on a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Effects {
-    /// The parts of the host that the resource needs. A resource that creates one of these parts is applied before this
-    /// resource is checked or applied.
+    /// The parts of the host that the resource needs. If another resource creates one of these parts, that resource is
+    /// applied before this one is checked or applied.
     pub reads: Vec<Effect>,
-    /// The parts that the resource owns. It is a conflict if two resources own the same part.
+    /// The parts of the host that the resource owns. Two resources conflict if they own the same part.
     pub writes: Vec<Effect>,
-    /// The parts that the resource creates without owning them, such as the unit and the directories of a package.
+    /// The parts of the host that the resource creates but does not own. For example, a package provides its unit and
+    /// its directories.
     pub provides: Vec<Effect>,
-    /// The required package versions, by package name without architecture. Resources conflict if they require
-    /// different versions of one package, whether or not they own that package.
+    /// The required package versions, as pairs of package name (without architecture) and version. Two resources
+    /// conflict if they require different versions of a package, even if neither owns the package.
     pub pins: Vec<(String, String)>,
     /// The symbolic links that the resource owns, with their targets. Writing a path below a link counts as writing the
     /// corresponding path below the target.
@@ -120,7 +121,8 @@ impl Effects {
         }
     }
 
-    /// Records that the resource needs the program of a command: the program's path, and a package of the same name.
+    /// Records that the resource needs the program that `command` runs. This adds dependencies on the program's path
+    /// and on a package named like the program.
     #[must_use]
     pub fn program(mut self, command: &CommandLine) -> Self {
         let program = command.program();
@@ -131,8 +133,8 @@ impl Effects {
         self.read(Effect::Package(name.to_owned()))
     }
 
-    /// Adds everything that a command needs: its program, and the absolute paths in its arguments, including those of the form
-    /// `--option=/path`.
+    /// Records that the resource needs the program of `command` and all absolute paths in the arguments. Paths are also
+    /// recognized in `--option=/path`.
     #[must_use]
     pub fn run(mut self, command: &CommandLine) -> Self {
         self = self.program(command);
@@ -183,7 +185,7 @@ impl Effects {
         self
     }
 
-    /// Adds a part that the resource provides.
+    /// Adds a part of the host that the resource creates but does not own.
     #[must_use]
     pub fn provide(mut self, effect: Effect) -> Self {
         self.provides.push(effect);

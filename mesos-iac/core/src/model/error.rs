@@ -82,7 +82,7 @@ impl Error {
         Self::Message(text.into())
     }
 
-    /// Converts the error to problems of the definition. `role` is the role that caused it, if any.
+    /// Converts the error to a list of problems in the definition. `role` names the role that caused the error, if any.
     pub(crate) fn into_problems(self, role: Option<&str>) -> Problems {
         let invalid = |error: &dyn fmt::Display| Problem::new(Code::InvalidValue, error.to_string()).into();
         match self {

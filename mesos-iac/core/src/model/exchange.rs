@@ -28,7 +28,7 @@ pub(crate) enum Phase {
 pub(crate) struct ValueId {
     /// Host that observes the value.
     pub(crate) host: HostName,
-    /// Key of the observation in the catalog of that host.
+    /// Key of the observation in the observing host's catalog.
     pub(crate) key: String,
 }
 
@@ -38,14 +38,14 @@ pub(crate) enum Reading {
     Value(#[serde(with = "base64_text")] SecretText),
     /// The observation failed, with this error message. Other hosts print the message, so it must not contain secrets.
     Failed(String),
-    /// The value is known only after `apply`, because the plan of the observing host has changes that may affect it.
+    /// The value is known only after `apply`, because changes planned on the observing host may affect the value.
     AfterApply,
     /// The value is unknown until the catalog is applied to a real host.
     Unknown,
 }
 
-/// Per-run data that a host receives in addition to its catalog. The data does not affect the digest of the catalog,
-/// and is not sent if it equals the default.
+/// Per-run data that a host receives in addition to its catalog. This data does not affect the catalog's digest. It is
+/// not sent if all fields have their default values.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RunExtras {
@@ -60,8 +60,8 @@ pub(crate) struct RunExtras {
     /// Set if the host is not selected, and takes part in the run only because selected hosts need it. Its catalog
     /// contains only observations, and its stored state is never written.
     pub(crate) is_supporting: bool,
-    /// Set if `is_supporting` is set and the selected hosts start with a plan phase. This host must then start with a
-    /// plan phase too.
+    /// Set on a supporting host (see `is_supporting`) if the selected hosts start with a plan phase. The supporting
+    /// host must then do the same.
     pub(crate) plans_first: bool,
     /// Set if the catalog contains a reboot.
     pub(crate) may_reboot: bool,
@@ -91,8 +91,8 @@ pub(crate) enum HostMessage {
     },
     /// The host gives its `--parallel` slot to a queued host, and is idle until [`CoordinatorMessage::Resume`].
     Yield,
-    /// The agent is preparing for a reboot. The controller must answer with [`CoordinatorMessage::Detached`], and hold
-    /// all further messages for the agent that starts after the reboot.
+    /// The agent is preparing for a reboot. The controller must answer with [`CoordinatorMessage::Detached`]. It must
+    /// then queue all further messages until a new agent starts after the reboot.
     Detach,
     /// The agent is about to exit, and the controller must then reboot the host.
     Suspended(Box<Suspension>),
@@ -101,8 +101,8 @@ pub(crate) enum HostMessage {
     TestConnection,
 }
 
-/// The saved state of a run that is suspended for a reboot. The controller keeps the state only in memory, because it
-/// contains observed values.
+/// The saved state of a run that is suspended for a reboot. The state contains observed values, so the controller keeps
+/// it in memory and never writes it to disk.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Suspension {
@@ -139,11 +139,10 @@ pub(crate) enum CoordinatorMessage {
     },
     Turn(TurnReply),
     Resume,
-    /// The reply to [`HostMessage::Detach`], and the last message that the current agent receives. It is not included
-    /// in the message count of [`HostMessage::Waiting`].
+    /// The reply to [`HostMessage::Detach`], and the last message that the current agent receives. It does not count
+    /// toward `received` in [`HostMessage::Waiting`].
     Detached,
-    /// The result of [`HostMessage::TestConnection`]. It is not included in the message count of
-    /// [`HostMessage::Waiting`].
+    /// The reply to [`HostMessage::TestConnection`]. It does not count toward `received` in [`HostMessage::Waiting`].
     ConnectionTested(Result<(), String>),
     /// All remaining hosts are waiting, so none can continue. The text lists their names.
     Deadlock(String),
@@ -225,8 +224,8 @@ impl Exchange {
         &self.0.extras
     }
 
-    /// Switches from the plan phase to the apply phase. Values observed while planning are no longer returned, because
-    /// applying the catalog may change them.
+    /// Switches from the plan phase to the apply phase. From then on, `value` ignores the values observed while
+    /// planning, because applying the catalog may change them.
     pub(crate) fn begin_apply(&self) {
         self.lock().phase = Phase::Apply;
     }
@@ -242,7 +241,7 @@ impl Exchange {
         self.send(HostMessage::Value { key, phase, reading });
     }
 
-    /// Returns a value of another host, or `None` if it has not arrived yet.
+    /// Returns a value that another host observed, or `None` if the value has not arrived yet.
     pub(crate) fn value(&self, id: &ValueId) -> Option<Reading> {
         if !self.extras().imports.contains(id) {
             return Some(Reading::Failed(format!("{} is not part of the run", id.host)));
@@ -264,7 +263,7 @@ impl Exchange {
     /// host waits, it does not count toward the limit of `--parallel`.
     ///
     /// # Errors
-    /// No message can arrive any more. The caller must abandon the work that depends on the message.
+    /// No more messages can arrive. The caller must abandon any work that is waiting for one.
     pub(crate) fn wait(&self) -> Result<(), WaitError> {
         let state = self.lock();
         let (received, seen) = (state.received, state.seen);
@@ -277,8 +276,8 @@ impl Exchange {
         state.deadlock.take().map(WaitError::Deadlock).map_or(Ok(()), Err)
     }
 
-    /// Gives this host's `--parallel` slot to a queued host, and blocks until this host may continue. A run calls this
-    /// method between the attempts of a check that may depend on queued hosts, such as a check for a quorum.
+    /// Gives this host's `--parallel` slot to a queued host, and blocks until this host may continue. Called before
+    /// retrying a check that may need the queued hosts in order to succeed, such as a quorum check.
     pub(crate) fn yield_parallel_slot(&self) {
         self.lock().is_yielding = true;
         self.send(HostMessage::Yield);

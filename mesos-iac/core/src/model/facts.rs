@@ -13,7 +13,7 @@ pub struct Os {
 }
 
 impl Os {
-    /// Creates an operating system from its `ID` alone, so that it matches any version.
+    /// Creates an `Os` that matches any version of the operating system with this `ID`.
     #[must_use]
     pub fn any(id: impl Into<String>) -> Self {
         Self {
@@ -22,7 +22,7 @@ impl Os {
         }
     }
 
-    /// Creates an operating system from its `ID` and `VERSION_ID`.
+    /// Creates an `Os` from the `ID` and `VERSION_ID` in `/etc/os-release`.
     #[must_use]
     pub fn new(id: impl Into<String>, version: impl Into<String>) -> Self {
         Self {
@@ -31,79 +31,80 @@ impl Os {
         }
     }
 
-    /// Creates a version of Debian, such as `Os::debian("12")`.
+    /// Returns the `Os` for a Debian version, as in `Os::debian("12")`.
     #[must_use]
     pub fn debian(version: impl Into<String>) -> Self {
         Self::new("debian", version)
     }
 
-    /// Creates a version of Ubuntu, such as `Os::ubuntu("24.04")`.
+    /// Returns the `Os` for an Ubuntu version, as in `Os::ubuntu("24.04")`.
     #[must_use]
     pub fn ubuntu(version: impl Into<String>) -> Self {
         Self::new("ubuntu", version)
     }
 
-    /// Creates a version of Red Hat Enterprise Linux, such as `Os::rhel("9")`.
+    /// Returns the `Os` for a Red Hat Enterprise Linux version, as in `Os::rhel("9")`.
     #[must_use]
     pub fn rhel(version: impl Into<String>) -> Self {
         Self::new("rhel", version)
     }
 
-    /// Creates a version of Rocky Linux, such as `Os::rocky("9")`.
+    /// Returns the `Os` for a Rocky Linux version, as in `Os::rocky("9")`.
     #[must_use]
     pub fn rocky(version: impl Into<String>) -> Self {
         Self::new("rocky", version)
     }
 
-    /// Creates a version of AlmaLinux, such as `Os::alma("9")`.
+    /// Returns the `Os` for an AlmaLinux version, as in `Os::alma("9")`.
     #[must_use]
     pub fn alma(version: impl Into<String>) -> Self {
         Self::new("almalinux", version)
     }
 
-    /// Creates a version of CentOS or CentOS Stream, such as `Os::centos("7")`.
+    /// Returns the `Os` for a CentOS or CentOS Stream version, as in `Os::centos("7")`.
     #[must_use]
     pub fn centos(version: impl Into<String>) -> Self {
         Self::new("centos", version)
     }
 
-    /// Creates a version of Oracle Linux, such as `Os::oracle("9")`.
+    /// Returns the `Os` for an Oracle Linux version, as in `Os::oracle("9")`.
     #[must_use]
     pub fn oracle(version: impl Into<String>) -> Self {
         Self::new("ol", version)
     }
 
-    /// Creates a version of Fedora, such as `Os::fedora("41")`.
+    /// Returns the `Os` for a Fedora version, as in `Os::fedora("41")`.
     #[must_use]
     pub fn fedora(version: impl Into<String>) -> Self {
         Self::new("fedora", version)
     }
 
-    /// Creates a version of Amazon Linux, such as `Os::amazon("2023")`.
+    /// Returns the `Os` for an Amazon Linux version, as in `Os::amazon("2023")`.
     #[must_use]
     pub fn amazon(version: impl Into<String>) -> Self {
         Self::new("amzn", version)
     }
 
-    /// Creates a version of Photon OS, such as `Os::photon("5")`.
+    /// Returns the `Os` for a Photon OS version, as in `Os::photon("5")`.
     #[must_use]
     pub fn photon(version: impl Into<String>) -> Self {
         Self::new("photon", version)
     }
 
-    /// Creates a version of openSUSE Leap, such as `Os::opensuse_leap("15.6")`.
+    /// Returns the `Os` for an openSUSE Leap version, as in `Os::opensuse_leap("15.6")`.
     #[must_use]
     pub fn opensuse_leap(version: impl Into<String>) -> Self {
         Self::new("opensuse-leap", version)
     }
 
-    /// Creates a version of SUSE Linux Enterprise Server, such as `Os::sles("15")`.
+    /// Returns the `Os` for a SUSE Linux Enterprise Server version, as in `Os::sles("15")`.
     #[must_use]
     pub fn sles(version: impl Into<String>) -> Self {
         Self::new("sles", version)
     }
 
-    /// Returns whether `actual` matches this declaration: the same `ID`, and the same version or a point release of it.
+    /// Returns whether `actual` matches this declared operating system. The `ID` must be equal. If a version is
+    /// declared, `actual` must have that version or one of its point releases.
     #[must_use]
     pub fn admits(&self, actual: &Self) -> bool {
         let same_version = match (&self.version, &actual.version) {
@@ -181,7 +182,7 @@ pub struct Facts {
 /// A difference between a declared fact and the actual host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum FactMismatch {
-    /// A different operating system.
+    /// The host runs a different operating system than declared.
     #[error("the definition declares the operating system {declared}, but the host runs {actual}")]
     Os {
         /// The declared operating system.
@@ -189,7 +190,7 @@ pub enum FactMismatch {
         /// The actual operating system.
         actual: Os,
     },
-    /// A different architecture.
+    /// The host has a different architecture than declared.
     #[error("the definition declares the architecture {declared}, but the host has {actual}")]
     Arch {
         /// The declared architecture.
@@ -197,7 +198,7 @@ pub enum FactMismatch {
         /// The actual architecture.
         actual: Arch,
     },
-    /// An address that no network interface has.
+    /// None of the host's network interfaces has the declared address.
     #[error("the definition declares the address {declared}, but no network interface of the host has it")]
     Address {
         /// The declared address.

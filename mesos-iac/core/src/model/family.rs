@@ -4,17 +4,18 @@ use super::{Code, HostView, Os, Problem, Problems, Result};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// A group of Linux distributions that share their package manager and most names of packages, units and paths.
+/// A group of Linux distributions that use the same package manager, and mostly the same names for packages, units and
+/// paths.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Family {
-    /// Debian, Ubuntu and their derivatives, with apt.
+    /// Debian, Ubuntu and their derivatives. They use apt.
     Debian,
-    /// Red Hat Enterprise Linux and its rebuilds, Fedora and Amazon Linux, with dnf or yum.
+    /// Fedora, Amazon Linux, and Red Hat Enterprise Linux and its rebuilds. They use dnf or yum.
     RedHat,
-    /// openSUSE and SUSE Linux Enterprise, with zypper.
+    /// openSUSE and SUSE Linux Enterprise. They use zypper.
     Suse,
-    /// Photon OS, with tdnf.
+    /// Photon OS, which uses tdnf.
     Photon,
 }
 
@@ -103,8 +104,8 @@ impl<T: Clone> ByFamily<T> {
         self
     }
 
-    /// Returns the value for the host's family, or else the default, or else `None`. If only a default is set, this
-    /// also works for a host whose family is unknown.
+    /// Returns the value for the host's family, falling back to the default. Returns `None` if neither is set. If no
+    /// family has a value of its own, the host's family need not be known.
     ///
     /// # Errors
     /// Values are set for specific families, but the host's family is unknown.

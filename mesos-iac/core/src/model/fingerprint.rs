@@ -17,7 +17,7 @@ pub(crate) const BASE64_ANY_PADDING: GeneralPurpose = GeneralPurpose::new(
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Fingerprint([u8; 32]);
 
-/// An invalid fingerprint.
+/// The error returned when a text is not a valid fingerprint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FingerprintError {
     /// The text doesn't start with `SHA256:`.
@@ -35,7 +35,7 @@ pub enum FingerprintError {
 }
 
 impl Fingerprint {
-    /// Computes the fingerprint of a public key in SSH wire format.
+    /// Computes the fingerprint of a public key. `blob` is the key in SSH wire format.
     #[must_use]
     pub fn of(blob: &[u8]) -> Self {
         Self(Sha256::digest(blob).into())
