@@ -122,7 +122,7 @@ impl<'w> HostView<'w> {
         })
     }
 
-    /// Returns whether any scope sets an attribute for this host.
+    /// Returns whether any scope sets the attribute `key` for this host.
     #[cfg(feature = "controller")]
     pub(crate) fn is_set(&self, key: &str) -> bool {
         !self.cluster.assignments(self.index, key).is_empty()

@@ -50,7 +50,7 @@ impl fmt::Display for HttpChange {
     }
 }
 
-/// An HTTP response with any status.
+/// An HTTP response. Its status may indicate success or an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpAnswer {
     /// The status code, such as 200.

@@ -24,7 +24,8 @@ pub struct InputValue {
     pub key: String,
     /// The value of the attribute.
     pub value: RawValue,
-    /// The origin of the value for error messages: a command-line option, or a file and line such as `lab.toml:3`.
+    /// The origin of the value, as shown in error messages: a command-line option, or a file and line such as
+    /// `lab.toml:3`.
     pub origin: String,
 }
 
@@ -52,15 +53,15 @@ pub struct HostInput {
     pub port: Option<u16>,
     /// The attribute values for the matching hosts.
     pub attributes: Vec<InputValue>,
-    /// The command-line option or file that the values come from. Sections with the same origin must not contradict
-    /// each other.
+    /// The command-line option or file that the values come from. `[host.…]` sections with the same origin must not
+    /// contradict each other.
     pub origin: String,
     /// The line of the file where this `[host.…]` section starts.
     pub line: Option<usize>,
 }
 
 impl HostInput {
-    /// Returns the location of the section, such as `lab.toml:3`.
+    /// Returns the location of this `[host.…]` section, such as `lab.toml:3`.
     #[must_use]
     pub fn place(&self) -> String {
         let origin = &self.origin;
@@ -84,8 +85,8 @@ impl Cluster {
     /// host.
     ///
     /// # Errors
-    /// All problems: an unknown attribute, a value of the wrong type, an invalid address, login or port, a pattern that
-    /// matches no host, or contradictory patterns.
+    /// An attribute is unknown or has a value of the wrong type. An address, login or port is invalid. A pattern
+    /// matches no host or contradicts another pattern. All problems are returned together.
     pub fn with_inputs(mut self, inputs: &Inputs) -> Result<Self, Problems> {
         let mut problems = Problems::new();
         for input in &inputs.attributes {
@@ -186,8 +187,8 @@ impl Cluster {
     }
 }
 
-/// Returns a hint if an invalid value in an inputs file can be fixed by adding quotes, removing quotes, or putting it
-/// in a list.
+/// Returns a hint for an invalid value in an inputs file, if adding quotes, removing quotes or wrapping the value in a
+/// list would make it valid.
 ///
 /// The hint does not repeat the value, which may be a secret.
 fn spelling_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static str> {
@@ -203,9 +204,8 @@ fn spelling_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static str> {
     is_valid(Json::Array(vec![json.clone()])).then_some("write a list, with the value in square brackets")
 }
 
-/// Returns a hint for an invalid attribute value. The hint suggests another spelling if one would be valid. Otherwise,
-/// the hint shows the attribute's default value. If the default is missing or long, the hint shows the attribute's
-/// documentation.
+/// Returns a hint for an invalid attribute value. Suggests different quoting or a list, if that would make the value
+/// valid. Otherwise, shows the attribute's default, or its documentation if the default is missing or long.
 fn value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
     if let RawValue::Data(json) = invalid
         && let Some(hint) = spelling_hint(spec, json)
@@ -227,7 +227,8 @@ fn value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
     }
 }
 
-/// Applies the matching sections of one input source to a host. A section with the exact host name overrides patterns.
+/// Applies the matching `[host.…]` sections of one file or option to `host`. A section for the exact host name
+/// overrides sections for patterns.
 fn apply_sections(host: &mut Host, sections: &[Section<'_>], problems: &mut Problems) {
     let (own, others): (Vec<_>, Vec<_>) = sections
         .iter()

@@ -24,7 +24,7 @@ pub struct Invocation {
 }
 
 impl Invocation {
-    /// Creates an invocation as root in the root directory, with a minimal environment.
+    /// Creates an invocation that runs as root in the root directory, with a minimal environment.
     #[must_use]
     pub const fn new(command: CommandLine) -> Self {
         Self {
@@ -52,16 +52,16 @@ pub struct Probe {
 pub struct Output {
     /// The exit status or signal.
     pub ended: Ended,
-    /// The standard output. Only the end is kept if it is long.
+    /// The standard output. Long output is truncated to its last part.
     pub stdout: Vec<u8>,
-    /// The standard error. Only the end is kept if it is long.
+    /// The standard error. Long output is truncated to its last part.
     pub stderr: Vec<u8>,
 }
 
 /// Creates a command. The first word is the program: `invoke(["zkServer-initialize.sh", "--force"])`.
 ///
 /// # Errors
-/// The list is empty, or the program or an argument is invalid.
+/// `words` is empty, or the program or an argument is invalid.
 pub fn invoke<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Result<Invocation, CommandLineError> {
     Ok(Invocation::new(CommandLine::new(words)?))
 }
@@ -69,7 +69,7 @@ pub fn invoke<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Result<Inv
 /// Creates a yes-or-no question that a command answers: exit status 0 is yes, 1 is no, any other status is an error.
 ///
 /// # Errors
-/// The list is empty, or the program or an argument is invalid.
+/// `words` is empty, or the program or an argument is invalid.
 pub fn probe<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Result<Probe, CommandLineError> {
     Ok(Probe {
         invocation: invoke(words)?,

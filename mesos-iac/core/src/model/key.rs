@@ -11,7 +11,8 @@ use std::marker::PhantomData;
 /// const PORT: Key<u16> = Key::new("lab.port").default(|| 5050);
 /// ```
 ///
-/// `--set` accepts a handwritten key only if the definition sets it or passes it to `ClusterBuilder::attribute`.
+/// `--set` accepts a handwritten key only if the definition sets a value for the key, or passes the key to
+/// `ClusterBuilder::attribute`.
 pub struct Key<T: 'static> {
     name: &'static str,
     default: Option<Default<T>>,
@@ -61,7 +62,8 @@ impl<T> Key<T> {
         }
     }
 
-    /// Sets a default whose conversion can fail, such as one parsed from text. `check` reports a failed conversion.
+    /// Sets a default value whose creation can fail, for example because it is parsed from text. The `check` command
+    /// reports such a failure.
     #[must_use]
     pub const fn try_default(self, value: fn() -> Result<T, String>) -> Self {
         Self {
@@ -118,7 +120,7 @@ pub trait Attributes: Sized {
     /// An attribute is not set and has no default.
     fn read(host: &HostView<'_>) -> Result<Self>;
 
-    /// Returns the host's value of the attribute named `field` as JSON, for use in a template.
+    /// Returns the value that the attribute `field` has on `host`, as JSON for a template.
     ///
     /// # Errors
     /// The attribute is not set and has no default, or the field is unknown.
@@ -128,7 +130,7 @@ pub trait Attributes: Sized {
 /// Reads an attribute as JSON, for a template.
 ///
 /// # Errors
-/// The attribute is not set and has no default, or can't be serialised.
+/// The attribute is not set and has no default, or can't be serialized.
 #[track_caller]
 pub fn attribute_json<T: AttributeValue>(host: &HostView<'_>, key: Key<T>) -> Result<serde_json::Value> {
     let value = host.get(key)?;

@@ -8,8 +8,8 @@ use crate::words::{AbsPath, SecretSource, SecretText, ValueRef};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// A wrapper around a [`ReadSystem`] that overrides some of its results. Every `Layer` implements [`ReadSystem`]
-/// through the blanket implementation below, so each method is forwarded in only one place.
+/// A wrapper that overrides some results of a [`ReadSystem`]. The blanket implementation below makes every `Layer` a
+/// [`ReadSystem`], so that layers need not repeat the code that forwards each method.
 pub(crate) trait Layer: Send + Sync {
     /// Returns the underlying system.
     fn below(&self) -> &dyn ReadSystem;
@@ -31,7 +31,7 @@ pub(crate) trait Layer: Send + Sync {
         self.below().resolve(path)
     }
 
-    /// Returns the path in the underlying system from which the content of `path` is read.
+    /// Returns the path to read in the underlying system to get the content of `path`.
     ///
     /// # Errors
     /// The path can't be resolved.
@@ -39,8 +39,8 @@ pub(crate) trait Layer: Send + Sync {
         Ok(path.clone())
     }
 
-    /// Notifies the layer of a volatile query, such as an HTTP request or a lookup of available packages. The answer to
-    /// such a query may differ after any change on the host. The default does nothing.
+    /// Notifies the layer of a query whose answer may differ after any change on the host. Examples are HTTP requests
+    /// and lookups of available packages. The default does nothing.
     fn notice_volatile_query(&self) {}
 
     /// Returns the cache for [`ReadSystem::shared_answers`]. The default is the cache of the underlying system.

@@ -13,7 +13,7 @@ pub struct Ledger {
     pub catalog: Option<String>,
     /// The managed resources.
     pub owned: BTreeMap<ResourceId, OwnedResource>,
-    /// The pending refreshes, by the resource to refresh.
+    /// The pending refreshes, keyed by the resource to refresh.
     pub owed: BTreeMap<ResourceId, OwedRefresh>,
     /// The parts of the stored ledger that could not be read. This field is not written to disk.
     pub damage: Damage,
@@ -25,7 +25,7 @@ pub struct Ledger {
 pub struct OwnedResource {
     /// The origin of the resource: created by a run, adopted, or transient.
     pub ownership: Ownership,
-    /// The digest of the desired state that was last reached. `None` if the resource has never converged.
+    /// The digest of the desired state that the resource last converged to. `None` if the resource has never converged.
     pub desired: Option<String>,
     /// The position of the resource in the last catalog that contained it. Pruning removes the orphaned resource with
     /// the highest position first.
@@ -41,7 +41,7 @@ pub enum Ownership {
     Created,
     /// The object existed before it was managed, so pruning never removes it.
     Adopted,
-    /// The resource leaves nothing on the host that could be removed, as with a command.
+    /// The resource leaves nothing on the host that pruning could remove. A command is an example.
     Transient,
 }
 
@@ -49,15 +49,15 @@ pub enum Ownership {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OwedRefresh {
-    /// The action to perform. If the causes request different actions, this is the strongest one: a restart overrides a
-    /// reload.
+    /// The action to perform. If the changes that caused the refresh request different actions, the strongest action is
+    /// used: a restart overrides a reload.
     pub action: RefreshAction,
     /// Timing of the refresh: immediate, or at the end of the run.
     pub timing: Timing,
     /// The policy that decides whether the refresh still runs after a resource has failed.
     pub after_failure: AfterFailure,
-    /// The changed resources that caused the refresh, each with the digest of its state before the change. The map is
-    /// stored as a list of [`RefreshCause`]; [`RefreshCause::before`] explains when the digest is `None`.
+    /// The changed resources that caused the refresh, each with the digest of its state before the change. See
+    /// [`RefreshCause::before`] for when the digest is `None`. The map is serialized as a list of [`RefreshCause`].
     #[serde(with = "causes")]
     pub because: BTreeMap<ResourceId, Option<String>>,
     /// The boot ID that the host had when the refresh last became pending.
@@ -77,8 +77,8 @@ impl OwedRefresh {
 }
 
 /// Returns whether two results of [`Entry::digest_with_secrets`] describe the same desired state. Secret values are
-/// compared only if both digests include them and use the same key. Digests written by release 0.1.0 do not include
-/// secret values.
+/// compared only if both digests cover them and were computed with the same key. Digests written by release 0.1.0 do
+/// not cover secret values.
 fn is_same_definition(known: &str, desired: &str) -> bool {
     let (mut known, mut desired) = (known.split(':'), desired.split(':'));
     let [same_resource, same_key, same_values] = std::array::from_fn(|_| known.next() == desired.next());
@@ -86,8 +86,8 @@ fn is_same_definition(known: &str, desired: &str) -> bool {
 }
 
 impl Ledger {
-    /// Returns why a resource needs a change: it is new, its definition changed, or the host drifted. `desired` is the
-    /// digest of its current desired state.
+    /// Returns why the resource `id` needs a change: it is new, its definition changed, or the host drifted. `desired`
+    /// is the digest of the resource's current desired state.
     #[must_use]
     pub fn cause(&self, id: &ResourceId, desired: &str) -> ChangeCause {
         match self.owned.get(id).and_then(|owned| owned.desired.as_deref()) {
@@ -122,7 +122,7 @@ impl Ledger {
         orphans.into_iter().map(orphan).collect()
     }
 
-    /// Updates the ledger with a record of the journal.
+    /// Applies one journal record to the ledger.
     pub(crate) fn apply_record(&mut self, record: &LedgerRecord) {
         match record {
             LedgerRecord::Began => {}
@@ -163,8 +163,8 @@ impl Ledger {
                 owed.timing = owed.timing.max(*timing);
                 owed.after_failure = owed.after_failure.max(*after_failure);
                 owed.boot.clone_from(boot);
-                // If the cause is already recorded, keep its first digest. A resource may change several times. The
-                // refresh is cancelled only if the resource returns to the state that it had before the first change.
+                // If the cause is already recorded, keep its first digest. The resource may change several times, and
+                // only a return to its original state cancels the refresh.
                 owed.because
                     .entry(cause.id.clone())
                     .or_insert_with(|| cause.before.clone());
@@ -291,12 +291,12 @@ pub enum LedgerRecord {
     Forgiven {
         /// The resource for which the refresh was pending.
         target: ResourceId,
-        /// The resource that did not change.
+        /// The resource whose change was not made, or was reverted.
         cause: ResourceId,
     },
     /// A refresh was performed or is no longer needed.
     Cleared {
-        /// The refreshed resource.
+        /// The resource whose refresh is no longer pending.
         target: ResourceId,
     },
     /// A resource matches the desired state.
@@ -323,15 +323,15 @@ pub enum LedgerRecord {
 pub struct RefreshCause {
     /// The changed resource.
     pub id: ResourceId,
-    /// The digest of the changed resource's state before the change. The refresh is cancelled if the resource returns
+    /// The digest of the state that the resource had before the change. The refresh is canceled if the resource returns
     /// to this state.
     ///
-    /// `None` if the refresh can't be cancelled: either the changed resource's kind has no digest, or the refresh
-    /// target may already have read the new state.
+    /// `None` if the refresh can't be canceled. Either the changed resource is of a kind that has no digest, or the
+    /// resource to refresh may already have read the new state.
     pub before: Option<String>,
 }
 
-/// Stores the causes as a list, because JSON doesn't allow structs as keys of a map.
+/// Serializes the map of refresh causes as a list, because JSON doesn't allow structs as map keys.
 mod causes {
     use super::RefreshCause;
     use crate::words::ResourceId;
@@ -385,12 +385,12 @@ pub struct Orphan {
     pub id: ResourceId,
     /// The origin of the resource. Adopted resources are never removed.
     pub ownership: Ownership,
-    /// The resource that pruning applies to remove this resource. `None` if the kind does not support removal.
+    /// The resource that undoes this one during pruning. `None` if the resource kind does not support removal.
     pub inverse: Option<Inverse>,
 }
 
-/// A serialised resource that removes another resource. The removing resource stays serialised, because its kind may be
-/// unknown to the program that reads the ledger.
+/// A resource that undoes another resource during pruning. It is kept in serialized form, because the program that
+/// reads the ledger may not know its kind.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Inverse(String);
@@ -403,7 +403,7 @@ impl Inverse {
         serde_json::to_string(&inverse).ok().map(Self)
     }
 
-    /// Deserialises the resource.
+    /// Deserializes the resource.
     ///
     /// # Errors
     /// The resource kind is unknown to this program, or has a different version in this program.

@@ -3,8 +3,8 @@ use crate::words::{HostName, Location, ResourceId};
 use serde::Serialize;
 use std::fmt;
 
-/// A check for a mistake that does not stop a definition from compiling but would cause trouble. Examples are an even
-/// number of masters and a well-known password.
+/// A check for mistakes in a definition that compile but cause trouble later. Examples are an even number of masters
+/// and a well-known password.
 ///
 /// `check` runs all lints on the compiled catalogs before any host is changed.
 ///
@@ -23,7 +23,7 @@ use std::fmt;
 pub struct Lint {
     /// The name, such as `two-masters`: lower case with hyphens, unique in the program.
     pub name: &'static str,
-    /// The severity of its findings.
+    /// The severity of the lint's findings.
     pub level: Level,
     /// A one-line description of the problem.
     pub summary: &'static str,

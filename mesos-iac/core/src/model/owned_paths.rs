@@ -11,8 +11,8 @@ pub struct OwnedPaths {
     edited: BTreeSet<AbsPath>,
     /// The directories whose permissions a resource sets recursively.
     permissions: BTreeSet<AbsPath>,
-    /// The packages that must be installed, by name. The flag is `true` if the definition determines the package's
-    /// version.
+    /// The packages that must be installed, keyed by name. The value is `true` if the definition determines the
+    /// package's version.
     pub(crate) packages: BTreeMap<String, bool>,
 }
 
@@ -41,8 +41,8 @@ impl OwnedPaths {
         paths
     }
 
-    /// Returns the paths below `directory` that resources manage completely, relative to `directory`. Omits paths that
-    /// are provided but not owned, such as the directories of a package. Also omits partly edited files.
+    /// Returns the paths below `directory` that resources manage completely. The paths are relative to `directory`.
+    /// Omits partly edited files, and paths that are provided but not owned, such as the directories of a package.
     pub(crate) fn fully_managed_below(&self, directory: &AbsPath) -> BTreeSet<String> {
         relative_paths_below(&self.written, directory)
     }
@@ -52,7 +52,7 @@ impl OwnedPaths {
         relative_paths_below(&self.all, directory)
     }
 
-    /// Returns the relative paths of the edited files below a directory.
+    /// Returns the files below `directory` that resources manage only in part. The paths are relative to `directory`.
     pub(crate) fn edited_below(&self, directory: &AbsPath) -> BTreeSet<String> {
         relative_paths_below(&self.edited, directory)
     }

@@ -34,8 +34,8 @@ pub struct PackageForecast {
     pub changes: Vec<PackageChange>,
     /// The requested packages that can't be installed or removed, each with the error that a run would report.
     pub refused: BTreeMap<String, SystemError>,
-    /// Set if the host has already downloaded its package lists. If the lists are missing, `refused` is unreliable: a
-    /// run downloads the lists first, and may then be able to install those packages.
+    /// Set if the host has already downloaded its package lists. Without the lists, `refused` is unreliable: a run
+    /// downloads the lists first, and may then be able to install the refused packages.
     pub has_lists: bool,
 }
 
@@ -49,8 +49,8 @@ impl PackageForecast {
 }
 
 impl Diff {
-    /// Sets the new value of the `version` property to the exact version that will be installed. A diff that removes
-    /// the package stays unchanged.
+    /// Makes the diff show the exact `version` as the new value of its `version` property. A diff that removes the
+    /// package stays unchanged.
     #[must_use]
     pub(crate) fn with_exact_version(mut self, version: &str) -> Self {
         for change in &mut self.changes {
@@ -65,7 +65,8 @@ impl Diff {
     }
 }
 
-/// Returns whether a version of a package is the requested one. On rpm hosts, a request may omit the epoch and the release.
+/// Returns whether the package version `actual` matches `requested`. On rpm hosts, `requested` may omit the epoch and
+/// the release.
 pub(crate) fn matches_version(os: Option<&Os>, actual: &str, requested: &str) -> bool {
     if !os.and_then(Os::family).is_some_and(Family::uses_rpm) {
         return actual == requested;
@@ -80,7 +81,8 @@ pub(crate) fn matches_version(os: Option<&Os>, actual: &str, requested: &str) ->
 pub struct PackageRequest {
     /// The name of the package.
     pub name: String,
-    /// The exact version. `None` keeps the installed version, or installs the candidate of the repository.
+    /// The exact version. `None` keeps the installed version, or installs the repository's candidate version if the
+    /// package is missing.
     pub version: Option<String>,
 }
 
@@ -88,9 +90,9 @@ pub struct PackageRequest {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PackageOptions {
-    /// The packages that are installed with (`true`) or without (`false`) their recommended packages.
+    /// The choice for each package to install its recommended packages (`true`) or to skip them (`false`).
     pub recommends: BTreeMap<String, bool>,
-    /// The package files on the host from which packages are installed, instead of from a repository.
+    /// The package files on the host that are installed instead of the packages in a repository.
     pub files: BTreeMap<String, AbsPath>,
     /// The hold state that packages must have after the transaction: held (`true`) or not held (`false`). The
     /// transaction may change these packages even if they are currently held.
@@ -120,8 +122,8 @@ impl PackageOptions {
         groups.into_iter().filter(|group| !group.is_empty()).collect()
     }
 
-    /// Returns the `recommends` option for a transaction that installs `packages`. Uses the option of the last package
-    /// in `packages`. In a dry run, the first packages in the list belong to earlier transactions.
+    /// Returns the `recommends` option for a transaction that installs `packages`. The last package decides, because in
+    /// a dry run the list starts with the packages of earlier transactions.
     pub(crate) fn recommends_option_for(&self, packages: &[PackageRequest]) -> Option<bool> {
         self.recommends.get(&packages.last()?.name).copied()
     }
@@ -150,11 +152,11 @@ pub enum PackageMaintenance<'a> {
 pub struct PackageSource {
     /// The configuration file, such as `/etc/apt/sources.list.d/mesosphere.sources`.
     pub file: AbsPath,
-    /// The file name prefixes of the package lists that are downloaded from the repository, one for each suite.
+    /// The file name prefixes of the repository's downloaded package lists. There is one prefix for each suite.
     pub lists: Vec<String>,
 }
 
-/// The directories and files that determine which rpm packages are available.
+/// The configuration directories that, together with `RPM_FILES`, determine which rpm packages are available.
 pub(crate) const RPM_DIRECTORIES: [&str; 6] = [
     "/etc/yum.repos.d",
     "/etc/zypp/repos.d",
@@ -174,8 +176,8 @@ pub(crate) const RPM_FILES: [&str; 8] = [
     "/etc/zypp/locks",
 ];
 
-/// The cause of a failure of dnf, tdnf, yum or zypper. The failure is reported as a [`SystemError::Tool`] whose
-/// `stderr` text starts with the [`PackageFailure::summary`] of the cause.
+/// The reason why dnf, tdnf, yum or zypper failed. The failure is reported as a [`SystemError::Tool`] whose `stderr`
+/// starts with the text of [`PackageFailure::summary`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PackageFailure {
     Locked,

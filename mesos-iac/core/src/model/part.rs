@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 pub(crate) struct Part {
     /// The resources that `--only` selects, with their dependencies. `None` selects the whole catalog.
     selected: Option<BTreeSet<ResourceId>>,
-    /// Unselected resources that a change to a selected resource may refresh.
+    /// Unselected resources that may be refreshed when a selected resource changes.
     refreshable: BTreeSet<ResourceId>,
 }
 
@@ -40,12 +40,12 @@ impl Part {
         self.selected.as_ref().is_none_or(|selected| selected.contains(id))
     }
 
-    /// Returns whether the run checks a resource, or may refresh it.
+    /// Returns whether the run may refresh the resource `id`. This is true of every selected resource.
     pub(crate) fn may_refresh(&self, id: &ResourceId) -> bool {
         self.contains(id) || self.refreshable.contains(id)
     }
 
-    /// Returns whether the run may change or refresh any of `resources`, which are the resources of one role.
+    /// Returns whether the run may change or refresh any of a role's `resources`.
     pub(crate) fn affects(&self, resources: &BTreeSet<ResourceId>) -> bool {
         self.is_whole() || resources.iter().any(|id| self.may_refresh(id))
     }
@@ -55,7 +55,7 @@ impl Part {
         self.contains(target) || (self.may_refresh(target) && causes.into_iter().any(|id| self.may_refresh(id)))
     }
 
-    /// Returns the catalog without the entries that the run does not check.
+    /// Returns the catalog with only the entries that the run checks.
     pub(crate) fn of<'c>(&self, catalog: &'c Catalog) -> Cow<'c, Catalog> {
         let mut part = Cow::Borrowed(catalog);
         if !self.is_whole() {

@@ -12,14 +12,14 @@ pub struct World<'w> {
     pub(crate) cluster: &'w Cluster,
     pub(crate) roles: Vec<Vec<RoleInstance>>,
     pub(crate) endpoints: Vec<EndpointInstance>,
-    /// The roles whose `expose` failed, so that their endpoints are missing.
+    /// The roles whose endpoints are missing because their `expose` method failed.
     pub(crate) failed_exposes: Vec<RoleInstance>,
     /// The hosts that may lack roles because of an error.
     pub(crate) lacking_roles: BTreeSet<usize>,
     /// The hosts that may lack endpoints because of an error.
     pub(crate) lacking_endpoints: BTreeSet<usize>,
-    /// One flag per host. The flag is set if a role on the host looked up other hosts, and an earlier error may have
-    /// made the result incomplete.
+    /// One flag per host. A flag is set if a role on that host looked up other hosts, but may have received an
+    /// incomplete result because of an earlier error.
     incomplete_lookups: Vec<AtomicBool>,
 }
 
@@ -36,7 +36,7 @@ impl<'w> World<'w> {
         }
     }
 
-    /// Returns whether a role on `host` looked up other hosts, and may have got an incomplete result because of an
+    /// Returns whether a role on `host` looked up other hosts, but may have received an incomplete result because of an
     /// earlier error.
     pub(crate) fn has_incomplete_lookup(&self, host: usize) -> bool {
         self.incomplete_lookups[host].load(Ordering::Relaxed)
@@ -52,14 +52,13 @@ impl<'w> World<'w> {
         HostView::new(self.cluster, index)
     }
 
-    /// Returns all endpoints of this type with their hosts, in order of the hosts.
+    /// Returns all endpoints of type `E` with their hosts, in host order.
     pub(crate) fn endpoints_of<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
         let of_type = |instance: &EndpointInstance| Some((self.host_view(instance.host), instance.get::<E>()?.clone()));
         self.endpoints.iter().filter_map(of_type).collect()
     }
 
-    /// Returns the hosts that have the role `R`. `from` is the host that does the lookup, and only hosts that are
-    /// visible to that host are returned.
+    /// Returns the hosts that have the role `R` and are visible to `from`, the host that does the lookup.
     pub(super) fn hosts_with<R: Role>(&self, from: HostView<'w>) -> Vec<HostView<'w>> {
         self.record_lookup(from.index(), &self.lacking_roles);
         (0..self.roles.len())
@@ -73,8 +72,7 @@ impl<'w> World<'w> {
         roles.iter().any(|role| (&*role.role as &dyn Any).is::<R>())
     }
 
-    /// Returns whether `expose` failed for any instance of the role `R` for which the predicate `is_meant` returns
-    /// `true`.
+    /// Returns whether `expose` failed for any instance of the role `R` that matches the predicate `is_meant`.
     pub(super) fn has_failed_expose<R: Role>(&self, is_meant: impl Fn(&R) -> bool) -> bool {
         let mut failed_exposes = self.failed_exposes.iter();
         failed_exposes.any(|instance| {
@@ -96,13 +94,13 @@ impl<'w> World<'w> {
 }
 
 impl<'w> Cx<'w> {
-    /// Returns the hosts with a role, in order of declaration. `--limit` has no effect on the result.
+    /// Returns the hosts that have the role `R`, in order of declaration. `--limit` has no effect on the result.
     #[must_use]
     pub fn hosts_with<R: Role>(&self) -> Vec<HostView<'w>> {
         self.world.hosts_with::<R>(self.host)
     }
 
-    /// Returns whether this host has a role.
+    /// Returns whether this host has the role `R`.
     #[must_use]
     pub fn has_role<R: Role>(&self) -> bool {
         self.world.has_role::<R>(self.host.index())
@@ -116,7 +114,7 @@ impl<'w> Cx<'w> {
         self.world.hosts_where(self.host, &condition.into())
     }
 
-    /// Returns all endpoints of this type with their hosts, in order of the hosts.
+    /// Returns all endpoints of type `E` with their hosts, in host order.
     #[must_use]
     pub fn endpoints<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
         self.world
@@ -126,8 +124,8 @@ impl<'w> Cx<'w> {
         endpoints
     }
 
-    /// Wraps the error that a role returns when it can't find an endpoint of the role `R`. The wrapped error is hidden
-    /// if it is only the consequence of an earlier error.
+    /// Returns the error to report when no endpoint of the role `R` is found. `error` is hidden if it is merely the
+    /// consequence of an earlier error.
     ///
     /// `is_meant` selects the instances of `R` that could have exposed the endpoint. If `expose` failed for one of
     /// these instances, only that failure is reported. Otherwise, `error` is reported.

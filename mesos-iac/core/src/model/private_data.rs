@@ -10,8 +10,8 @@ pub struct PrivateData {
     pub input: Option<Vec<u8>>,
     /// The variables that are added to the environment of the command.
     pub variables: BTreeMap<String, Vec<u8>>,
-    /// The content of a temporary file. Only the user that the command runs as can read the file. The file's path
-    /// replaces `{}` in the arguments.
+    /// The content of a temporary file, whose path replaces `{}` in the arguments. Only the command's user can read the
+    /// file.
     pub file: Option<Vec<u8>>,
     /// Extra arguments that are appended to the command. Reports omit them, but all users of the host can see them in
     /// the process list.

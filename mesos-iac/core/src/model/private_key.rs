@@ -10,8 +10,7 @@ const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
 const DASHES: &str = "-----";
 
-/// Returns the byte ranges of a PEM text that are not secret, in order. Returns an empty list if the text is not in PEM
-/// format.
+/// Returns the non-secret byte ranges of a PEM text, in order. Returns an empty list if the text is not in PEM format.
 pub(super) fn public_parts(text: &str) -> Vec<Range<usize>> {
     let holds_key = text.contains("PRIVATE KEY");
     let mut parts = Vec::new();
@@ -39,7 +38,7 @@ struct PemBlock<'t> {
 }
 
 impl<'t> PemBlock<'t> {
-    /// Finds the next block after a position.
+    /// Finds the first block in `text` that starts at or after `position`.
     fn find(text: &'t str, position: usize) -> Option<Self> {
         let start = position + text.get(position..)?.find(BEGIN)?;
         let label_start = start + BEGIN.len();
@@ -86,7 +85,7 @@ impl<'t> PemBlock<'t> {
     }
 }
 
-/// Returns the secret part of a key in one of the formats PKCS #8, PKCS #1 and SEC 1.
+/// Returns the byte range of the secret part of a key in PKCS #8, PKCS #1 or SEC 1 format.
 fn der_key_secret_range(key: &[u8], within: Range<usize>) -> Option<Range<usize>> {
     const INTEGER: u8 = 2;
     const OCTET_STRING: u8 = 4;
@@ -139,7 +138,7 @@ fn parse_der_value(der: &[u8], position: usize) -> Option<(u8, Range<usize>)> {
 
 const OPENSSH_MAGIC: &[u8] = b"openssh-key-v1\0";
 
-/// Returns the secret part of a key in the format of OpenSSH.
+/// Returns the byte range of the secret part of a key in OpenSSH format.
 fn openssh_key_secret_range(key: &[u8]) -> Option<Range<usize>> {
     let string = |position: usize| {
         let length = u32::from_be_bytes(key.get(position..position + 4)?.try_into().ok()?);

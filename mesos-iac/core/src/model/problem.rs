@@ -48,7 +48,7 @@ pub enum Code {
     UnknownAttribute,
     /// A value of the wrong type for its attribute.
     WrongType,
-    /// An attribute with two types.
+    /// An attribute that is used with two different types.
     ConflictingTypes,
     /// Two kinds, roles or attributes registered with the same name.
     DuplicateRegistration,
@@ -68,7 +68,7 @@ pub enum Code {
     InvalidFlag,
     /// An app or job that its scheduler would reject.
     InvalidWorkload,
-    /// An app or job whose requirements none of the declared Mesos agents can meet.
+    /// An app or job with requirements that no declared Mesos agent can meet.
     UnplaceableWorkload,
     /// A finding of the lint with this name.
     Lint(&'static str),

@@ -27,7 +27,7 @@ pub struct Declaration {
     pub role: String,
     /// The conditions of the `when` blocks around the declaration, outermost first.
     pub conditions: Vec<String>,
-    /// The source location and role of each further, identical declaration of the resource.
+    /// The other, identical declarations of the resource, each with its source location and role.
     pub also: Vec<(Location, String)>,
 }
 
@@ -53,8 +53,8 @@ pub struct DroppedEdge {
     pub of: ResourceId,
     /// The dropped dependency and its reason.
     pub edge: Edge,
-    /// The chain of existing dependencies that the dropped dependency would have turned into a cycle. The list includes
-    /// the first and the last resource of the chain.
+    /// The existing chain of dependencies that would have formed a cycle with the dropped one. The list includes the
+    /// resources at both ends of the chain.
     pub way: Vec<ResourceId>,
 }
 

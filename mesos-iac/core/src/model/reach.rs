@@ -1,4 +1,4 @@
-//! Validation of the addresses, logins, ports and host keys with which a host is reached over SSH.
+//! Validates the SSH connection settings of a host: addresses, logins, ports and host keys.
 
 use super::Fingerprint;
 use crate::words::{HostName, NOT_IN_ADDRESSES, NOT_IN_LOGINS, check_command_line_word};

@@ -12,19 +12,20 @@ use std::ops::Range;
 /// Resources never print their secrets. But a secret may appear in a replaced file or in the output of a tool, so every
 /// text is searched before it is sent.
 ///
-/// The search finds the whole value with or without surrounding white space, each line of at least four bytes, and
-/// every fragment of at least eight bytes. It also finds the value after escaping with one or two
-/// [`SecretForm`](super::SecretForm)s. It doesn't find shorter fragments or other encodings, such as base64.
+/// The search finds the whole value, with or without surrounding white space. It also finds each of the value's lines
+/// of at least four bytes, and every fragment of at least eight bytes. A value that was escaped with one or two
+/// [`SecretForm`](super::SecretForm)s is found too. Shorter fragments and other encodings, such as base64, are not
+/// found.
 ///
-/// For a private key, only fragments of the secret numbers are redacted, because the other parts also occur in its
-/// certificate.
+/// In a private key, only the fragments that encode its secret numbers are redacted. The other parts of the key also
+/// occur in its certificate.
 ///
 /// Creating a redactor processes every byte of all values, so create it once and reuse it.
 #[derive(Debug, Clone, Default)]
 pub struct Redactor(SecretIndex);
 
 impl Redactor {
-    /// Creates a redactor for these values.
+    /// Creates a redactor that hides the values in `secrets`.
     #[must_use]
     pub fn new(secrets: &BTreeMap<SecretSource, SecretText>) -> Self {
         Self(SecretIndex::new(secrets))
@@ -42,12 +43,10 @@ impl Redactor {
     }
 }
 
-/// The minimum length in bytes that a fragment of a secret must have to be redacted. Fragments occur when output is
-/// truncated.
+/// The minimum length in bytes of a secret's fragment that is still redacted. Fragments occur when output is truncated.
 const MIN_FRAGMENT_BYTES: usize = 8;
 
-/// The minimum length in bytes that a line of a secret must have to be redacted on its own. Shorter lines are often
-/// only brackets.
+/// The minimum length in bytes for redacting a single line of a secret. Shorter lines often contain only brackets.
 const MIN_LINE_BYTES: usize = 4;
 
 /// The length in bytes above which a value counts as long. To limit memory use, only some fragments of a long value are
@@ -65,8 +64,8 @@ pub(super) struct SecretIndex {
     /// Strings that are redacted only on a full match: each secret value, its trimmed form and each of its lines. Each
     /// string is paired with the index of its secret in `values`.
     whole: Vec<(String, usize)>,
-    /// Maps each fragment to the index of its value in `values`, and to the offset of its first occurrence in that
-    /// value.
+    /// Maps each fragment to two numbers: the index of its secret in `values`, and the offset at which it first occurs
+    /// in that secret.
     pieces: HashMap<[u8; MIN_FRAGMENT_BYTES], (usize, usize)>,
 }
 
@@ -75,8 +74,8 @@ impl SecretIndex {
         let mut index = Self::default();
         for (source, value) in secrets.iter().filter(|(source, _)| source.is_secret()) {
             let text = String::from_utf8_lossy(value.expose()).into_owned();
-            // Also index the escaped spellings of the secret. They can occur in error messages, where APIs repeat the
-            // request and daemons repeat lines of their configuration files.
+            // Also index the escaped spellings of the secret. Error messages can contain them, because APIs quote the
+            // request and daemons quote lines of their configuration files.
             for spelling in escaped_spellings(&text)
                 .into_iter()
                 .filter(|spelling| *spelling != text)
@@ -181,7 +180,8 @@ impl SecretIndex {
         matches
     }
 
-    /// Extends the match of a fragment in both directions, for as long as the text equals the secret value.
+    /// Extends a matched fragment in both directions for as long as `text` keeps matching the secret. Returns the
+    /// extended range.
     fn extend_match(&self, text: &[u8], position: usize, owner: usize, offset: usize) -> Range<usize> {
         let value = self.values[owner].0.as_bytes();
         let same = |(one, other): &(&u8, &u8)| one == other;

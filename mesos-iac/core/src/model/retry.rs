@@ -3,7 +3,7 @@ use crate::words::HumanDuration;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// A retry policy. It applies separately to the check, the change and the refresh of a resource.
+/// A retry policy for a resource. Retries are counted separately for checking, changing and refreshing the resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Retry {
@@ -17,8 +17,8 @@ impl Retry {
     /// The maximum number of retries and the maximum pause.
     const MAX: (u32, HumanDuration) = (1000, HumanDuration(Duration::from_secs(3600)));
 
-    /// Rejects values above [`Retry::MAX`], and pauses that are not whole milliseconds, which serialisation would
-    /// round.
+    /// Rejects values above [`Retry::MAX`]. Also rejects a pause with a fraction of a millisecond, because
+    /// serialization would round it.
     pub(super) fn check(self) -> Result<()> {
         let (max_times, max_pause) = Self::MAX;
         if self.times > max_times || self.pause > max_pause {

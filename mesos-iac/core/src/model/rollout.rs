@@ -1,8 +1,9 @@
 use serde::Serialize;
 use std::fmt;
 
-/// The constraints for a rolling update of the hosts with a role: order, number of hosts at once, and health check. Returned
-/// by [`Declares::rollout`](super::Declares::rollout). [`RollingUpdate`](super::RollingUpdate) has further settings.
+/// The constraints for a rolling update of a role's hosts: their order, how many may be down at once, and the health
+/// check. Returned by [`Declares::rollout`](super::Declares::rollout). [`RollingUpdate`](super::RollingUpdate) has
+/// further settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Rollout {
     /// The order of the hosts.
@@ -42,8 +43,8 @@ pub enum MaxDown {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Gate {
-    /// Passes if every ZooKeeper server answers the `srvr` command as a member of a quorum with a leader, or as a
-    /// standalone server.
+    /// Passes if every ZooKeeper server reports through the `srvr` command that it is standalone or belongs to a quorum
+    /// that has a leader.
     ZooKeeper {
         /// The client port.
         port: u16,
@@ -74,7 +75,7 @@ pub enum Gate {
 }
 
 impl MaxDown {
-    /// Returns how many of `hosts` may be down at once.
+    /// Returns how many hosts may be down at once, out of a total of `hosts`.
     ///
     /// ```
     /// # use mesos_iac::MaxDown;

@@ -1,7 +1,7 @@
 use super::{Catalog, Effect, RefreshAction};
 use std::collections::HashSet;
 
-/// The objects on a host that the resources of a catalog manage, such as paths, users and units.
+/// The host objects, such as paths, users and units, that a catalog's resources manage.
 #[derive(Debug, Default)]
 pub(crate) struct ManagedParts(HashSet<Effect>);
 
@@ -32,7 +32,7 @@ impl<'r> RunContext<'r> {
         self.managed.0.contains(part)
     }
 
-    /// Returns the refresh that changes to other resources will trigger for this resource.
+    /// Returns the refresh that this resource will get because other resources change.
     #[must_use]
     pub const fn refresh(&self) -> Option<RefreshAction> {
         self.refresh

@@ -40,11 +40,10 @@ impl fmt::Display for Scope {
     }
 }
 
-/// The order in which scopes override each other. The last scope that sets an attribute takes effect.
+/// The order in which scopes override each other. If several scopes set an attribute, the last one in the order wins.
 ///
-/// The provisioning tool Stacki uses different orders in its releases and its documentation, and each variant
-/// reproduces one of them. Values from `--set` and `--inputs` always come last, so that the user can override the
-/// definition.
+/// Each variant reproduces an order of the provisioning tool Stacki, whose releases and documentation disagree. Values
+/// from `--set` and `--inputs` always come last, so that the user can override the definition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -87,7 +86,7 @@ pub struct Assignment {
 pub enum Origin {
     /// A line of the definition.
     Source(Location),
-    /// A command-line option, or a line of an inputs file or of an imported file.
+    /// A command-line option, or a line in an inputs file or imported file.
     Input(String),
 }
 
@@ -141,7 +140,7 @@ impl Assignments {
     }
 }
 
-/// An attribute that can't be read.
+/// An error from reading an attribute.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AttributeError {
     /// An attribute that is not set and has no default.

@@ -11,8 +11,8 @@ use std::time::Duration;
 /// Default time limit of an observed command.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The description of a value for `cx.observe`. Created by [`content_of`], [`output_of`], [`existence_of`],
-/// [`success_of`] and [`completed`].
+/// Description of a value that a host reads during a run. Pass it to `cx.observe`. Created by [`content_of`],
+/// [`output_of`], [`existence_of`], [`success_of`] and [`completed`].
 #[derive(Debug, Clone)]
 #[must_use = "an observation has no effect until it is passed to `cx.observe`"]
 pub struct Observation<T = String> {
@@ -39,7 +39,7 @@ pub fn content_of(path: impl Into<String>) -> Observation {
 
 /// Observes the standard output of a command, without the last line ending. The command must exit with status 0.
 ///
-/// Plans run the command too, so it must change nothing.
+/// The command must change nothing, because plans run it too.
 pub fn output_of<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Observation {
     Observation::new(build_invocation(command).map(Source::Output))
 }
@@ -51,7 +51,7 @@ pub fn existence_of(path: impl Into<String>) -> Observation<bool> {
 
 /// Observes whether a command exits with status 0. A missing program, a signal and a timeout are errors.
 ///
-/// Plans run the command too, so it must change nothing.
+/// The command must change nothing, because plans run it too.
 pub fn success_of<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Observation<bool> {
     Observation::new(build_invocation(command).map(Source::Success))
 }
@@ -121,15 +121,15 @@ impl<T> Observation<T> {
         self
     }
 
-    /// Reads the value once these dependencies are applied and their pending restarts are done. The given dependencies
-    /// replace the default ones.
+    /// Reads the value after `dependencies` are applied and their pending restarts are done. `dependencies` replace the
+    /// observation's default dependencies.
     pub fn after(mut self, dependencies: impl Dependencies) -> Self {
         dependencies.add_to(self.options.after.get_or_insert_default());
         self
     }
 
-    /// Reads the value without waiting for the resources of the role that declares it. The observation still waits for
-    /// the resource that provides the observed file or program.
+    /// Reads the value without waiting for the resources of the declaring role. The observation still waits for the
+    /// resource that provides the observed file or program.
     pub fn early(self) -> Self {
         self.after(None::<Dependency>)
     }
@@ -175,8 +175,8 @@ impl<T> Observation<T> {
     pub(crate) fn build(self, host: &HostView<'_>, default_after: impl Dependencies) -> Result<(Parts, Observed<T>)> {
         let (source, options) = (self.source?, self.options);
         let name = options.name.unwrap_or_else(|| source.default_name());
-        // The default name may contain a command with placeholders. Remove their delimiters `«` and `»`, so that a
-        // placeholder in the name is never replaced by its value.
+        // The default name may contain a command with placeholders. Remove the placeholder delimiters `«` and `»`, so
+        // that no observed value is ever inserted into the name.
         let name = visible(&name).replace(['«', '»'], "");
         if name.trim().is_empty() {
             return Err(Error::message("invalid observation: its name is empty"));

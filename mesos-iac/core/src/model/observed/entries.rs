@@ -14,7 +14,8 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::collections::HashSet;
 
-/// A catalog entry that represents a value observed by another host. A run finishes the entry when the value arrives.
+/// A catalog entry that represents a value observed by another host. During a run, the entry counts as done once the
+/// value arrives.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.remote-value", key = value)]
@@ -29,7 +30,7 @@ pub(crate) struct RemoteValue {
 #[resource(kind = "core.condition", key = name)]
 pub(crate) struct Branches {
     pub(crate) name: String,
-    /// The conditional declarations. Their conditions are mutually exclusive.
+    /// The alternative declarations of the conditional resource. Their conditions are mutually exclusive.
     pub(crate) branches: Vec<Branch>,
 }
 
@@ -38,7 +39,8 @@ pub(crate) struct Branches {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Branch {
     pub(crate) condition: Expression,
-    /// Desired state to apply if the condition holds. `None` applies the state in the resource's own catalog entry.
+    /// Desired state to apply if the condition holds. If `None`, the state in the resource's own catalog entry is
+    /// applied.
     pub(crate) alternative: Option<Box<dyn Resource>>,
 }
 
@@ -72,7 +74,7 @@ impl From<&ValueRef> for ValueId {
 }
 
 impl ResourceId {
-    /// Returns whether the ID belongs to an observed value of any host.
+    /// Returns whether the ID belongs to an observed value, no matter which host observes it.
     pub(crate) fn is_value(&self) -> bool {
         [ValueReader::KIND, RemoteValue::KIND].contains(&self.kind.as_str())
     }
@@ -88,8 +90,8 @@ impl Entry {
         resource.downcast_ref()
     }
 
-    /// Returns whether the entry has a `when_observed` condition or contains an observed value. An entry that is only
-    /// ordered after an observation does not count.
+    /// Returns whether the entry has a `when_observed` condition or contains an observed value. Merely being ordered
+    /// after an observation does not count.
     pub(crate) fn uses_values(&self) -> bool {
         let json = serde_json::to_value(&self.resource).unwrap_or_default();
         self.after.iter().any(|edge| edge.on.is_condition())
@@ -114,8 +116,8 @@ impl Catalog {
             .collect()
     }
 
-    /// Returns a reduced catalog for a host that only provides observed values to other hosts. The result contains the
-    /// observations named in `keys`, and the observations that they depend on.
+    /// Returns a catalog with only the observations named in `keys`, and the observations that they depend on. This
+    /// catalog is for a host whose only job in a run is to provide values to other hosts.
     #[cfg(any(feature = "controller", feature = "testing"))]
     pub(crate) fn observations_only(&self, keys: &BTreeSet<String>) -> Self {
         let mut needed: BTreeSet<&String> = keys.iter().collect();

@@ -14,7 +14,7 @@ use std::str::FromStr;
 ///
 /// Use the reference as file content, as a field of a template, in a condition or as a dependency. `Display` prints a
 /// placeholder that can be embedded in the string options of resources. During the run, the host replaces the
-/// placeholder with the value, which must then be a single word.
+/// placeholder with the value. A value used this way must be a single word.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -44,7 +44,7 @@ impl<T> Observed<T> {
 }
 
 impl<T: ObservedType> Observed<T> {
-    /// Returns file content that contains the value, escaped for a format such as a JSON string.
+    /// Returns the value as file content, escaped for the format `form`, such as a JSON string.
     #[must_use]
     pub fn escaped(&self, form: SecretForm) -> FormedSecret {
         form.of(&Secret::<T>::from_source(self.source()))
@@ -148,8 +148,8 @@ impl<T: ObservedType> IntoContent for Observed<T> {
 
 impl<T> Dependencies for &Observed<T> {
     fn add_to(self, list: &mut Vec<Dependency>) {
-        // Refer to the value as a `RemoteValue` resource, no matter which host observes it. If the dependent resource
-        // is on the observing host, catalog compilation replaces this ID with the ID of the observation.
+        // Always use the ID of a `RemoteValue`, no matter which host observes the value. If the dependent resource is
+        // on the same host as the observation, catalog compilation substitutes the observation's own ID.
         list.push(Dependency::Id(ResourceId::new(
             RemoteValue::KIND,
             self.value.to_string(),

@@ -1,8 +1,8 @@
 //! Values that hosts observe during a run.
 //!
 //! A definition contains only references to these values. A catalog has one entry for each observation, for each value
-//! from another host, and for each condition. When a run has finished such an entry, the host inserts the value into
-//! the resources that depend on it.
+//! from another host, and for each condition. Once a run has obtained a value, the host inserts it into the resources
+//! that depend on it.
 
 mod builder;
 mod condition;

@@ -7,8 +7,7 @@ use sha2::{Digest as _, Sha256};
 
 const PLACEHOLDER_PREFIX: &str = "«value.";
 
-/// The punctuation that an observed value may contain if it replaces a placeholder. Letters and digits are always
-/// allowed.
+/// The punctuation allowed in an observed value that replaces a placeholder. Letters and digits are always allowed.
 const ALLOWED_PUNCTUATION: &str = "._-+:/=,@~";
 
 impl ValueRef {
@@ -33,7 +32,7 @@ pub(crate) fn placeholders(text: &str) -> impl Iterator<Item = &str> {
         .filter_map(|rest| rest.split_inclusive(['»', '\n']).next())
 }
 
-/// Returns the placeholders in all strings and keys.
+/// Returns the placeholders in all strings and object keys of `json`.
 pub(crate) fn placeholders_in_json(json: &Json) -> Vec<&str> {
     match json {
         Json::String(text) => placeholders(text).collect(),
@@ -51,7 +50,7 @@ pub(crate) fn with_sample_values(text: &str) -> String {
     placeholders(text).fold(text.to_owned(), |text, placeholder| text.replace(placeholder, "1"))
 }
 
-/// Replaces a placeholder in all strings and keys.
+/// Replaces `placeholder` with `word` in all strings and object keys of `json`.
 pub(super) fn replace_in_json(json: Json, placeholder: &str, word: &str) -> Json {
     let replace = |item| replace_in_json(item, placeholder, word);
     match json {
@@ -65,9 +64,9 @@ pub(super) fn replace_in_json(json: Json, placeholder: &str, word: &str) -> Json
     }
 }
 
-/// Checks that a value is safe to insert into a string without escaping. Resource builders quote their options before
-/// the value is known, so special characters in it could inject an argument, a command or a line. The error describes
-/// the valid values.
+/// Checks that an observed value is safe to insert into a string without escaping. Resource builders quote their
+/// options before the value is known, so special characters in the value could inject an argument, a command or a line.
+/// On failure, returns a description of the valid values.
 pub(super) fn check_plain_word(text: &str) -> Result<(), String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || ALLOWED_PUNCTUATION.contains(c);
     let is_number = |digits: &str| digits.starts_with(|c: char| c.is_ascii_digit()) && digits.parse::<f64>().is_ok();

@@ -1,5 +1,5 @@
-//! Observations of accounts, units, packages and directories. They use the same lookups as the resource kinds, so they
-//! need no commands and work on all families.
+//! Observations of accounts, units, packages and directories. These observations use the same lookups as the resource
+//! kinds, so they need no commands and work on all distribution families.
 
 use super::Observation;
 use super::reader::Source;
@@ -9,7 +9,7 @@ use regex::Regex;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A property of a named object.
+/// A property to observe, with the name of the user, group, unit, package or directory that it belongs to.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Query {
@@ -76,7 +76,8 @@ pub fn version_of(package: &str) -> Observation {
     observe_package(Query::Version, package)
 }
 
-/// Observes the paths in a directory whose names match a pattern with `*` and `?`, sorted and one per line.
+/// Observes the entries of `directory` whose names match `pattern`, which may contain `*` and `?`. The value lists
+/// their paths in sorted order, one per line.
 ///
 /// Subdirectories are not searched. Hidden names match only if the pattern starts with `.`. The value is empty if nothing
 /// matches, or if the directory is missing.

@@ -32,9 +32,8 @@ pub(super) enum Source {
     Existence(AbsPath),
     Success(Invocation),
     Query(Query),
-    /// A `completed` observation, which has no value and only signals that its dependencies are done. If this run does
-    /// not apply some of the dependencies, they are listed here, and the run checks that they are already in their
-    /// desired state.
+    /// A `completed` observation, which has no value and signals that its dependencies are done. Holds the dependencies
+    /// that this run does not apply. The run checks that those are already in their desired state.
     Completion(Vec<Box<dyn Resource>>),
 }
 
@@ -186,14 +185,14 @@ impl ValueReader {
     }
 }
 
-/// Quotes the start of a value for a message.
+/// Returns the first 60 characters of `text` in quotes, for use in an error message.
 pub(super) fn excerpt(text: &str) -> String {
     let start = format!("{text:.60}");
     format!("{start:?}{}", if start.len() < text.len() { "…" } else { "" })
 }
 
-/// Checks that a resource is already in its desired state. The check is skipped, and counts as passed, if it needs a
-/// guard command that may change the host.
+/// Checks that a resource is already in its desired state. If that check needs a guard command that may change the
+/// host, the resource passes unchecked.
 fn verify_unchanged(resource: &dyn Resource, system: &dyn ReadSystem) -> Result<()> {
     match resource.behavior().check(&ReadOnlyGuards(system)) {
         Ok(Check::NoChange) | Err(Error::System(SystemError::GuardNotRun { .. })) => Ok(()),
@@ -223,8 +222,8 @@ impl Layer for ReadOnlyGuards<'_> {
 }
 
 impl Converge for ValueReader {
-    /// Checks only that the program of an observed command is installed. Plans and runs read the value separately, with
-    /// [`ValueReader::read`].
+    /// Checks that the program of an observed command is installed. This method does not read the value; plans and runs
+    /// call [`ValueReader::read`] for that.
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         for program in self.programs() {
             if !system.has_program(program)? {
