@@ -182,7 +182,7 @@ pub enum AttributeError {
 }
 
 impl AttributeError {
-    /// Converts the error to a problem of the definition.
+    /// Converts the error to a `Problem`.
     #[must_use]
     pub fn to_problem(&self) -> Problem {
         match self {
