@@ -33,7 +33,7 @@ impl KnownSecrets {
     /// Returns the value of a secret.
     ///
     /// # Errors
-    /// The run received no value for it.
+    /// The run received no value for the secret.
     pub(super) fn reveal(&self, secret: &SecretSource) -> Result<SecretText, SystemError> {
         let value = self.lock().values.get(secret).cloned();
         value.ok_or_else(|| SystemError::NoSecret(secret.clone()))

@@ -15,7 +15,8 @@ struct Candidate {
 }
 
 impl FakeRepository {
-    /// Returns whether no package was declared. In that case, every package is available, in an unknown version.
+    /// Returns whether the repository has no packages. The fake host then treats every package as available, in an
+    /// unknown version.
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

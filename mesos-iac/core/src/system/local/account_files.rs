@@ -57,8 +57,8 @@ impl Group {
     }
 }
 
-/// Returns the name of an entry. Returns `None` for an empty name, a comment, or a NIS entry, which starts with `+` or
-/// `-`.
+/// Returns the name of an entry. Returns `None` if the name is empty, starts with `#` (a comment), or starts with `+`
+/// or `-` (a NIS entry).
 fn parse_entry_name(name: &str) -> Option<String> {
     (!name.is_empty() && !name.starts_with(['#', '+', '-'])).then(|| name.to_owned())
 }

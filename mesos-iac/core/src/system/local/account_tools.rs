@@ -1,4 +1,5 @@
-//! Changes users and groups with the shadow tools, which handle locks, shadow files and auditing.
+//! Changes users and groups with the shadow-utils tools, such as `useradd`. These tools handle locks, shadow files and
+//! auditing.
 
 use super::accounts::Accounts;
 use super::convert::command;
@@ -89,7 +90,7 @@ pub(super) fn remove_group(accounts: &Accounts, name: &str) -> Result<()> {
     }
 }
 
-/// Command line of a tool.
+/// Command line of an account tool, such as `useradd`.
 struct ToolCommand(Vec<String>);
 
 impl ToolCommand {
@@ -150,7 +151,7 @@ impl ToolCommand {
     }
 }
 
-/// Rejects names that the tools could read as an option or as several fields.
+/// Rejects a user or group name that tools such as `useradd` could mistake for an option or split into several fields.
 pub(super) fn check_name(what: &str, name: &str) -> Result<()> {
     check_account_name(name).map_err(|error| SystemError::Other(format!("invalid {what} name: {error}")))
 }

@@ -1,4 +1,4 @@
-//! Users and groups from `/etc/passwd` and `/etc/group`, and from directory services if the host uses them.
+//! Looks up users and groups in `/etc/passwd` and `/etc/group`, and in directory services if the host uses any.
 
 use super::account_files::{Group, Groups, Passwd, Sources, User};
 use super::cache::Parsed;
@@ -17,8 +17,8 @@ const GETENT_TIME_OUT: Duration = Duration::from_secs(30);
 
 /// The users and groups of a file system.
 ///
-/// If the host is running and `/etc/nsswitch.conf` lists sources other than files (such as SSSD or LDAP), a name that
-/// is not in the local files is looked up once with `getent`.
+/// A name that is not in the local files is looked up once with `getent`. This requires a running host whose
+/// `/etc/nsswitch.conf` lists an external source, such as SSSD or LDAP.
 #[derive(Debug)]
 pub(super) struct Accounts {
     root: Arc<Root>,

@@ -23,12 +23,12 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// installed.
 const TIME_OUT: Duration = Duration::from_secs(2 * 3600);
 
-/// Maximum time to keep retrying while the package lists or archives are locked. dpkg's lock needs no retries, because
-/// apt-get itself waits for that lock, with the same time limit.
+/// Maximum time to keep retrying while the package lists or archives are locked. The dpkg lock needs no retries:
+/// apt-get itself waits for it, with the same time limit.
 const LOCK_TIME_OUT: Duration = Duration::from_secs(600);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Time limit for reading package lists and marks.
+/// Time limit for reading package lists and package marks, such as holds.
 const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
 
 /// Maximum number of available package versions to list in an error message.
@@ -38,8 +38,8 @@ const MAX_SHOWN_VERSIONS: usize = 5;
 /// each package.
 const MAX_OUTPUT_BYTES: usize = 8 * 1024 * 1024;
 
-/// Options of every call: ask no questions, keep edited configuration files, don't remove or purge additional packages,
-/// and don't interpret names as patterns.
+/// Options for every apt-get call. They make apt-get ask no questions, keep edited configuration files, remove or purge
+/// only the requested packages, and treat names literally instead of as patterns.
 const OPTIONS: [&str; 16] = [
     "-y",
     "-q",
@@ -59,7 +59,8 @@ const OPTIONS: [&str; 16] = [
     "APT::Cmd::Pattern-Only=true",
 ];
 
-/// Environment of maintainer scripts and hooks: no questions, no change logs, no restarts of services.
+/// Environment variables that stop maintainer scripts and hooks from asking questions, showing change logs and
+/// restarting services.
 const ENVIRONMENT: [(&str, &str); 4] = [
     ("DEBIAN_FRONTEND", "noninteractive"),
     ("APT_LISTCHANGES_FRONTEND", "none"),
@@ -67,10 +68,10 @@ const ENVIRONMENT: [(&str, &str); 4] = [
     ("NEEDRESTART_SUSPEND", "1"),
 ];
 
-/// Package transactions with apt-get, one at a time.
+/// Runs package transactions with apt-get, one at a time.
 #[derive(Debug, Default)]
 pub(super) struct Apt {
-    /// Set after the package lists were downloaded in this run.
+    /// True once this run has downloaded the package lists. The mutex also keeps transactions from overlapping.
     has_updated: Mutex<bool>,
 }
 
@@ -220,7 +221,7 @@ impl Apt {
         result.and(cleanup)
     }
 
-    /// Sets or releases the hold of a package.
+    /// Holds a package if `is_held` is true, and releases the hold otherwise.
     pub(super) fn hold(&self, files: &Files, name: &str, is_held: bool) -> Result<()> {
         let verb = if is_held { "hold" } else { "unhold" };
         let command = command(["apt-mark", verb, "--", &plain_operand(name)?])?;
@@ -246,7 +247,7 @@ pub(super) fn as_str_slices(words: &[String]) -> Vec<&str> {
     words.iter().map(String::as_str).collect()
 }
 
-/// Returns the arguments for the verb `remove` or `purge`.
+/// Returns the apt-get arguments for removing the packages in `names`. `verb` is `remove` or `purge`.
 pub(super) fn removal_arguments(
     dpkg: &Dpkg,
     verb: &str,

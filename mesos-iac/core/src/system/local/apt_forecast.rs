@@ -11,9 +11,9 @@ use crate::words::AbsPath;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Simulates one transaction for all removals and one for all installations. If apt-get rejects a transaction,
-/// simulates parts of it to find the packages at fault. A real run splits a rejected transaction in the same way, so it
-/// gets the predicted errors.
+/// Simulates one transaction for all removals and one for all installations. If apt-get rejects a transaction, this
+/// function simulates parts of it to find the packages at fault. A real run splits a rejected transaction in the same
+/// way, so its errors match the forecast.
 pub(super) fn forecast(
     root: &Root,
     dpkg: &Dpkg,
@@ -37,7 +37,7 @@ pub(super) fn forecast(
     Ok(forecast)
 }
 
-/// Returns whether apt has downloaded its package lists. Returns `true` if in doubt.
+/// Returns whether apt has downloaded its package lists. Returns `true` if their directory cannot be read.
 fn has_lists(root: &Root) -> bool {
     let names = AbsPath::new("/var/lib/apt/lists").ok().map(|path| root.list(&path));
     match names {

@@ -1,4 +1,4 @@
-//! Packages on hosts with dpkg, changed with apt.
+//! Package manager for hosts that use dpkg. It installs and removes packages with apt.
 
 use super::apt::{self, Apt};
 use super::apt_marks::{self, Automatic};

@@ -1,8 +1,9 @@
-//! Packages that apt installed only as dependencies. `apt-get autoremove` removes them once nothing depends on them.
+//! Reads which packages apt installed only as dependencies. `apt-get autoremove` removes these packages once nothing
+//! needs them.
 
 use std::collections::BTreeSet;
 
-/// File in which apt stores its marks.
+/// File in which apt marks packages as automatically installed.
 pub(super) const FILE: &str = "/var/lib/apt/extended_states";
 
 /// Names and architectures of the packages that are marked as automatically installed.

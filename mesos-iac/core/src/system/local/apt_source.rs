@@ -12,8 +12,8 @@ const LISTS: &str = "/var/lib/apt/lists";
 /// The variable `$(ARCH)` as written in the names of package lists.
 const ARCHITECTURE: &str = "%24(ARCH)";
 
-/// Suffixes of package lists. An updated repository has at least one of these files. Unsigned repositories may have
-/// only `Packages`.
+/// File name suffixes of package lists. After an update, each repository has a file with at least one of these
+/// suffixes. An unsigned repository may have only a `Packages` file.
 const SUFFIXES: [&str; 3] = ["InRelease", "Release", "Packages"];
 
 /// Returns whether apt has downloaded the package lists for every suite of the repository `source`.
@@ -40,8 +40,8 @@ pub(super) fn is_read(root: &Root, source: &PackageSource, architecture: &str) -
     Ok(source.lists.iter().all(is_downloaded))
 }
 
-/// Returns the arguments that make apt-get update only this repository. apt-get then keeps the package lists of other
-/// repositories, and reports all errors.
+/// Returns the arguments that make apt-get update only the repository `source`. apt-get then keeps the package lists of
+/// other repositories, and reports all errors.
 pub(super) fn arguments(source: &PackageSource) -> Vec<String> {
     let options = [
         format!("Dir::Etc::sourcelist={}", source.file),

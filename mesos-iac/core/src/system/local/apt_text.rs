@@ -1,9 +1,9 @@
-//! Arguments and output of apt-get.
+//! Builds the arguments of apt-get and parses its output.
 
 use crate::model::{Output, PackageChange, PackageRequest, SystemError};
 use crate::words::{check_package_name, check_package_version};
 
-/// Returns the argument for installing a package.
+/// Returns the apt-get argument that names a package and its requested version, if any.
 ///
 /// If a version that ends in `+` isn't available, apt-get drops the `+` and installs the resulting version instead.
 /// [`super::apt::Apt::install`] detects the wrong version afterwards.
@@ -83,8 +83,8 @@ pub(super) fn is_locked(output: &Output) -> bool {
     String::from_utf8_lossy(&output.stderr).contains("Could not get lock")
 }
 
-/// Extracts the download errors from the output of `apt-get update`. The exit status is not enough: the command
-/// succeeds as long as any list was downloaded or is left from an earlier update.
+/// Extracts the download errors from the output of `apt-get update`. The exit status does not reveal them: the command
+/// succeeds if at least one package list was downloaded, even by an earlier update.
 pub(super) fn download_errors(output: &Output) -> Vec<String> {
     let stderr = String::from_utf8_lossy(&output.stderr);
     let failures = stderr.lines().filter_map(|line| {
@@ -94,8 +94,8 @@ pub(super) fn download_errors(output: &Output) -> Vec<String> {
         })
     });
     let mut errors: Vec<&str> = failures.filter(|text| !text.starts_with("Some index files")).collect();
-    // apt explains a rejected signature only in a warning, so add these warnings. apt 2 and apt 3 word the warning
-    // differently, so match two prefixes.
+    // Add the signature warnings, because only they explain why apt rejected a signature. Their prefix differs between
+    // apt 2 and apt 3.
     if errors.iter().any(|text| text.ends_with("is not signed.")) {
         let warnings = stderr.lines().filter_map(|line| line.strip_prefix("W: "));
         errors.extend(warnings.filter(|text| text.starts_with("GPG error") || text.starts_with("OpenPGP signature")));

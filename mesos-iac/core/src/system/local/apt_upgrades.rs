@@ -24,7 +24,8 @@ const INPUTS: [&str; 8] = [
     "/etc/apt/sources.list.d",
 ];
 
-/// Cached output of `apt list --upgradable`: a map from package names to pairs of new version and architecture.
+/// Cached output of `apt list --upgradable`. It maps each package name to a list of `(new version, architecture)`
+/// pairs.
 #[derive(Debug, Default)]
 pub(super) struct Upgradable(Derived<HashMap<String, Vec<(String, String)>>>);
 
@@ -63,8 +64,8 @@ fn parse_list(text: &str) -> HashMap<String, Vec<(String, String)>> {
     all
 }
 
-/// Returns the changes that `maintenance` would make. The result includes the packages of any interrupted transaction,
-/// because a run finishes that transaction first.
+/// Returns the changes that `maintenance` would make. For an upgrade, the result includes the packages of any
+/// interrupted transaction, because a run finishes that transaction first.
 pub(super) fn forecast(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
     let mut changes = simulate(&as_str_slices(&arguments(dpkg, maintenance)?))?;
     if matches!(maintenance, PackageMaintenance::Upgrade { .. }) {
@@ -81,7 +82,7 @@ pub(super) fn forecast(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Resu
     Ok(changes)
 }
 
-/// Returns the arguments of apt-get for a transaction.
+/// Returns the apt-get arguments that perform `maintenance`.
 pub(super) fn arguments(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Result<Vec<String>> {
     let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
     match maintenance {

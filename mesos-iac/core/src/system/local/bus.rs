@@ -45,7 +45,8 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Authenticates with the user ID. The peer verifies the ID against the socket's credentials.
+    /// Authenticates with the effective user ID of this process. The peer verifies the ID against the socket's
+    /// credentials.
     fn authenticate(&mut self, deadline: Instant) -> io::Result<()> {
         let user = rustix::process::geteuid().as_raw().to_string();
         let hexadecimal = user.bytes().fold(String::new(), |mut text, byte| {
@@ -53,8 +54,8 @@ impl Connection {
             let _infallible = write!(text, "{byte:02x}");
             text
         });
-        // systemd never responds to a short method call that it receives in the same read as `BEGIN`. Send `BEGIN`
-        // early, together with `AUTH`, so that systemd reads it before the first call arrives.
+        // If systemd receives `BEGIN` and a short method call in the same read, it never answers the call. So send
+        // `BEGIN` early, together with `AUTH`. systemd then reads `BEGIN` before the first call arrives.
         self.stream
             .get_mut()
             .write_all(format!("\0AUTH EXTERNAL {hexadecimal}\r\nBEGIN\r\n").as_bytes())?;

@@ -1,7 +1,7 @@
 //! A subset of the D-Bus message format. Encodes calls whose arguments are strings or unit properties, and decodes
 //! responses that hold a single value.
 
-/// Value of a property.
+/// A decoded D-Bus value, such as the value of a property.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Value {
     Text(String),
@@ -18,7 +18,7 @@ pub(super) enum Value {
 pub(super) struct Answer {
     /// Serial number of the call that this message answers.
     pub to: u32,
-    /// The value, or the name and text of an error.
+    /// The returned value, or the name and message of a D-Bus error.
     pub outcome: Result<Value, (String, String)>,
 }
 
@@ -26,7 +26,7 @@ pub(super) struct Answer {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Message {
     Answer(Answer),
-    /// Another message, such as a signal.
+    /// A message that is not a response, such as a signal.
     Other,
 }
 
@@ -50,7 +50,7 @@ pub(super) enum Argument<'a> {
     NoUnits,
 }
 
-/// Value of a unit property to set.
+/// A value to assign to a property of a systemd unit.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Property<'a> {
     Text(&'a str),
@@ -80,7 +80,7 @@ const REPLY_SERIAL: u8 = 5;
 const DESTINATION: u8 = 6;
 const SIGNATURE: u8 = 8;
 
-/// Size in bytes of the fixed header of a message. The header contains the length of the rest of the message.
+/// Size in bytes of a message's fixed header. This header specifies how many bytes follow it.
 pub(super) const PREAMBLE: usize = 16;
 
 impl MethodCall<'_> {
@@ -200,7 +200,7 @@ impl Writer {
     }
 }
 
-/// Returns the number of bytes that follow the preamble, or `None` if the preamble is invalid.
+/// Returns the number of bytes that follow the fixed header (`preamble`), or `None` if that header is invalid.
 pub(super) fn length_of_rest(preamble: &[u8]) -> Option<usize> {
     let mut reader = Reader::new(preamble)?;
     reader.position = 4;
@@ -311,7 +311,7 @@ impl<'a> Reader<'a> {
         (self.read_byte()? == 0).then_some(text)
     }
 
-    /// Reads an array of strings or string pairs, whose elements have the given alignment.
+    /// Reads an array of strings or string pairs. `alignment` is 4 for strings and 8 for pairs.
     fn read_texts(&mut self, alignment: usize) -> Option<Vec<String>> {
         let length = usize::try_from(self.read_number()?).ok()?;
         self.pad(alignment);

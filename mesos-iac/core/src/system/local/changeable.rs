@@ -61,8 +61,8 @@ impl Obstacles {
 }
 
 impl Files {
-    /// Checks for known obstacles to a change. A missing parent directory is accepted, because an earlier resource may
-    /// create it.
+    /// Checks that no known obstacle prevents `change` to `path`. A missing parent directory is not an error, because
+    /// an earlier resource may create it.
     ///
     /// # Errors
     /// The path or its directory is immutable, read-only, a mount point or unsafe to change.

@@ -9,9 +9,9 @@ static ORIGINAL_LIMIT: OnceLock<Rlimit> = OnceLock::new();
 
 /// Disables core dumps of this process, and prevents other processes of the same user from reading its memory.
 ///
-/// Setting `RLIMIT_CORE` to zero prevents core files. The kernel ignores the limit when it passes core dumps to a
-/// program such as `systemd-coredump`, so the process is also marked as not dumpable. Programs that are started later
-/// have the original limit and can be dumped as usual.
+/// Setting `RLIMIT_CORE` to zero prevents core files. However, the kernel ignores this limit when it pipes a core dump
+/// to a program such as `systemd-coredump`. So the process is also marked as not dumpable. Child processes get the
+/// original limit and can dump core as usual.
 ///
 /// # Errors
 /// The kernel rejects the change.
@@ -34,7 +34,8 @@ pub(super) fn with_original_limit<T>(start: impl FnOnce() -> T) -> T {
     let Some(original) = ORIGINAL_LIMIT.get() else {
         return start();
     };
-    // Ignore errors. Both limits are within the hard limit, and a failure would only leave core dumps disabled.
+    // Ignore errors from `setrlimit`. Neither call exceeds the hard limit, and a failure would only leave core dumps
+    // disabled.
     let _stricter = setrlimit(Resource::Core, *original);
     let started = start();
     let _unchanged = setrlimit(Resource::Core, with_zero_soft_limit(original));
@@ -66,7 +67,7 @@ mod tests {
             assert_eq!(getrlimit(Resource::Core).maximum, hard);
         }
         assert_eq!(dumpable_behavior().unwrap(), DumpableBehavior::NotDumpable);
-        // The `ulimit` of dash reports the size in blocks of 512 bytes.
+        // In the dash shell, `ulimit` reports the core size limit in blocks of 512 bytes.
         let script = format!("test \"$(ulimit -S -c)\" = {}", current / 512);
         let system = LocalSystem::new().unwrap();
         assert!(system.probe(&probe(["sh", "-c", &script]).unwrap()).unwrap());

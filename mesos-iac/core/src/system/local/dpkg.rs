@@ -44,8 +44,8 @@ impl Dpkg {
         Ok(installed.map(|record| record.version.clone()))
     }
 
-    /// Returns an installed package that provides the virtual package `name`. If `version` is given, the provided
-    /// version must match.
+    /// Returns an installed package that provides the virtual package `name`. If `version` is given, the package must
+    /// provide exactly that version.
     pub(super) fn provider(&self, name: &str, version: Option<&str>) -> Result<Option<String>> {
         Ok(self.packages()?.find_provider(name, version).map(str::to_owned))
     }

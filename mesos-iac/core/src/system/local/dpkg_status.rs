@@ -1,4 +1,4 @@
-//! The format of dpkg's database.
+//! Parses dpkg's package database.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -18,11 +18,12 @@ pub struct PackageRecord {
 pub enum PackageState {
     /// The package is fully installed.
     Installed,
-    /// The installation was interrupted, for example before the configuration. `dpkg --configure -a` may finish it.
+    /// The installation was interrupted, for example before the package was configured. `dpkg --configure -a` may
+    /// finish the installation.
     Unfinished,
     /// The package is broken and must be installed again.
     Broken,
-    /// The package isn't installed. Its configuration files may be left.
+    /// The package isn't installed. Its configuration files may still exist.
     Absent,
 }
 
@@ -32,8 +33,8 @@ pub(super) struct Packages {
     names: HashMap<String, Vec<PackageRecord>>,
     /// The `Provides` field of each installed package, by package name.
     provided: BTreeMap<String, String>,
-    /// The `Status` field of held packages and of removed packages whose configuration files remain. The key is the
-    /// package's name and architecture.
+    /// The `Status` field of each package that is held, or that was removed but still has configuration files. The key
+    /// is the package's name and architecture.
     special: BTreeMap<(String, String), String>,
     native: Option<String>,
 }
@@ -95,8 +96,8 @@ impl Packages {
         }
     }
 
-    /// Returns the package `name` or `name:architecture`. If `name` has no architecture, the package of the native
-    /// architecture is preferred.
+    /// Returns the record of a package. `name` may end in `:architecture`. Without that suffix, an installed package is
+    /// preferred, and then the native architecture.
     pub(super) fn find(&self, name: &str) -> Option<&PackageRecord> {
         let (name, requested) = name
             .split_once(':')
@@ -118,8 +119,8 @@ impl Packages {
             .min_by_key(|record| (record.state == PackageState::Absent, !self.is_native(record)))
     }
 
-    /// Returns an installed package that provides the virtual package `name`. If `version` is given, the provided
-    /// version must match.
+    /// Returns an installed package that provides the virtual package `name`. If `version` is given, the package must
+    /// provide exactly that version.
     pub(super) fn find_provider(&self, name: &str, version: Option<&str>) -> Option<&str> {
         let name = name.split(':').next().unwrap_or_default();
         let provides = |relation: &str| {
@@ -132,7 +133,7 @@ impl Packages {
         Some(provider)
     }
 
-    /// Returns whether the status of a package contains `word`, which is `hold` or `config-files`.
+    /// Returns whether the `Status` field of a package contains `word`. `word` must be `hold` or `config-files`.
     pub(super) fn has_status(&self, name: &str, word: &str) -> bool {
         let base = name.split(':').next().unwrap_or_default();
         let key = self
@@ -165,7 +166,7 @@ impl Packages {
     }
 }
 
-/// The fields that this module reads from a package's entry (stanza) in the status file.
+/// The relevant fields of one package entry (stanza) in dpkg's status file.
 #[derive(Debug, Default)]
 struct Stanza<'a> {
     name: &'a [u8],
@@ -194,7 +195,7 @@ impl<'a> Stanza<'a> {
     }
 }
 
-/// Parses the three words of the field `Status`: desired action, error flag and state.
+/// Parses a `Status` field, which has three words: desired action, error flag and state.
 fn parse_state(status: &[u8]) -> PackageState {
     let mut words = status.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
     let (_action, flag, progress) = (words.next(), words.next(), words.next());

@@ -10,9 +10,9 @@ pub(super) struct Enclosure(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// The run that still needs a cgroup. `None` after the first attempt to create the cgroup.
+    /// ID of the run that still needs a cgroup. `None` after the first attempt to create the cgroup.
     pending_run: Option<String>,
-    /// The run whose cgroup was created.
+    /// ID of the run whose cgroup was created and entered.
     entered: Option<String>,
     /// Messages for the user.
     notes: Vec<String>,
@@ -43,12 +43,12 @@ impl Enclosure {
         }
     }
 
-    /// Returns the run whose cgroup was entered.
+    /// Returns the ID of the run whose cgroup this process has entered, if any.
     pub(super) fn entered(&self) -> Option<String> {
         self.lock().entered.clone()
     }
 
-    /// Returns and clears the notes.
+    /// Returns the messages for the user, and clears the list.
     pub(super) fn notes(&self) -> Vec<String> {
         std::mem::take(&mut self.lock().notes)
     }

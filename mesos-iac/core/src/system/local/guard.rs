@@ -1,5 +1,5 @@
-//! The guard, which reverts an unconfirmed run. It is a transient service, so it survives the end of the run and of the
-//! SSH session. If the host reboots first, a second unit reverts the run during boot.
+//! The guard process, which reverts an unconfirmed run. The guard is a transient systemd service, so it outlives both
+//! the run and the SSH session. If the host reboots before the guard acts, a second unit reverts the run during boot.
 
 use super::convert::{command, path};
 use super::errors::path_error;
@@ -17,7 +17,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Path of the unit that reverts an unconfirmed run at boot.
 const UNIT: &str = "/etc/systemd/system/mesos-iac-undo.service";
 
-/// Link that enables the unit.
+/// Symbolic link that enables the revert unit at boot.
 const ENABLED_LINK: &str = "/etc/systemd/system/sysinit.target.wants/mesos-iac-undo.service";
 
 const ENABLED_DIRECTORY: &str = "/etc/systemd/system/sysinit.target.wants";
@@ -25,7 +25,7 @@ const ENABLED_DIRECTORY: &str = "/etc/systemd/system/sysinit.target.wants";
 /// Lock file of the guard.
 const LOCK: &str = "/var/lib/mesos-iac/undo/waiting";
 
-/// Time limit for starting the service.
+/// Time limit for starting the guard's transient service.
 const START_TIME_OUT: Duration = Duration::from_secs(60);
 
 /// Starts the guard process, and enables the unit that reverts the run at boot.
@@ -78,8 +78,8 @@ pub(super) fn start(files: &Files) -> Result<()> {
         "guard",
     ])?;
     match Call::new(&run, START_TIME_OUT).run_checked() {
-        // Versions of systemd before 236 reject some of these options. With those versions, use a shell loop to restart
-        // a failed guard.
+        // Before version 236, `systemd-run` rejects some of the options above. On those versions, use a shell loop to
+        // restart a failed guard.
         Err(SystemError::Tool { stderr, .. }) if stderr.contains("unrecognized option") => {
             let script = format!("for attempt in 1 2 3 4 5; do {program} guard && break; sleep 1; done");
             let run = command(["systemd-run", &name, description, "--", "/bin/sh", "-c", &script])?;

@@ -95,7 +95,7 @@ struct Location {
 }
 
 impl Location {
-    /// Resolves a `Location` header.
+    /// Returns the location that a redirect points to. `header` is the value of the `Location` header.
     fn redirect(&self, header: &str) -> Result<Self, String> {
         if has_space_or_control(header) {
             return Err("invalid redirect: its location contains spaces or control characters".into());

@@ -1,4 +1,4 @@
-//! Detects that a server has finished starting and waits for clients.
+//! Detects when a server is idle: it has finished starting and is waiting for clients.
 //!
 //! A program that rejects its configuration exits before it becomes idle. The checks in this module are strict: if in
 //! doubt, they report a service as not idle.
@@ -43,8 +43,8 @@ impl Snapshot {
 }
 
 /// Returns whether a process has at least one socket, and all its sockets are TCP listeners. Ignores the standard
-/// streams. A process without a listener may merely be pausing during its start. With an open connection, the process
-/// could still exit because of a reply, such as a rejected login.
+/// streams. A process without a listener may merely be pausing during startup. A process with an open connection may
+/// still exit, for example if the peer rejects its login.
 fn only_listens(process: &Path) -> Option<bool> {
     let mut inodes = Vec::new();
     for descriptor in fs::read_dir(process.join("fd")).ok()? {
@@ -82,8 +82,8 @@ mod tests {
     use std::thread::sleep;
     use std::time::Duration;
 
-    /// Starts a script and waits for its first line of output. Returns whether the script then becomes idle within
-    /// `rounds` pairs of snapshots. The script's standard input is a listening socket.
+    /// Starts a script and waits for its first line of output. Then checks up to `rounds` times whether the script is
+    /// idle, and returns whether any check succeeded. The script's standard input is a listening socket.
     fn becomes_idle(script: &str, rounds: u32) -> bool {
         let input = OwnedFd::from(TcpListener::bind("127.0.0.1:0").unwrap());
         let mut command = Command::new("bash");

@@ -39,8 +39,8 @@ use std::time::Duration;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Access to the host that the program runs on. Can also access the root file system of a host that isn't running,
-/// through a local directory.
+/// Access to the host that the program runs on. Alternatively, access to a host that isn't running, whose root file
+/// system is in a local directory.
 ///
 /// Files, package databases, users, groups and systemd units are read without external tools. Tools are only started for
 /// changes.
@@ -170,7 +170,7 @@ impl LocalSystem {
         }
     }
 
-    /// Creates the cgroup of the run, if necessary.
+    /// Creates and enters the cgroup of the run, if necessary.
     fn enter_enclosure(&self) {
         self.enclosure.enter(|run| match self.root().place() {
             None => scope::enclose(&self.systemd, run),
@@ -602,7 +602,7 @@ impl System for LocalSystem {
                 self.apt.read_source(source)
             }
             (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.read_source(source),
-            // Download the metadata of a yum repository only on a running host that uses rpm. Otherwise do nothing.
+            // Skip a yum repository if the host is not running or does not use rpm.
             (Some(_), _) => Ok(()),
         }
     }
@@ -727,7 +727,8 @@ fn create_private_file(content: &[u8], owner: Option<(u32, u32)>) -> Result<File
     create().map_err(|error| SystemError::Other(format!("cannot create a private file for a command: {error}")))
 }
 
-/// Replaces `{}` in the command's arguments with the `/dev/fd` path of `file`, which the command inherits.
+/// Replaces `{}` in the command's arguments with the `/dev/fd` path of `file`. The command inherits that file
+/// descriptor.
 fn insert_file_path(command: &CommandLine, file: &File) -> Result<CommandLine> {
     let path = format!("/dev/fd/{}", file.as_raw_fd());
     let arguments = command.arguments().iter().map(|word| word.replace("{}", &path));
@@ -742,8 +743,8 @@ fn read_own_program() -> Result<Vec<u8>> {
     let length = std::fs::metadata(PROGRAM)
         .map_err(|error| fail(error.to_string()))?
         .len();
-    // Later runs read the installed copy of the program to compare it with the running program. They can read at most
-    // `MOST_BYTES`, so reject a larger program.
+    // Reject a program that is larger than `MOST_BYTES`. Later runs must read the installed copy to compare it with the
+    // running program, and cannot read more than that limit.
     if length > MOST_BYTES {
         let mebibytes = MOST_BYTES / 1024 / 1024;
         return Err(fail(format!(

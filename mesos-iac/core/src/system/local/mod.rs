@@ -1,4 +1,4 @@
-//! The host that the program runs on. It is read and changed without external tools where possible.
+//! Reads and changes the host that the program runs on, without external tools where possible.
 //!
 //! [`Root`] resolves paths safely, and [`Files`] reads and changes files. Other modules work with dpkg's database,
 //! apt-get, users and groups, systemd, and processes. [`LocalSystem`] combines them.

@@ -1,4 +1,4 @@
-//! The operations that the package managers of all distribution families support.
+//! The common interface of the package managers of all distribution families.
 
 use crate::model::{
     PackageChange, PackageFailure, PackageForecast, PackageMaintenance, PackageOptions, PackageRequest, SystemError,
@@ -7,8 +7,8 @@ use crate::words::AbsPath;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// A package database with the tools that change it. The package functions of `ReadSystem` and `System` define the
-/// behavior of each method.
+/// A package database and the tools that change it. Each method behaves like the corresponding package method of
+/// `ReadSystem` or `System`.
 pub(super) trait PackageManager {
     fn version(&self, name: &str) -> Result<Option<String>>;
     fn has_version(&self, name: &str, version: &str) -> Result<bool>;
@@ -33,8 +33,8 @@ pub(super) trait PackageManager {
     fn maintain(&self, maintenance: PackageMaintenance<'_>) -> Result<()>;
     fn update_lists(&self) -> Result<()>;
 
-    /// Installs each group of [`PackageOptions::groups`] in one transaction. Then marks the packages as manually
-    /// installed, and sets their holds.
+    /// Splits the packages with [`PackageOptions::groups`], and installs each group in its own transaction. Then marks
+    /// the packages as manually installed, and sets their holds.
     fn install_groups(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
         let groups = options.groups(packages);
         let installed = groups.iter().try_for_each(|group| self.install(group, options));
@@ -98,7 +98,8 @@ pub(super) fn parse_package_info(file: &AbsPath, output: &str) -> Result<Package
 
 impl PackageForecast {
     /// Simulates a transaction for `packages`, and adds its changes to the forecast. If the package manager rejects the
-    /// whole set, accepts as many packages as possible, in order, and records an error for each of the other packages.
+    /// transaction, this method accepts as many packages as possible, in order. It records an error for each remaining
+    /// package.
     pub(super) fn add_simulated_changes<T: Clone>(
         &mut self,
         packages: &[T],
@@ -123,7 +124,8 @@ impl PackageForecast {
                     self.refused.insert(name(single), error);
                 }
                 (Err(error), [single]) => {
-                    // Simulate this package alone, as the run would install it, to get the same error as the run.
+                    // Simulate this package by itself, because a real run would install it that way. The forecast then
+                    // reports the same error as the run.
                     let error = simulate_changes(&group).err().unwrap_or(error);
                     self.refused.insert(name(single), error);
                 }
