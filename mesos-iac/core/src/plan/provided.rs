@@ -6,8 +6,8 @@ use crate::words::AbsPath;
 
 /// Returns whether an earlier resource (`first`) provides something that a later resource (`then`) reads or writes.
 pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
-    // Treat a command's `.creates(path)` as needed, because the command is skipped if `first` creates that path. A
-    // command lists the path in `provides` and has no `writes`.
+    // A command lists its `.creates(path)` in `provides` and has no `writes`. Count that path as needed, because the
+    // command is skipped if `first` creates the path.
     let created = then.provides.iter().filter(|_| then.writes.is_empty());
     let needed: Vec<&Effect> = then.writes.iter().chain(&then.reads).chain(created).collect();
     first.provides.iter().any(|provided| {
@@ -39,8 +39,8 @@ pub(super) fn defines(effect: &Effect, name: &str) -> bool {
         || path.as_str().strip_prefix("/etc/init.d/") == name.strip_suffix(".service") && name.ends_with(".service")
 }
 
-/// Returns whether the change (`diff`) of an earlier resource (`first`) edits the `[Install]` section of a unit that a
-/// later resource (`then`) manages. Such an edit affects how the unit is enabled.
+/// Returns whether an earlier resource (`first`) edits the `[Install]` section of a unit that a later resource (`then`)
+/// manages. That section determines how the unit is enabled. `diff` is the change of `first`.
 pub(super) fn changes_install_section(first: &Effects, diff: &Diff, then: &Effects) -> bool {
     let section = |shown: &Shown| match shown {
         Shown::Text(text) => UnitText::parse(text).into_section("Install"),
@@ -54,8 +54,7 @@ pub(super) fn changes_install_section(first: &Effects, diff: &Diff, then: &Effec
             .is_some_and(|change| section(&change.from) != section(&change.to))
 }
 
-/// Returns whether a resource reads an object that another resource writes (`written`), either directly or as part of a
-/// directory tree.
+/// Returns whether a resource reads the object `written`, either directly or as part of a directory tree.
 pub(super) fn reads(effects: &Effects, written: &Effect) -> bool {
     effects.reads.iter().any(|read| match (read, written) {
         (Effect::Tree(directory), Effect::Path(path) | Effect::FilePart(path, _)) => path.is_within(directory),
@@ -64,8 +63,8 @@ pub(super) fn reads(effects: &Effects, written: &Effect) -> bool {
     })
 }
 
-/// Returns whether a resource is certain to install a program. That is the case if the resource is a package with the
-/// program's name, writes the program's file, or provides a directory that contains the program.
+/// Returns whether a resource is certain to install a program. The resource must be a package with the program's name,
+/// write the program's file, or provide a directory that contains the program.
 pub(super) fn provides_program(first: &Effects, program: &str) -> bool {
     let name = program.rsplit('/').next();
     let path = AbsPath::new(program).ok();
@@ -100,9 +99,9 @@ pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
     first.writes.iter().chain(&first.provides).any(is_inside) || first.provides.iter().any(is_above)
 }
 
-/// Returns whether an earlier resource (`first`) replaces an object that a later resource (`then`) reads, or a
-/// directory in which the later resource manages files. Mounting a file system on a directory counts as replacing the
-/// directory.
+/// Returns whether an earlier resource (`first`) replaces something that a later resource (`then`) uses. This can be an
+/// object that `then` reads, or a directory in which `then` manages files. Mounting a file system on a directory counts
+/// as replacing the directory.
 pub(super) fn replaces(first: &Effects, then: &Effects) -> bool {
     let is_mounted = |provided: &Effect| matches!(provided, Effect::Path(path) if first.writes.contains(&Effect::Mount(path.clone())));
     let is_replaced = |provided: &&Effect| first.writes.contains(provided) || is_mounted(provided);

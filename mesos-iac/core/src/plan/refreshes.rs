@@ -1,4 +1,4 @@
-//! Prediction of the refreshes of a run.
+//! Predicts which restarts, reloads and reruns a run will perform.
 
 use super::call_kind::call_kind;
 use super::types::{Certainty, Planned, PlannedRefresh};
@@ -6,7 +6,7 @@ use crate::model::{AfterFailure, Diff, Entry, OwedRefresh, ReadSystem, RefreshAc
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-/// Predicted result of an entry.
+/// Predicted result of applying a catalog entry.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
     /// No change.
@@ -21,12 +21,12 @@ pub(crate) enum Fate {
 
 /// Predicted results of all planned entries.
 pub(super) struct Predictions<'c> {
-    /// Predicted result of each entry, paired with an ID that names its cause. This is normally the entry's own ID. An
-    /// anchor inherits both the result and the ID from a dependency.
+    /// Predicted result of each entry, with the ID of the entry that causes the result. Normally that is the entry
+    /// itself, but an anchor inherits both the result and the ID from a dependency.
     fates: HashMap<&'c ResourceId, (Fate, &'c ResourceId)>,
     /// Map from each failed or skipped entry to the entry whose failure is the root cause.
     pub(super) failed: HashMap<&'c ResourceId, ResourceId>,
-    /// Entries whose change a run would attempt. Even if the change fails, the refreshes that it causes become pending.
+    /// Entries that a run would try to change. Their refreshes become pending even if the change fails.
     tried: HashSet<&'c ResourceId>,
     /// Differences of entries that would change or might change.
     pub(super) changes: BTreeMap<&'c ResourceId, Diff>,
@@ -121,8 +121,8 @@ impl<'c> Predictions<'c> {
     }
 
     /// Predicts the strongest refresh that is requested for an entry. `earlier` lists the refreshes of preceding
-    /// entries, which can in turn trigger a refresh of this entry. `system` is `None` if the entry lacks an observed
-    /// value, and therefore cannot be checked.
+    /// entries; each of them can trigger a refresh of this entry. `system` is `None` if the entry cannot be checked
+    /// because an observed value is missing.
     pub(super) fn refresh(
         &self,
         entry: &Entry,
@@ -200,7 +200,7 @@ impl<'c> Predictions<'c> {
         })
     }
 
-    /// Returns the failure that would postpone the refresh.
+    /// Returns the ID of the failed resource that would postpone the refresh of `entry`, if any.
     fn blocking_failure(&self, entry: &Entry, timing: Timing, policy: AfterFailure) -> Option<ResourceId> {
         let needed = || {
             let needs = std::iter::once(&entry.id).chain(entry.after.iter().map(|edge| &edge.on));

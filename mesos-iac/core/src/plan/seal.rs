@@ -1,4 +1,4 @@
-//! Digests that detect changed secrets without including them in a plan.
+//! Computes digests of secrets, so that a plan can detect a changed secret without containing its value.
 
 use super::call_kind::call_kind;
 use super::types::{Plan, Planned, PlannedResource};
@@ -9,8 +9,8 @@ use sha2::Sha256;
 use std::collections::HashMap;
 
 impl Plan {
-    /// Adds a keyed digest of the old and new value to each change that involves a secret. The key stays on the host,
-    /// so the digest reveals nothing. Skips changes whose value cannot be read.
+    /// Adds a keyed digest to each change that involves a secret. The digest covers the old and the new value, but
+    /// reveals neither, because the key stays on the host. Skips a change if its value cannot be read.
     pub(crate) fn seal(&mut self, catalog: &Catalog, system: &dyn ReadSystem, key: &[u8]) {
         if !self.resources.iter().any(contains_secret) {
             return;
@@ -35,7 +35,7 @@ pub(crate) fn value_seal(value: &ValueRef, bytes: &SecretText, key: &[u8]) -> Op
     Some(hex(&mac.finalize().into_bytes()))
 }
 
-/// Returns whether the change contains a secret.
+/// Returns whether the planned change of `resource` contains a secret.
 fn contains_secret(resource: &PlannedResource) -> bool {
     let hides = |diff: &Diff| {
         diff.changes

@@ -1,11 +1,11 @@
-//! Planning of wait steps and of commands that do not count as changes.
+//! Plans wait steps and commands that never count as changes.
 
 use super::types::{Because, Doubt, Planned};
 use crate::model::{Check, Diff, Entry, Result, Step};
 use crate::words::{HumanDuration, ResourceId};
 
-/// Plans a wait step, or a command that never counts as a change. `changing` is the ID of a dependency that may change
-/// first. Returns `None` if the entry must be planned like an ordinary resource.
+/// Plans a wait step, or a command that never counts as a change. `changing` names a dependency that the run may change
+/// before this entry. Returns `None` if the entry must be planned like an ordinary resource.
 pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option<&ResourceId>) -> Option<Planned> {
     let because = match (entry.resource.behavior().step()?, checked, changing) {
         (Step::EveryApply { is_change: false }, ..) => return Some(Planned::NoChange),

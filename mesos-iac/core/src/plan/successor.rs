@@ -10,10 +10,10 @@ use std::any::Any;
 /// path in place.
 ///
 /// A resource needs the orphan if it:
-/// - provides the orphan's object, as when a set of SSH keys contains a key that used to be declared alone;
-/// - is a container that uses the orphan, such as an image or a network;
+/// - provides the orphan's object (for example, a set of SSH keys contains a key that used to be a separate resource);
+/// - is a container, and the orphan is an object that the container uses, such as an image or a network;
 /// - writes or edits the orphan's path, or a path in the orphan's tree;
-/// - is a tree that contains the orphan's path;
+/// - is a directory tree that contains the orphan's path;
 /// - manages the whole content of a file that the orphan edited.
 pub(crate) fn find_successor<'c>(
     orphan: &Orphan,
@@ -44,8 +44,8 @@ pub(crate) fn find_successor<'c>(
     catalog.resources().find(is_successor).map(|entry| &entry.id)
 }
 
-/// Returns whether a resource edits the orphan's path, or owns that path under another ID. For example, a download gets
-/// another ID when its digest is removed from the definition.
+/// Returns whether `entry` edits the path `orphaned`, or owns that path under a new resource ID. For example, the ID of
+/// a download changes when its digest is removed from the definition.
 fn takes_over(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -> bool {
     let effects = entry.resource.behavior().effects();
     let is_same = |effect: &Effect| match effect {
@@ -53,7 +53,8 @@ fn takes_over(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -> boo
         Effect::FilePart(path, _) => leads_to(path, orphaned, system),
         _ => false,
     };
-    // The effects of SSH keys do not name the key file, because its path depends on the user's home directory.
+    // Look up the SSH key file separately. The resource's effects omit this file, because its path depends on the
+    // user's home directory.
     let has_keys_there = key_file(&*entry.resource, system)
         .is_some_and(|file| leads_to(&file, orphaned, system) || file.is_within(orphaned) && is_link(orphaned, system));
     !effects.removes && (has_keys_there || effects.writes.iter().any(is_same))
@@ -63,8 +64,8 @@ fn is_link(path: &AbsPath, system: &dyn ReadSystem) -> bool {
     matches!(system.entry(path), Ok(Some(entry)) if matches!(entry.kind, PathKind::Symlink(_)))
 }
 
-/// Returns whether `entry` is a file whose declared content includes the SSH keys that `removal` removes. A file with
-/// `.only_if_missing()` would never restore the removed keys.
+/// Returns whether `entry` is a file whose declared content includes the SSH keys that `removal` would delete. In that
+/// case the keys must stay, because a file with `.only_if_missing()` would never restore them.
 fn declares_key(entry: &Entry, removal: &dyn Resource, system: &dyn ReadSystem) -> bool {
     let any: &dyn Any = removal;
     let (Some(keys), Some(file)) = (any.downcast_ref::<AuthorizedKeys>(), entry.as_kind::<File>()) else {
@@ -117,7 +118,7 @@ fn is_same_entry(one: &AbsPath, other: &AbsPath, system: &dyn ReadSystem) -> boo
         || one.file_name() == other.file_name() && directory(one).is_some_and(|real| Some(real) == directory(other))
 }
 
-/// Returns whether `path` is the entry `target`, or a symbolic link to that entry.
+/// Returns whether `path` names the same directory entry as `target`, or is a symbolic link to that entry.
 fn leads_to(path: &AbsPath, target: &AbsPath, system: &dyn ReadSystem) -> bool {
     is_same_entry(path, target, system)
         || system

@@ -15,10 +15,11 @@ pub struct Plan {
     pub transactions: Vec<PlannedTransaction>,
     /// Restarts, reloads and reruns after the changes.
     pub refreshes: Vec<PlannedRefresh>,
-    /// Managed resources that were removed from the definition, in the order in which `--prune` would remove them.
+    /// Managed resources that were removed from the definition. They are listed in the order in which `--prune` would
+    /// remove them.
     pub orphans: Vec<PlannedOrphan>,
-    /// Number of times that the host's ledger had been written when the plan was made. A run with this plan is rejected
-    /// if the ledger now has a lower number.
+    /// Generation (write count) of the host's ledger when the plan was made. A run with this plan is rejected if the
+    /// ledger's current generation is lower.
     pub generation: u64,
     /// Digest of the catalog that was applied last.
     pub applied: Option<String>,
@@ -28,14 +29,15 @@ pub struct Plan {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlannedResource {
-    /// Resource.
+    /// ID of the resource.
     pub id: ResourceId,
     /// Planned change.
     pub planned: Planned,
-    /// Cause of the difference, if there is one.
+    /// Reason why the host differs from the definition, if it does.
     pub cause: Option<ChangeCause>,
-    /// Keyed digest of the old and new secret, which detects a change of either value without revealing it. `None` if
-    /// the change contains no secret, or the host has no key yet. For an observed value, this is the digest of that value.
+    /// Keyed digest of the old and new secret. It detects a change of either secret without revealing them. `None` if
+    /// the change contains no secret, or if the host has no key yet. If the resource is an observed value, the field
+    /// holds the digest of that value.
     pub seal: Option<String>,
 }
 
@@ -45,7 +47,7 @@ pub struct PlannedResource {
 pub struct PlannedTransaction {
     /// Declared packages in the transaction.
     pub of: Vec<ResourceId>,
-    /// Undeclared packages that are installed, changed or removed as well, sorted.
+    /// Sorted list of undeclared packages that the transaction also installs, changes or removes.
     pub along: Vec<PackageChange>,
     /// Reason why the transaction cannot be predicted. `None` if the prediction succeeded.
     pub unknown: Option<String>,
@@ -58,21 +60,21 @@ pub struct PlannedTransaction {
 pub enum Planned {
     /// No change.
     NoChange,
-    /// The resource would be changed in this way.
+    /// The resource would change as the diff describes.
     WouldChange(Diff),
-    /// Unknown until the run.
+    /// The result is unknown until the run.
     Unknown {
         /// Indicates what is unknown: the need for a change, or only the details of the change.
         doubt: Doubt,
         /// Reason why the result is unknown.
         because: Because,
-        /// Change that the resource would need, judging by the current state of the host. Earlier changes in the run
-        /// may lead to a different change.
+        /// Change that the resource needs in the host's current state. The actual change may differ, because the run
+        /// may change other resources first.
         as_it_stands: Option<Diff>,
     },
     /// The check failed, and no earlier change can fix the error.
     Failed(String),
-    /// Skipped because of a failure.
+    /// The resource would be skipped because another resource fails.
     Skipped {
         /// Resource that fails.
         because: ResourceId,
@@ -94,9 +96,9 @@ pub enum Doubt {
 pub enum Because {
     /// A dependency would change first.
     Upstream(ResourceId),
-    /// The resource has a guard command that planning does not run, because the guard is not marked as read-only.
+    /// Planning did not run the resource's guard command, because the guard is not marked as read-only.
     GuardNotRun,
-    /// The condition of a wait does not hold yet.
+    /// The resource waits for a condition that does not hold yet.
     Waits {
         /// Time limit of the wait.
         timeout: HumanDuration,
@@ -107,7 +109,7 @@ pub enum Because {
     NoLists,
     /// The system cannot determine the state of the resource, for example in a sandbox.
     Unknowable(String),
-    /// The resource uses the named observed value in its settings or in a condition, and the run may change the value.
+    /// The run may change the named observed value, which the resource uses in its settings or in a condition.
     Value(String),
     /// The resource needs a value from the named host, and `apply` would change that host before reading the value.
     ChangesOn(HostName),
@@ -131,9 +133,9 @@ impl fmt::Display for Because {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlannedOrphan {
-    /// Resource.
+    /// ID of the orphaned resource.
     pub id: ResourceId,
-    /// Origin: created by a run, or adopted.
+    /// Indicates whether a run created the resource or adopted an existing one.
     pub ownership: Ownership,
     /// Planned removal. `NoChange` if the resource was adopted, is gone already, or cannot be removed.
     pub removal: Planned,
@@ -147,7 +149,7 @@ pub struct PlannedRefresh {
     pub target: ResourceId,
     /// Kind of refresh.
     pub action: RefreshAction,
-    /// Certainty of the refresh.
+    /// Indicates how certain it is that the refresh will happen.
     pub certainty: Certainty,
     /// Resources whose changes trigger the refresh.
     pub because: Vec<ResourceId>,
@@ -155,14 +157,14 @@ pub struct PlannedRefresh {
     pub held: Option<ResourceId>,
 }
 
-/// Certainty of a refresh.
+/// Degree of certainty that a planned refresh will happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Certainty {
-    /// Pending since an earlier run.
+    /// An earlier run left the refresh pending.
     Pending,
     /// The refresh is certain to happen.
     Certain,
-    /// Depends on a change that is still unknown.
+    /// The refresh happens only if a watched resource changes, which is not known yet.
     IfChanged,
     /// The run may find the refresh unnecessary, for example after evaluating a guard again or starting the service.
     IfNeeded,
@@ -185,7 +187,7 @@ impl Planned {
 }
 
 impl Plan {
-    /// Returns whether a run may change or refresh one of these resources.
+    /// Returns whether a run may change or refresh any resource in `ids`.
     pub(crate) fn may_change_any_of(&self, ids: &BTreeSet<ResourceId>) -> bool {
         let changes = |resource: &&PlannedResource| matches!(resource.planned.fate(), Fate::Changes | Fate::Open);
         let changed = self.resources.iter().filter(changes).map(|resource| &resource.id);
@@ -200,14 +202,15 @@ impl Plan {
         !self.refreshes.is_empty() || !self.orphans.is_empty() || self.resources.iter().any(changes)
     }
 
-    /// Returns whether any result is unknown, such as that of a command in a sandbox.
+    /// Returns whether the result of any resource is unknown. For example, the result of a command is unknown in a
+    /// sandbox.
     #[must_use]
     pub fn is_uncertain(&self) -> bool {
         let is_unknown = |resource: &PlannedResource| matches!(resource.planned, Planned::Unknown { .. });
         self.resources.iter().any(is_unknown)
     }
 
-    /// Returns whether something would fail.
+    /// Returns whether any resource would fail.
     #[must_use]
     pub fn fails(&self) -> bool {
         self.resources

@@ -20,8 +20,8 @@ pub(crate) fn record_batch(batches: &mut Vec<PlannedBatch>, event: &FleetEvent) 
 }
 
 fn add_turn(batches: &mut Vec<PlannedBatch>, host: &HostName, turn: &PlannedTurn) {
-    // Keep the batches sorted by role, then by batch number. Roles stay in the order of their first events, which is
-    // the update order.
+    // Keep the batches grouped by role and sorted by number within each role. Roles stay in the order in which they
+    // first appear, which is the update order.
     let earlier_roles = batches.iter().take_while(|batch| batch.role != turn.role).count();
     let is_earlier = |batch: &&PlannedBatch| batch.role == turn.role && batch.batch < turn.batch;
     let index = earlier_roles + batches.iter().filter(is_earlier).count();

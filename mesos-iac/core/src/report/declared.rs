@@ -29,7 +29,8 @@ impl Declared {
         self
     }
 
-    /// If an error message names another resource, adds the source locations of both resources to the message.
+    /// Adds source locations to the error messages in `event`. If a failed resource's message names another resource,
+    /// the locations of both are appended.
     #[must_use]
     pub fn complete(&self, mut event: FleetEvent) -> FleetEvent {
         match &mut event {
@@ -71,7 +72,7 @@ impl Declared {
     }
 }
 
-/// Returns whether the text names this resource. A match that is only the end of a longer name does not count.
+/// Returns whether `text` names the resource `id`. A match at the end of a longer name does not count.
 fn mentions(text: &str, id: &ResourceId) -> bool {
     let name = id.to_string();
     text.match_indices(&name).any(|(index, _)| {

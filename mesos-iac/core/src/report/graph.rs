@@ -19,8 +19,8 @@ fn edges(host: &CompiledHost) -> impl Iterator<Item = (&ResourceId, &ResourceId,
     })
 }
 
-/// Returns the edges between hosts, which lead from an observed value to its use on another host. Each end of an edge
-/// is a pair of a host index and a catalog entry index.
+/// Returns the edges between hosts. Each edge leads from an observed value to its use on another host. Both ends have
+/// the form `(host index, catalog entry index)`.
 fn edges_between_hosts(hosts: &[&CompiledHost]) -> Vec<[(usize, usize); 2]> {
     let (mut observed, mut received) = (HashMap::new(), Vec::new());
     for (number, host) in hosts.iter().enumerate() {
@@ -38,8 +38,8 @@ fn edges_between_hosts(hosts: &[&CompiledHost]) -> Vec<[(usize, usize); 2]> {
         .collect()
 }
 
-/// Returns the resource graphs of hosts in the Graphviz language. With `verbose`, automatic edges that were dropped to avoid
-/// cycles are included in red, with the reason.
+/// Returns the resource graphs of hosts in the Graphviz language. With `verbose`, the graphs also show automatic edges
+/// that were dropped to avoid cycles. These edges are red and labeled with their reason.
 #[must_use]
 pub fn dot(hosts: &[&CompiledHost], verbose: bool) -> String {
     let mut text = String::from("digraph catalog {\n  rankdir=LR;\n  node [shape=box, fontname=\"sans-serif\"];\n");
@@ -94,7 +94,8 @@ pub fn dot(hosts: &[&CompiledHost], verbose: bool) -> String {
     text
 }
 
-/// Returns the resource graphs of hosts in the Mermaid language. `verbose` includes dropped edges, see [`dot`].
+/// Returns the resource graphs of hosts in the Mermaid language. With `verbose`, the graphs also show dropped edges, as
+/// in [`dot`].
 #[must_use]
 pub fn mermaid(hosts: &[&CompiledHost], verbose: bool) -> String {
     let mut text = String::from("flowchart LR\n");

@@ -4,14 +4,14 @@ use crate::fleet::{FleetEvent, HostResult, Traffic};
 use serde_json::{Value, json};
 use std::io::{self, Write};
 
-/// Format version. It increases when a field is removed or changes its meaning.
+/// Version of the JSON output format. It increases when a field is removed or changes its meaning.
 const FORMAT: u32 = 1;
 
 /// Prints a run in machine-readable form: one JSON object per line. The last object contains the totals.
 ///
-/// The `result` field of a `host_finished` object is one of `converged`, `planned`, `refused`, `locked` (by another
-/// run), `unreachable` and `stopped` (before the run reached the host). For a `converged` host, the `summary` field
-/// shows whether anything failed.
+/// The `result` field of a `host_finished` object is `converged`, `planned`, `refused`, `locked` (by another run),
+/// `unreachable` or `stopped` (before the run reached the host). For a `converged` host, the `summary` field shows
+/// whether anything failed.
 pub struct JsonReporter<W> {
     out: W,
     command: &'static str,
@@ -157,8 +157,8 @@ impl<W: Write> Reporter for JsonReporter<W> {
     }
 }
 
-/// Serializes an event as an object with one field. This also applies to an event without data, which serde would
-/// otherwise write as a plain string.
+/// Serializes an event as a JSON object with one field. Even an event without data becomes an object, although serde
+/// would write it as a plain string.
 fn event_object(event: &Event) -> Value {
     match json!(event) {
         Value::String(name) => json!({ name: {} }),

@@ -1,4 +1,4 @@
-//! The lines at the bottom of a terminal that show the activity of each host during a run.
+//! Draws the live lines: progress lines at the bottom of the terminal that show the activity of each host.
 
 use crate::converge::{Event, Turn, Wait, WaitReason};
 use crate::fleet::FleetEvent;
@@ -13,8 +13,7 @@ use std::time::{Duration, Instant};
 /// terminal must hide the lines first.
 static CURRENT_BAR: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
 
-/// Runs `print` while the live lines are hidden, so that the next redraw of the lines does not overwrite the printed
-/// text.
+/// Hides the live lines while `print` runs, so that their next redraw does not overwrite the printed text.
 pub(crate) fn above_live_lines<R>(print: impl FnOnce() -> R) -> R {
     let shown = lock(&CURRENT_BAR).as_ref().and_then(WeakProgressBar::upgrade);
     match shown {
@@ -37,8 +36,8 @@ impl LiveLines {
     pub(super) fn start(names: &[HostName]) -> Self {
         let hosts = Arc::new(Mutex::new(ActiveHosts::new(names)));
         let drawn = Arc::clone(&hosts);
-        // Format the lines at each redraw and not at each event. This keeps events cheap, and adapts the lines to a
-        // resized terminal.
+        // Format the lines at each redraw rather than at each event. Events then stay cheap, and the lines adapt when
+        // the terminal is resized.
         let draw = move |_: &ProgressState, out: &mut dyn Write| {
             let lines = lock(&drawn).lines(TerminalSize::of_terminal(), Instant::now());
             out.write_str(&lines.join("\n")).ok();
@@ -117,8 +116,8 @@ impl ActiveHosts {
                     activity.enter_phase(CHECKING, now);
                 }
             }
-            // A host that is missing from `positions` was not selected and only supports the run. Show such a host only
-            // while its health check delays the selected hosts.
+            // A host that is not in `positions` was not selected; it takes part only because selected hosts need it.
+            // Show that host only while they wait for its health check.
             FleetEvent::Host { host, event } if !self.positions.contains_key(host) => match event {
                 Event::Waiting(_) => {
                     let activity = self.active.entry(host.clone()).or_insert_with(|| Activity::new(now));
@@ -139,8 +138,8 @@ impl ActiveHosts {
         }
     }
 
-    /// Returns a copy of `wait` with the awaited hosts filled in, if they are missing. A host that waits in a rolling
-    /// update does not know which hosts currently have their turn.
+    /// Returns a copy of `wait` that names the awaited hosts. In a rolling update, a waiting host does not know which
+    /// hosts are being updated, so this function adds their names.
     fn with_awaited_hosts(&self, wait: &Wait) -> Wait {
         let mut wait = wait.clone();
         if let WaitReason::Turn(role) | WaitReason::Update(role) = &wait.reason
@@ -159,8 +158,8 @@ impl ActiveHosts {
     /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
     fn lines(&self, size: TerminalSize, now: Instant) -> Vec<String> {
         let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
-        // Sort the hosts so that a truncated list still shows those that delay the run: hosts whose turn it is come
-        // first, and queued hosts come last.
+        // The list may be truncated, so start with the hosts that hold up the run. Hosts that are being updated come
+        // first, and hosts that wait for other hosts come last.
         hosts.sort_by_cached_key(|(host, activity)| {
             (
                 activity.turns.is_empty(),
@@ -260,8 +259,8 @@ impl Activity {
     fn text(&self, all: &ActiveHosts, now: Instant) -> String {
         let mut parts = Vec::new();
         if self.resources > 0 {
-            // Drains also report finished resources, but the catalog's total does not include drains. Cap the count so
-            // that it never exceeds the total.
+            // Cap the count at the total. Resources that drain a host also count as finished, but the catalog's total
+            // does not include them.
             parts.push(format!(
                 "[{}/{}]",
                 self.finished_resources.min(self.resources),

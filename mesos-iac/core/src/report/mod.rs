@@ -1,4 +1,4 @@
-//! Prints runs, plans and graphs. Apart from the command line, this is the only module that prints.
+//! Prints runs, plans and graphs. Only this module and the command-line interface print output.
 
 mod batches;
 mod declared;

@@ -1,4 +1,4 @@
-//! The parts of a report that concern the run as a whole.
+//! Collects and prints the parts of a report that concern the whole run rather than one host.
 
 use super::batches::{record_batch, write_batch_tables, write_batches};
 use super::markdown::code;
@@ -29,7 +29,7 @@ impl Overview {
         }
     }
 
-    /// Sets the batches of a saved plan.
+    /// Sets the rolling update batches, which come from a saved plan.
     pub(crate) fn with_batches(self, batches: Vec<PlannedBatch>) -> Self {
         Self { batches, ..self }
     }

@@ -1,17 +1,18 @@
-/// A text style that adds terminal colours if they are enabled. Colours only add emphasis, never information.
+/// A text style that adds terminal colors if they are enabled. Colors are for emphasis only: plain text carries the
+/// same information.
 #[derive(Debug, Clone, Copy)]
 pub struct Paint {
     on: bool,
 }
 
 impl Paint {
-    /// Creates a `Paint` that adds no colours.
+    /// Creates a `Paint` that adds no colors.
     #[must_use]
     pub const fn plain() -> Self {
         Self { on: false }
     }
 
-    /// Creates a `Paint` that adds colours if `on` is set.
+    /// Creates a `Paint` that adds colors if `on` is true.
     #[must_use]
     pub const fn new(on: bool) -> Self {
         Self { on }
@@ -25,25 +26,25 @@ impl Paint {
         }
     }
 
-    /// Colours failures and removals.
+    /// Colors text red, for failures and removals.
     #[must_use]
     pub fn red(self, text: &str) -> String {
         self.wrap("31", text)
     }
 
-    /// Colours additions and successes.
+    /// Colors text green, for additions and successes.
     #[must_use]
     pub fn green(self, text: &str) -> String {
         self.wrap("32", text)
     }
 
-    /// Colours changes.
+    /// Colors text yellow, for changes.
     #[must_use]
     pub fn yellow(self, text: &str) -> String {
         self.wrap("33", text)
     }
 
-    /// Colours hints and locations.
+    /// Colors text cyan, for hints and locations.
     #[must_use]
     pub fn cyan(self, text: &str) -> String {
         self.wrap("36", text)
@@ -61,7 +62,7 @@ impl Paint {
         self.wrap("1", text)
     }
 
-    /// Colours a line of a diff by its marker.
+    /// Colors a line of a diff according to its marker (`+`, `-` or `@`).
     #[must_use]
     pub fn diff_line(self, line: &str) -> String {
         // The marker is in the third column, after two spaces. The rest of the line is file content.

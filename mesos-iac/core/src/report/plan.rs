@@ -13,7 +13,7 @@ use std::io::{self, Write};
 pub(super) struct FormattedChange {
     pub(super) id: ResourceId,
     pub(super) mark: char,
-    /// True if the resource was changed outside of a run. Plans point out only this cause of a change, because the
+    /// True if the resource was changed outside of a run. Drift is the only cause of a change that plans show; the
     /// usual cause, an edited definition, needs no mention.
     pub(super) has_drifted: bool,
     pub(super) lines: Vec<String>,

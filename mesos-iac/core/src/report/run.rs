@@ -29,7 +29,7 @@ pub struct RunReporter<W> {
     phases: BTreeMap<HostName, Phase>,
     waits: BTreeMap<HostName, Phase>,
     printed_waits: BTreeMap<HostName, Vec<WaitReason>>,
-    /// Hosts whose rolling update stopped or paused before their turn.
+    /// Hosts that were not updated because the rolling update stopped or paused before their turn.
     without_turn: BTreeSet<HostName>,
     live: Option<LiveLines>,
     command: &'static str,
@@ -155,8 +155,8 @@ impl<W: Write> RunReporter<W> {
             .max()
             .unwrap_or(0)
             .min(MAX_HOST_COLUMN_WIDTH);
-        // During a rolling update, merged lines alternate with the lines of single hosts. Give the host column the same
-        // width in both kinds of lines, so that they align.
+        // During a rolling update, lines for several hosts alternate with lines for a single host. Give both kinds the
+        // same host column width, so that they align.
         let width = if self.has_turns { width.max(self.width) } else { width };
         for (hosts, folded) in hosts.iter().zip(lines) {
             let Line { label, text, details } = folded.line;
@@ -193,8 +193,8 @@ impl<W: Write> RunReporter<W> {
         Ok(())
     }
 
-    /// Prints an error message. If the message has several lines, such as the output of a command, indents the later
-    /// lines below the first.
+    /// Prints an error message. Any further lines of the message, such as command output, are indented below the first
+    /// line.
     fn print_failure(&mut self, host: &HostName, subject: &str, why: &str) -> io::Result<()> {
         let mut lines = why.lines().map(visible);
         let first = lines.next().unwrap_or_default();
@@ -344,13 +344,13 @@ impl<W: Write> RunReporter<W> {
                 let who = visible(who);
                 let text = format!("unreported results of the run that {who} started {ago} s ago:");
                 self.print_host_line(host, &paint.cyan("earlier "), &text)?;
-                // Temporarily stop merging identical lines of different hosts. Merging delays the lines, but the events
-                // of the earlier run must appear between its header and footer.
+                // Disable line merging while the events of the earlier run are printed. Merging would delay those
+                // lines, but they must appear between the header and the footer.
                 let fold = self.fold.take();
                 let printed = events.iter().try_for_each(|event| self.report_host_event(host, event));
                 self.fold = fold;
-                // The replayed events may have recorded that this host was denied its turn. Clear that record, so that
-                // `stop_reason` describes only the current run.
+                // Printing the earlier run's events may have added this host to `without_turn`. Remove the host, so
+                // that `stop_reason` describes only the current run.
                 self.without_turn.remove(host);
                 printed?;
                 self.print_host_line(host, &paint.cyan("earlier "), "end of unreported results")
@@ -419,8 +419,8 @@ impl<W: Write> RunReporter<W> {
         self.print_host_line(host, label, text)
     }
 
-    /// Records that a host is waiting, and prints the reason the first time that it occurs. Prints nothing if a live
-    /// progress line on the terminal already shows the reason.
+    /// Records that a host is waiting, and prints each reason once per host. Prints nothing if a live progress line on
+    /// the terminal already shows the reason.
     fn start_waiting(&mut self, host: &HostName, wait: &Wait) -> io::Result<()> {
         let text = visible(&wait.to_string());
         self.waits.insert(host.clone(), Phase::new(text.clone()));
@@ -438,7 +438,7 @@ impl<W: Write> RunReporter<W> {
         self.queue_line(host, &self.paint.cyan("waiting "), &text)
     }
 
-    /// Returns the reason why the run on a host ended before it got to a resource or a refresh.
+    /// Returns why the run on `host` ended early, leaving resources or refreshes unprocessed.
     fn stop_reason(&self, host: &HostName) -> &'static str {
         match self.without_turn.contains(host) {
             true => "because the host got no turn",

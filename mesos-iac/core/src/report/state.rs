@@ -11,7 +11,7 @@ use std::io::{self, Write};
 pub enum View {
     /// All changes.
     Changes,
-    /// One line per host, which counts the differences between the host and the definition.
+    /// A one-line summary for each host, with counts of its differences from the definition.
     Status,
     /// Pending restarts and reloads.
     Pending,
@@ -19,7 +19,7 @@ pub enum View {
     Orphans,
 }
 
-/// Writes one line per host, which counts the differences between the host and the definition.
+/// Writes a one-line summary for each host, with counts of its differences from the definition.
 pub(super) fn write_status(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
     let width = plans.iter().map(|(host, _)| host.as_str().len()).max().unwrap_or(0);
     for (host, plan) in plans {

@@ -13,7 +13,7 @@ pub struct Tally {
     pub hosts_failed: usize,
     /// Hosts on which the run was stopped early, without a failure.
     pub hosts_stopped: usize,
-    /// Hosts whose plan has no definite change, but has resources with an unknown result.
+    /// Hosts whose plan predicts no change, but contains resources with an unknown result.
     pub hosts_unknown: usize,
     /// Hosts with corrupt state.
     pub hosts_damaged: usize,
@@ -33,11 +33,11 @@ pub struct Tally {
     pub failed: usize,
     /// Skipped resources.
     pub skipped: usize,
-    /// Removed orphans.
+    /// Orphaned resources that were removed from their hosts.
     pub pruned: usize,
-    /// Orphans that are no longer managed and stay on the host.
+    /// Orphaned resources that stay on their hosts, but are no longer managed.
     pub released: usize,
-    /// Orphans that are still managed.
+    /// Orphaned resources that are still managed.
     pub orphans: usize,
     /// Completed or planned refreshes.
     pub refreshes: usize,

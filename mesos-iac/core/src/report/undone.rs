@@ -13,7 +13,7 @@ use std::io::{self, Write};
 /// Maximum number of skipped resources to list by name for each missing value. A longer list is replaced by a count.
 const MAX_NAMED_RESOURCES: usize = 3;
 
-/// The reason why a host has not completed its turn.
+/// Reason why a host has not completed its turn in a rolling update.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum UnfinishedReason {
@@ -25,19 +25,19 @@ enum UnfinishedReason {
 
 /// Collects unfinished work from the events of a run.
 pub(super) struct Undone {
-    /// Reason why each turn in a rolling update is unfinished, by role and host.
+    /// Unfinished turns of rolling updates. The key is `(role, host)`; the value is the reason.
     turns: BTreeMap<(String, HostName), UnfinishedReason>,
-    /// Drains that are still in effect. The key is the role and the host that is out of service. The value lists the
-    /// hosts that keep that host drained.
+    /// Drains that are still in effect. The key is `(role, drained host)`. The value lists the hosts that keep the
+    /// drained host out of service.
     drains: BTreeMap<(String, HostName), BTreeSet<HostName>>,
-    /// Resources that were skipped because a value is missing, with their hosts. The key is the name of the value and
-    /// the host that should have observed it.
+    /// Resources that were skipped because a value is missing, each with its host. The key is
+    /// `(value name, host that should have observed the value)`.
     skipped: BTreeMap<(String, HostName), BTreeSet<(HostName, ResourceId)>>,
     /// Hosts that did not complete the run, for any reason.
     incomplete: BTreeSet<HostName>,
     /// Number of finished hosts.
     hosts: usize,
-    /// True if a host refused the saved plan. Repeating the command is then not enough.
+    /// True if a host rejected the saved plan. The user must then save a new plan before repeating the command.
     needs_new_plan: bool,
 }
 
@@ -217,9 +217,8 @@ impl Undone {
 fn missing_value(outcome: &Outcome) -> Option<(String, HostName)> {
     match outcome {
         Outcome::MissingValue(missing) => Some((missing.value.clone(), missing.host.clone())),
-        // A resource is also skipped if it waits for the missing value without using it (as with `completed(…)`), or if
-        // it depends on such a resource. In both cases, the field `because` holds the resource ID of the value. The key
-        // of that ID has the form `HOST: NAME`.
+        // A resource is also skipped if it only waits for the missing value (as with `completed(…)`), or if it depends
+        // on such a resource. In both cases, `because` is the value's resource ID, whose key has the form `HOST: NAME`.
         Outcome::Skipped { because } if because.kind.as_str() == RemoteValue::KIND => {
             let (host, name) = because.key.split_once(": ")?;
             Some((name.to_owned(), HostName::new(host).ok()?))

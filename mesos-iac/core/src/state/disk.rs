@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-/// Extension of a temporary file that is still being written and is renamed afterwards.
+/// Extension of temporary files. Each one is renamed to its final name once it is completely written.
 const TEMP_EXTENSION: &str = "new";
 
 /// Replaces a file atomically and flushes it: after a crash, either the old or the new file exists.
@@ -54,7 +54,7 @@ pub(super) fn back_up_damaged(path: &Path) -> Result<(), StateError> {
     Ok(())
 }
 
-/// Removes unfinished files of interrupted runs. The caller must hold the lock.
+/// Removes temporary files that interrupted runs left behind. The caller must hold the host's lock.
 pub(super) fn remove_temp_files(directory: &Path) -> Result<(), StateError> {
     let remove_all = || -> io::Result<()> {
         for entry in std::fs::read_dir(directory)? {

@@ -61,16 +61,16 @@ pub enum StateError {
 pub enum Mismatch {
     /// The state belongs to another cluster.
     Cluster {
-        /// Cluster in the state.
+        /// Cluster name in the stored state.
         found: String,
-        /// Cluster of the run.
+        /// Name of the cluster that the run targets.
         expected: String,
     },
     /// The state belongs to another host of the cluster.
     Host {
-        /// Host in the state.
+        /// Host name in the stored state.
         found: HostName,
-        /// Host of the run.
+        /// Name of the host that the run targets.
         expected: HostName,
     },
     /// The state was made on another machine. The host was reinstalled, or cloned from an image that contains the
@@ -91,7 +91,7 @@ impl fmt::Display for Mismatch {
 }
 
 impl StateError {
-    /// Returns the next step for the user, as an imperative.
+    /// Returns a hint that tells the user what to do next.
     #[must_use]
     pub fn hint(&self) -> &'static str {
         match self {

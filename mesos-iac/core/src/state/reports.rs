@@ -19,7 +19,7 @@ const MAX_REPORTS: usize = 10;
 /// Extension of unreadable reports. Such a report is renamed to this extension, so that later runs skip it.
 const DAMAGED_EXTENSION: &str = "damaged";
 
-/// The unreported results of a run.
+/// Results of a run that have not been delivered to a controller yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KeptReport<E> {
@@ -75,7 +75,8 @@ impl Reports {
         for oldest in names.drain(..(names.len() + 1).saturating_sub(MAX_REPORTS)) {
             self.remove(&oldest)?;
         }
-        // Start the name with a timestamp, so that reports sort by age. A clock change affects only their order.
+        // Start the name with a timestamp, so that reports sort by age. If the clock is changed, the reports may sort
+        // wrongly, but nothing else is affected.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let name = format!("{:020}-{}.json", now.as_micros(), std::process::id());
         let json = serde_json::to_vec(report).map_err(|error| StateError::Damaged {

@@ -55,8 +55,8 @@ impl Store {
         }
     }
 
-    /// Creates an in-memory store for a supporting host: a host that is not selected, but that the selected hosts need.
-    /// The store has the managed resources of `ledger`, but no pending refreshes.
+    /// Creates an in-memory store for a supporting host (an unselected host that the selected hosts need). The store
+    /// has the managed resources of `ledger`, but no pending refreshes.
     pub(crate) fn detached(ledger: Ledger, unfinished_roles: UnfinishedRoles) -> Self {
         Self {
             ledger: Ledger {
@@ -155,7 +155,7 @@ impl Store {
         &self.unfinished_roles
     }
 
-    /// Writes the unfinished roles to disk, if they have changed.
+    /// Records the roles whose update or first installation is unfinished. Writes them to disk if they have changed.
     pub(crate) fn set_unfinished_roles(&mut self, roles: UnfinishedRoles) -> Result<(), StateError> {
         if let Some(disk) = self.disk.as_ref().filter(|_| roles != self.unfinished_roles) {
             roles.write(&disk.directory)?;
@@ -175,7 +175,8 @@ impl Store {
         self.broke_off
     }
 
-    /// Returns an earlier run that was never confirmed and whose guard process is gone. The current run must revert it.
+    /// Returns an earlier unconfirmed run that the current run must revert. This is necessary if the guard process,
+    /// which normally does the revert, is gone.
     #[must_use]
     pub const fn unconfirmed(&self) -> Option<&Armed> {
         self.unconfirmed.as_ref()
@@ -233,8 +234,7 @@ impl Store {
         Ok(())
     }
 
-    /// Writes the current step of the run to the lock file, so that other users who find the host locked can see the
-    /// step.
+    /// Writes the current step of the run to the lock file. Other users see this step when they find the host locked.
     pub fn say(&mut self, phase: &str) {
         if let Some(disk) = &mut self.disk {
             disk.lock.set_phase(phase);
@@ -273,8 +273,8 @@ impl Store {
         write_ledger(&disk.directory, &self.ledger)?;
         self.written = self.ledger.clone();
         self.is_intact = true;
-        // If the process is killed between writing the ledger and starting the new journal, no harm is done: the next
-        // run ignores the old journal, whose generation is lower than the ledger's.
+        // It is harmless if the process is killed before the new journal is started. The old journal has a lower
+        // generation than the ledger, so the next run ignores it.
         disk.journal.begin(self.ledger.generation)
     }
 }
@@ -321,9 +321,9 @@ fn write_ledger(directory: &Path, ledger: &Ledger) -> Result<(), StateError> {
 
 /// The state as read from the ledger file and the journal file.
 struct LoadedState {
-    /// The ledger without the journal.
+    /// The ledger as stored on disk, before the journal is replayed.
     written: Ledger,
-    /// The ledger after replaying the journal. Its damage report covers both files.
+    /// The ledger after replaying the journal. Its `damage` field covers both the ledger file and the journal file.
     ledger: Ledger,
     journal: Journal,
 }
@@ -581,8 +581,8 @@ mod tests {
             let mut store = open(directory.path()).unwrap();
             let damage = &store.ledger().damage;
             assert!(damage.may_owe_more, "{text}: {damage:?}");
-            // In the first iteration, the pending refresh must survive the damaged ledger, because the journal still
-            // contains the refresh. Later iterations skip this check.
+            // The pending refresh survives the damaged ledger, because the journal still contains it. This is checked
+            // only in the first iteration.
             assert!(
                 store
                     .ledger()
