@@ -2,8 +2,8 @@ use crate::words::{Secret, SecretSource, SecretText};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The name of the JSON field that lists the formats of a serialised [`FormedSecret`]. Searching for this name finds
-/// such secrets in any serialised value.
+/// The name of the JSON field that lists the formats of a serialized [`FormedSecret`]. A JSON object with this field is
+/// treated as such a secret.
 pub(crate) const FORMS_FIELD: &str = "mesos_iac.secret_forms";
 
 /// Defines the enum `SecretForm`, and the constant `SecretForm::ALL` that lists its variants.
@@ -15,7 +15,7 @@ macro_rules! forms {
         }
 
         impl SecretForm {
-            /// All forms.
+            /// Every variant of the enum.
             pub(super) const ALL: &[Self] = &[$(Self::$name),+];
         }
     };
@@ -25,8 +25,8 @@ forms! {
     /// The format in which a secret is written into a file. The format ensures that the file's parser reads back
     /// exactly the secret's value.
     ///
-    /// The value is known only at run time. A value that the format can't represent is rejected before any host is
-    /// changed. The formats for quoted strings escape special characters.
+    /// The secret's value is known only at run time. If the format can't represent the value, the run fails before it
+    /// changes any host. The formats for quoted strings escape special characters.
     ///
     /// ```
     /// use mesos_iac::prelude::*;
@@ -45,7 +45,7 @@ forms! {
         Line,
         /// `NAME:PASSWORD` on one line.
         NameAndPassword,
-        /// The password in a ZooKeeper URL, without `@`, `/` and white space.
+        /// The password in a ZooKeeper URL. It must not contain `@`, `/` or white space.
         ZooKeeperPassword,
         /// A value in a Java properties file, such as `zoo.cfg`: one ASCII word without backslashes.
         JavaProperty,
@@ -58,16 +58,16 @@ forms! {
         HaProxyWord,
         /// Text between single quotes in standard SQL, such as that of PostgreSQL. Quotes are doubled.
         Sql,
-        /// Text between single quotes in the SQL of `MySQL` and `MariaDB`, where backslashes are special too.
+        /// Text between single quotes in `MySQL` or `MariaDB`. Quotes and backslashes are doubled.
         MySql,
     }
 }
 
-/// A secret whose value can't be written in the required format. The error doesn't contain the value.
+/// The error for a secret whose value can't be written in the required format. The error doesn't contain the value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[error("cannot write {} as {form}: expected {}; choose another value", .secret.describe(), .form.valid_values())]
 pub struct UnfitSecret {
-    /// The secret.
+    /// The source of the rejected secret.
     pub secret: SecretSource,
     /// The required format.
     pub form: SecretForm,
@@ -164,7 +164,8 @@ impl fmt::Display for SecretForm {
     }
 }
 
-/// A secret and the encodings for its value, in the order in which they are applied. Created by [`SecretForm::of`].
+/// A secret with the formats in which its value is written. The formats are applied in order. Created by
+/// [`SecretForm::of`].
 ///
 /// Use it as the content of a file or as a field of a template.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -190,7 +191,7 @@ impl FormedSecret {
         self.secret.source()
     }
 
-    /// Returns `value` after escaping it for each format, as it is written to the file.
+    /// Escapes `value` for each format in turn, and returns the bytes to write to the file.
     ///
     /// # Errors
     /// A format can't represent the value.
@@ -208,7 +209,7 @@ impl FormedSecret {
     }
 }
 
-/// Collects every [`FormedSecret`] in serialised data, such as that of a resource.
+/// Appends every [`FormedSecret`] in `json` to `secrets`. The JSON is typically a serialized resource.
 pub(crate) fn collect_formed_secrets(json: &serde_json::Value, secrets: &mut Vec<FormedSecret>) {
     match json {
         serde_json::Value::Object(map) if map.contains_key(FORMS_FIELD) => {

@@ -1,4 +1,4 @@
-//! Answers that the checks of many resources share, such as the list of all users of a database server.
+//! A cache for data that many resource checks need, such as the user list of a database server.
 
 use super::{Layer, Probe, ReadSystem, Result, SystemError};
 use std::any::{Any, TypeId};
@@ -27,7 +27,8 @@ impl fmt::Debug for SharedAnswers {
 }
 
 impl SharedAnswers {
-    /// Returns a view of the system whose checks share these answers. The host must not change while the view exists.
+    /// Wraps `system` so that all checks that use the wrapper share this cache. The host must not change while the
+    /// wrapper exists.
     pub(crate) const fn share<'s>(&'s self, system: &'s dyn ReadSystem) -> Sharing<'s> {
         Sharing { system, answers: self }
     }
@@ -50,7 +51,7 @@ impl SharedAnswers {
     }
 }
 
-/// A view of a system whose checks share answers.
+/// A wrapper around a system that gives resource checks a shared cache of answers.
 pub(crate) struct Sharing<'s> {
     system: &'s dyn ReadSystem,
     answers: &'s SharedAnswers,
@@ -74,16 +75,17 @@ impl Layer for Sharing<'_> {
 }
 
 impl dyn ReadSystem + '_ {
-    /// Calls `ask`, which runs read-only commands, and caches its result, even an error. Checks that pass the same key
-    /// and type share the cached result until the run changes something or waits. Outside of checks, `ask` always runs.
+    /// Calls `ask` and caches its result, even an error. `ask` should run read-only commands. Checks that pass the same
+    /// key and type share the cached result until the run changes something or waits. Outside of checks, nothing is
+    /// cached.
     ///
     /// The key must contain everything that the result depends on, except for the state of the host.
     pub(crate) fn ask_once<T: Any + Send + Sync>(&self, key: &str, ask: impl FnOnce() -> Result<T>) -> Result<Arc<T>> {
         get_or_compute(self.shared_answers(true), key, ask)
     }
 
-    /// Like `ask_once`, but for a function that only reads files. A plan trusts this result even if earlier resources
-    /// have planned changes, whereas it would not trust the result of a command.
+    /// Like `ask_once`, but `read` only reads files. A plan can trust the result even if earlier resources have planned
+    /// changes. That is not true for the output of a command.
     pub(crate) fn read_once<T: Any + Send + Sync>(
         &self,
         key: &str,

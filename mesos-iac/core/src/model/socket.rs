@@ -29,7 +29,7 @@ impl fmt::Display for SocketAddress {
     }
 }
 
-/// A request to a service that sends one reply and then closes the connection.
+/// A request over a socket. The service must send one reply and then close the connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SocketRequest {
     /// The address of the service.

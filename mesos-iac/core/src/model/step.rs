@@ -1,14 +1,14 @@
 use super::catalog::Entry;
 use std::time::Duration;
 
-/// The way in which a run handles a resource that describes an action instead of a state.
+/// Special handling for a resource that describes an action instead of a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
-    /// The run repeats `check` until it finds no difference, and never calls `apply`. A check that finds a difference
-    /// reports the actual and the expected result as the first change of its diff.
+    /// The run repeats `check` until it finds no difference, and never calls `apply`. While there is a difference, the
+    /// first change in the diff holds the actual and the expected result.
     Wait {
-        /// The time after which the resource fails.
+        /// The longest time to wait before the resource fails.
         timeout: Duration,
         /// The pause between two checks.
         interval: Duration,

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 
-/// The maximum size in bytes of a file's content, both in declarations and in results of [`ReadSystem::read`].
+/// The maximum size of a file's content in bytes. It applies to declared content and to [`ReadSystem::read`].
 /// Configuration files are far smaller.
 pub const MOST_BYTES: u64 = 64 * 1024 * 1024;
 
@@ -68,7 +68,7 @@ pub struct Account {
     pub uid: u32,
     /// The numeric id of the primary group.
     pub gid: u32,
-    /// The name of the primary group, or its numeric id if it is unknown.
+    /// The name of the primary group, or its numeric ID if the name is unknown.
     pub group: String,
     /// The full name (GECOS).
     pub comment: String,
@@ -86,7 +86,7 @@ pub struct Account {
 pub struct GroupEntry {
     /// The numeric group id.
     pub gid: u32,
-    /// The names of its members, sorted.
+    /// The names of the group's members, sorted.
     pub members: Vec<String>,
 }
 
@@ -95,7 +95,7 @@ pub struct GroupEntry {
 pub struct FileWrite<'a> {
     /// The complete content.
     pub content: &'a [u8],
-    /// The attributes of the file. `None` keeps those of the existing file.
+    /// The owner, group and mode of the file. A field that is `None` keeps the value of the existing file.
     pub attributes: &'a Attributes,
     /// A command that must accept the new file before it is moved into place. `{}` is replaced by the path of the new file.
     pub verify: Option<&'a CommandLine>,
@@ -128,7 +128,7 @@ impl<'a> FileWrite<'a> {
 }
 
 impl Attributes {
-    /// Keeps all current values.
+    /// Attributes that leave the owner, group and mode unchanged.
     pub const UNMANAGED: Self = Self {
         mode: None,
         owner: None,
@@ -144,7 +144,7 @@ pub enum PathChange {
     Attributes,
     /// Create a path, or replace a file or link.
     Write,
-    /// Replace a path by another type of entry. A directory must be empty.
+    /// Replace the entry at a path with one of another type. If the old entry is a directory, it must be empty.
     Replace,
     /// Remove a path.
     Remove,
@@ -181,7 +181,8 @@ pub trait ReadSystem: Send + Sync {
     /// A fact can't be read.
     fn facts(&self) -> Result<Facts>;
 
-    /// Returns the entry at a path. A symbolic link at the path itself is not followed. `None`: the path doesn't exist.
+    /// Returns the entry at a path, or `None` if the path doesn't exist. If the path is a symbolic link, returns the
+    /// link itself.
     ///
     /// # Errors
     /// The path can't be read.
@@ -190,23 +191,25 @@ pub trait ReadSystem: Send + Sync {
     /// Resolves all symbolic links in a path, including the last component. Missing components are kept as they are.
     ///
     /// # Errors
-    /// A link belongs to an untrusted user, so root must not follow it, or links form a cycle.
+    /// Links form a cycle, or a link belongs to an untrusted user. Root must not follow such a link.
     fn resolve(&self, path: &AbsPath) -> Result<AbsPath>;
 
-    /// Returns the content of a regular file. Links are followed like in [`ReadSystem::resolve`]. `None`: the file doesn't
-    /// exist.
+    /// Returns the content of a regular file, or `None` if the file doesn't exist. Links are followed as in
+    /// [`ReadSystem::resolve`].
     ///
     /// # Errors
     /// The path can't be read, is not a regular file, or is larger than [`MOST_BYTES`].
     fn read(&self, path: &AbsPath) -> Result<Option<Vec<u8>>>;
 
-    /// Returns the SHA-256 digest of a regular file of any size. Links are followed. `None`: the file doesn't exist.
+    /// Returns the SHA-256 digest of a regular file of any size, or `None` if the file doesn't exist. Links are
+    /// followed.
     ///
     /// # Errors
     /// The path can't be read or is not a regular file.
     fn digest(&self, path: &AbsPath) -> Result<Option<Sha256Digest>>;
 
-    /// Checks for known obstacles to a change, without attempting the change. Links are not followed.
+    /// Checks that `change` can be made to `path`, without attempting it. Only known obstacles are detected. Links are
+    /// not followed.
     ///
     /// # Errors
     /// The path or its directory is immutable, read-only, a mount point or unsafe to change.
@@ -221,15 +224,14 @@ pub trait ReadSystem: Send + Sync {
         }
     }
 
-    /// Returns the names in a directory, sorted. `None`: the directory doesn't exist.
+    /// Returns the sorted names of a directory's entries, or `None` if the directory doesn't exist.
     ///
     /// # Errors
     /// The path can't be read or is not a directory.
     fn list(&self, path: &AbsPath) -> Result<Option<Vec<String>>>;
 
-    /// Counts the entries in a directory tree, including the top directory, without following links or entering mount
-    /// points. If the parameter `unlike` is `Some`, counts only the entries whose attributes differ from the given
-    /// ones.
+    /// Counts the entries in a directory tree, including the top directory. Does not follow links or enter mount
+    /// points. If `unlike` holds attributes, counts only the entries that don't match them.
     ///
     /// # Errors
     /// A directory can't be read, or an entry is unsafe to change.
@@ -237,7 +239,7 @@ pub trait ReadSystem: Send + Sync {
         super::tree::count(self, path, unlike)
     }
 
-    /// Returns the inode flags of a file or directory, which `lsattr` shows. Links are followed.
+    /// Returns the inode flags of a file or directory, as shown by `lsattr`. Links are followed.
     ///
     /// # Errors
     /// The path doesn't exist, or its file system has no flags.
@@ -248,7 +250,7 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
-    /// Returns an extended attribute of a file or directory. Links are followed. `None`: the attribute is not set.
+    /// Returns an extended attribute of a file or directory, or `None` if the attribute is not set. Links are followed.
     ///
     /// # Errors
     /// The path doesn't exist or can't be read.
@@ -259,7 +261,7 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
-    /// Returns the installed version of a package. `None`: the package is not installed, or only partially.
+    /// Returns the installed version of a package, or `None` if the package is not fully installed.
     ///
     /// # Errors
     /// The package database can't be read.
@@ -300,8 +302,8 @@ pub trait ReadSystem: Send + Sync {
         Ok(None)
     }
 
-    /// Simulates a transaction that installs and removes packages, and returns the exact versions and dependencies. Called once
-    /// for all packages of a transaction. Changes nothing.
+    /// Simulates installing and removing packages, and returns the exact versions and dependencies involved. One call
+    /// covers all packages of a transaction. The host is not changed.
     ///
     /// # Errors
     /// The system can't simulate transactions ([`SystemError::Unknowable`]), or the package manager fails.
@@ -316,7 +318,7 @@ pub trait ReadSystem: Send + Sync {
     /// Like [`ReadSystem::foresee_packages`], with options.
     ///
     /// # Errors
-    /// Those of [`ReadSystem::foresee_packages`].
+    /// The same as for [`ReadSystem::foresee_packages`].
     fn foresee_packages_with(
         &self,
         install: &[PackageRequest],
@@ -330,7 +332,7 @@ pub trait ReadSystem: Send + Sync {
     /// Returns the changes that [`System::maintain_packages`] would make.
     ///
     /// # Errors
-    /// Those of [`ReadSystem::foresee_packages`].
+    /// The same as for [`ReadSystem::foresee_packages`].
     fn foresee_package_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
         let _ = maintenance;
         Err(SystemError::Unknowable {
@@ -339,7 +341,8 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
-    /// Returns whether a package is protected from upgrades. `None`: the system doesn't track holds.
+    /// Returns whether a package is held, that is, protected from upgrades. Returns `None` if the system doesn't track
+    /// holds.
     ///
     /// # Errors
     /// The holds can't be read, or the package manager doesn't support holds.
@@ -348,16 +351,17 @@ pub trait ReadSystem: Send + Sync {
         Ok(None)
     }
 
-    /// Returns whether a removed package has left its configuration files.
+    /// Returns whether a removed package has left its configuration files behind.
     ///
     /// # Errors
-    /// The package database can't be read, or doesn't track such files.
+    /// The package database can't be read, or doesn't track leftover configuration files.
     fn package_has_leftovers(&self, name: &str) -> Result<bool> {
         let _ = name;
         Ok(false)
     }
 
-    /// Returns the version to which an installed package can be upgraded. `None`: the package lists have no newer one.
+    /// Returns the version to which an installed package can be upgraded, or `None` if the package lists have no newer
+    /// version.
     ///
     /// # Errors
     /// The package manager fails.
@@ -366,7 +370,7 @@ pub trait ReadSystem: Send + Sync {
         Ok(None)
     }
 
-    /// Returns the name and version in a package file. `None`: the system doesn't read package files.
+    /// Reads the package name and version from a package file. Returns `None` if this system can't read package files.
     ///
     /// # Errors
     /// The file is missing or is not a package.
@@ -387,7 +391,8 @@ pub trait ReadSystem: Send + Sync {
     /// The service manager doesn't respond.
     fn unit(&self, name: &str) -> Result<UnitState>;
 
-    /// Returns more properties of an existing unit. `None`: the system knows only its [`UnitState`].
+    /// Returns the detailed properties of an existing unit, or `None` if the system knows only the unit's
+    /// [`UnitState`].
     ///
     /// # Errors
     /// The service manager doesn't respond.
@@ -396,13 +401,13 @@ pub trait ReadSystem: Send + Sync {
         Ok(None)
     }
 
-    /// Returns the account of a user. `None`: the user doesn't exist.
+    /// Returns the account of a user, or `None` if the user doesn't exist.
     ///
     /// # Errors
     /// The user database can't be read.
     fn user(&self, name: &str) -> Result<Option<Account>>;
 
-    /// Returns a group. `None`: the group doesn't exist.
+    /// Returns the entry of a group, or `None` if the group doesn't exist.
     ///
     /// # Errors
     /// The group database can't be read.
@@ -411,15 +416,15 @@ pub trait ReadSystem: Send + Sync {
     /// Runs a command that answers a yes-or-no question.
     ///
     /// # Errors
-    /// The command can't be started, times out, or exits with a status other than 0 and 1. In a plan, also if the probe isn't
-    /// marked as read-only.
+    /// The command can't be started, times out, or exits with a status other than 0 or 1. A plan also rejects a probe
+    /// that isn't marked as read-only.
     fn probe(&self, probe: &Probe) -> Result<bool>;
 
     /// Sends a `GET` request from the host. Redirects are followed.
     ///
     /// # Errors
     /// The server can't be reached in time, or the response is invalid or larger than
-    /// [`MOST_HTTP_BYTES`](super::MOST_HTTP_BYTES). A response with an error status is not an error.
+    /// [`MOST_HTTP_BYTES`](super::MOST_HTTP_BYTES). A response with a status such as 404 or 500 is returned as `Ok`.
     fn http_get(&self, question: &HttpQuestion) -> Result<HttpAnswer> {
         Err(SystemError::Unknowable {
             system: "this system".into(),
@@ -427,8 +432,8 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
-    /// Sends a `GET` request that accepts any media type, and returns a redirect instead of following it. Returns `None`
-    /// if this system has no HTTP client of its own.
+    /// Sends a `GET` request that accepts any media type. Redirects are returned, not followed. Returns `None` if this
+    /// system has no HTTP client of its own.
     #[doc(hidden)]
     fn http_get_once(&self, question: &HttpQuestion) -> Option<Result<HttpAnswer>> {
         let _ = question;
@@ -448,10 +453,11 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
-    /// Runs a probe with private data, and returns its exit status and output. A failed command is not an error.
+    /// Runs a probe with private data, such as a password, and returns the exit status and output. A nonzero exit
+    /// status is not an error.
     ///
     /// # Errors
-    /// The command can't be started or times out. In a plan, also if the probe isn't marked as read-only.
+    /// The command can't be started or times out. A plan also rejects a probe that isn't marked as read-only.
     fn probe_with(&self, probe: &Probe, data: &PrivateData) -> Result<Output> {
         let _ = data;
         Err(SystemError::Unknowable {
@@ -478,7 +484,7 @@ pub trait ReadSystem: Send + Sync {
     /// Returns whether `program`, which is a name or a path, can be started.
     ///
     /// # Errors
-    /// A directory can't be read.
+    /// A directory in which the program is looked up can't be read.
     fn has_program(&self, program: &str) -> Result<bool> {
         let _ = program;
         Ok(true)
@@ -508,7 +514,7 @@ pub trait ReadSystem: Send + Sync {
         Ok(AGENT_PLACEHOLDER.as_bytes().to_vec())
     }
 
-    /// Returns a unique identifier of the current boot. `None`: unknown.
+    /// Returns a unique identifier of the current boot, or `None` if it is unknown.
     ///
     /// # Errors
     /// The identifier can't be read.
@@ -520,12 +526,13 @@ pub trait ReadSystem: Send + Sync {
     /// This run has no value for the secret.
     fn reveal(&self, secret: &SecretSource) -> Result<SecretText>;
 
-    /// Keeps an observed value in memory, for [`ReadSystem::reveal`] and [`ReadSystem::redacted`].
+    /// Keeps an observed value in memory, so that [`ReadSystem::reveal`] can return it and [`ReadSystem::redacted`] can
+    /// hide it.
     fn remember(&self, value: &ValueRef, bytes: &SecretText) {
         let _ = (value, bytes);
     }
 
-    /// Runs a command that changes nothing, and keeps the last `limit` bytes of its output.
+    /// Runs a read-only command, and returns its exit status and the last `limit` bytes of its output.
     ///
     /// # Errors
     /// The command can't be started or times out.
@@ -553,14 +560,14 @@ pub trait ReadSystem: Send + Sync {
 
     /// Replaces each of this run's secret values in `text` with the name of the secret's source.
     ///
-    /// All output of a run passes through this method. Redact a text before truncating it: a truncated value may no
-    /// longer be recognised.
+    /// All output of a run passes through this method. Call it before truncating a text, because a truncated secret may
+    /// not be recognized.
     fn redacted(&self, text: String) -> String;
 }
 
-/// A complete new file that was not yet moved to its path. Dropping it deletes the file.
+/// A fully written file that has not yet been moved to its final path. Dropping the draft deletes the file.
 pub trait FileDraft: Send {
-    /// Moves the file to its path atomically.
+    /// Moves the file to its final path atomically.
     ///
     /// # Errors
     /// The move failed. The old file is unchanged.
@@ -581,7 +588,7 @@ pub trait System: ReadSystem {
     /// system; use [`System::write_file`] in that case.
     ///
     /// # Errors
-    /// Those of [`System::write_file`].
+    /// The same as for [`System::write_file`].
     fn draft_file<'s>(&'s self, path: &AbsPath, write: &FileWrite<'_>) -> Result<Option<Box<dyn FileDraft + 's>>> {
         let _ = (path, write);
         Ok(None)
@@ -591,13 +598,13 @@ pub trait System: ReadSystem {
     /// the end of a running package transaction.
     ///
     /// # Errors
-    /// A directory can't be read, a draft can't be deleted, or the transaction doesn't end.
+    /// A directory can't be read, a draft can't be deleted, or the package transaction doesn't end in time.
     fn sweep(&self, directories: &[AbsPath]) -> Result<()> {
         let _ = directories;
         Ok(())
     }
 
-    /// Writes all drafts and changes so far to disk, so that they survive a power failure.
+    /// Flushes all drafts and earlier changes to disk, so that they survive a power failure.
     ///
     /// # Errors
     /// Writing failed.
@@ -608,7 +615,7 @@ pub trait System: ReadSystem {
     /// Creates a directory, whose parent must exist. An existing directory gets the given attributes.
     ///
     /// # Errors
-    /// Those of [`System::write_file`].
+    /// The same as for [`System::write_file`].
     fn create_directory(&self, path: &AbsPath, attributes: &Attributes) -> Result<()>;
 
     /// Downloads a file, verifies its digest and moves it into place atomically. A failed download leaves no file
@@ -618,7 +625,7 @@ pub trait System: ReadSystem {
     /// The download fails, the digest differs, or one of the errors of [`System::write_file`] occurs.
     fn fetch(&self, path: &AbsPath, fetch: &Fetch<'_>) -> Result<()>;
 
-    /// Like [`System::fetch`], but accepts any content. The file gets the modification time that the server reports.
+    /// Like [`System::fetch`], but verifies no digest. The file gets the modification time that the server reports.
     ///
     /// # Errors
     /// The download fails, or one of the errors of [`System::write_file`] occurs.
@@ -630,7 +637,7 @@ pub trait System: ReadSystem {
         })
     }
 
-    /// Sets the source of the files for [`System::receive_file`].
+    /// Sets the source from which [`System::receive_file`] gets its files.
     fn set_uploads(&mut self, uploads: Box<dyn Uploads>) {
         drop(uploads);
     }
@@ -658,13 +665,13 @@ pub trait System: ReadSystem {
     /// Creates a symbolic link, or replaces one atomically.
     ///
     /// # Errors
-    /// Those of [`System::write_file`].
+    /// The same as for [`System::write_file`].
     fn write_symlink(&self, path: &AbsPath, target: &str) -> Result<()>;
 
     /// Like [`System::write_file`], but replaces a link or an empty directory at the path. A link is not followed.
     ///
     /// # Errors
-    /// Those of [`System::write_file`].
+    /// The same as for [`System::write_file`].
     fn replace_with_file(&self, path: &AbsPath, write: &FileWrite<'_>) -> Result<()> {
         if self.entry(path)?.is_some_and(|entry| entry.kind != PathKind::File) {
             self.remove(path)?;
@@ -675,7 +682,7 @@ pub trait System: ReadSystem {
     /// Like [`System::write_symlink`], but replaces a file or an empty directory at the path.
     ///
     /// # Errors
-    /// Those of [`System::write_file`].
+    /// The same as for [`System::write_file`].
     fn replace_with_symlink(&self, path: &AbsPath, target: &str) -> Result<()> {
         let is_link = |kind: &PathKind| matches!(kind, PathKind::Symlink(_));
         if self.entry(path)?.is_some_and(|entry| !is_link(&entry.kind)) {
@@ -708,7 +715,7 @@ pub trait System: ReadSystem {
     /// [`ReadSystem::count_tree`] counts the entries that this method would change.
     ///
     /// # Errors
-    /// Those of [`System::set_attributes`].
+    /// The same as for [`System::set_attributes`].
     fn set_tree_attributes(&self, path: &AbsPath, attributes: &super::TreeAttributes<'_>) -> Result<()> {
         super::tree::set_attributes(self, path, attributes)
     }
@@ -727,7 +734,7 @@ pub trait System: ReadSystem {
         self.replace_with_file(path, &write)
     }
 
-    /// Replaces the flags that [`ReadSystem::flags`] returns.
+    /// Sets the inode flags of a file or directory, replacing those that [`ReadSystem::flags`] returns.
     ///
     /// # Errors
     /// The path doesn't exist, or its file system rejects the flags.
@@ -782,7 +789,7 @@ pub trait System: ReadSystem {
         self.remove_packages(names)
     }
 
-    /// Protects an installed package from upgrades, or ends this protection.
+    /// Protects an installed package from upgrades, or lifts the protection if `is_held` is `false`.
     ///
     /// # Errors
     /// The package manager fails.
@@ -802,7 +809,7 @@ pub trait System: ReadSystem {
     /// Downloads the package lists of all repositories.
     ///
     /// # Errors
-    /// Those of [`System::read_package_source`].
+    /// The same as for [`System::read_package_source`].
     fn update_package_lists(&self) -> Result<()> {
         Ok(())
     }
@@ -831,7 +838,7 @@ pub trait System: ReadSystem {
     /// Like [`System::control_unit`], but sets how long a service is watched for failures after a start or restart.
     ///
     /// # Errors
-    /// The service manager rejects the action, or the unit fails within that time.
+    /// The service manager rejects the action, or the unit fails while it is being watched.
     fn control_and_watch_unit(&self, name: &str, action: UnitAction, _time: Duration) -> Result<()> {
         self.control_unit(name, action)
     }
@@ -845,7 +852,7 @@ pub trait System: ReadSystem {
     /// Reloads the service manager if any unit file has changed since the last reload.
     ///
     /// # Errors
-    /// Those of [`System::reload_units`].
+    /// The same as for [`System::reload_units`].
     fn reload_changed_units(&self) -> Result<()> {
         Ok(())
     }
@@ -894,7 +901,7 @@ pub trait System: ReadSystem {
     /// Sends a modifying HTTP request, such as `PUT`, from the host. Redirects are followed.
     ///
     /// # Errors
-    /// Those of [`ReadSystem::http_get`]. The server may have made the change despite the error.
+    /// The same as for [`ReadSystem::http_get`]. The server may have made the change despite the error.
     fn http_send(&self, question: &HttpQuestion, change: HttpChange, body: &[u8]) -> Result<HttpAnswer> {
         let _ = body;
         Err(SystemError::Unknowable {
@@ -904,7 +911,7 @@ pub trait System: ReadSystem {
     }
 
     /// Sets the name of the current run. Where supported, the run's commands start in a cgroup with this name, so that
-    /// a later run can find leftover processes. [`System::notes`] reports any failure.
+    /// a later run can find leftover processes. If setting up the cgroup fails, [`System::notes`] reports it.
     fn announce_run(&self, run: &str) {
         let _ = run;
     }
@@ -912,7 +919,7 @@ pub trait System: ReadSystem {
     /// Moves this process into the cgroup of the run, unless it is already there. Called before the first change.
     fn enclose(&self) {}
 
-    /// Returns the processes that the run started and that are still running, such as `sleep (4711)`.
+    /// Returns the name and ID of each process that the run has left running, such as `sleep (4711)`.
     fn left_running(&self) -> Vec<String> {
         Vec::new()
     }
@@ -921,7 +928,7 @@ pub trait System: ReadSystem {
     /// the run is reverted before the network starts.
     ///
     /// # Errors
-    /// The process can't be started, or this system doesn't support it.
+    /// The process can't be started, or this system doesn't support automatic reverts.
     fn start_guard(&self) -> Result<()> {
         Err(SystemError::Unsupported {
             what: "`apply --confirm`".into(),
@@ -952,7 +959,7 @@ pub trait System: ReadSystem {
         Vec::new()
     }
 
-    /// Runs a command and returns its exit status and output. A failed command is not an error.
+    /// Runs a command and returns its exit status and output. A nonzero exit status is not an error.
     ///
     /// # Errors
     /// The command can't be started or times out.
@@ -961,7 +968,7 @@ pub trait System: ReadSystem {
     /// Runs a command with private data, such as a password, and returns its exit status and output.
     ///
     /// # Errors
-    /// Those of [`System::run`], or this system doesn't support private data.
+    /// This system doesn't support private data, or one of the errors of [`System::run`] occurs.
     fn run_with(&self, invocation: &Invocation, data: &PrivateData) -> Result<Output> {
         let _ = data;
         Err(SystemError::Unsupported {

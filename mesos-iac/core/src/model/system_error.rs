@@ -12,7 +12,7 @@ pub enum SystemError {
     Path {
         /// The operation as a verb, such as `read`.
         action: String,
-        /// The path.
+        /// The path on which the operation failed.
         path: AbsPath,
         /// The cause of the failure.
         why: String,
@@ -31,7 +31,7 @@ pub enum SystemError {
         /// The missing directory.
         directory: AbsPath,
     },
-    /// An object that a resource needs doesn't exist on the host.
+    /// A resource needs an object, such as a user, that doesn't exist on the host.
     #[error("unknown {what} `{name}`: it does not exist on the host")]
     Missing {
         /// The type of the object, such as `user`, `group` or `unit`.
@@ -56,7 +56,7 @@ pub enum SystemError {
         command: CommandLine,
         /// The exit status or signal.
         ended: Ended,
-        /// The end of its standard error.
+        /// The last part of the command's standard error output.
         stderr: String,
     },
     /// A command that can't be started.
@@ -88,7 +88,7 @@ pub enum SystemError {
     /// A port or Unix socket that refuses connections or does not exist.
     #[error("nothing listens on {0}")]
     NotListening(SocketAddress),
-    /// A request to a port or Unix socket without a complete reply.
+    /// A request to a port or Unix socket that got no complete reply.
     #[error("no reply from {address}: {why}")]
     Socket {
         /// The address of the service.
@@ -96,7 +96,8 @@ pub enum SystemError {
         /// The cause of the failure.
         why: String,
     },
-    /// A guard command, such as that of `.unless(…)`, that a plan must not run because it is not declared read-only.
+    /// A plan needs to run a guard command, but the command is not declared read-only. For example, `.unless(…)`
+    /// declares a guard.
     #[error(
         "cannot run the guard `{command}` in a plan: if the guard changes nothing, declare it with \
          `probe(…).read_only()`"

@@ -37,9 +37,9 @@ impl fmt::Debug for TreeAttributes<'_> {
 pub struct TreeCount {
     /// Number of directories.
     pub directories: u64,
-    /// Number of all other entries.
+    /// Number of entries that are not directories.
     pub files: u64,
-    /// Total length of the regular files.
+    /// Total size of the regular files in bytes.
     pub bytes: u64,
     /// The relative path of the first counted entry, as an example for messages.
     pub example: Option<String>,
@@ -78,7 +78,7 @@ pub(crate) fn child_name(parent: &str, name: &str) -> String {
 
 /// An entry of a tree.
 pub(crate) struct TreeEntry {
-    /// The relative path.
+    /// The path relative to the top directory of the tree.
     pub(crate) name: String,
     pub(crate) path: AbsPath,
     pub(crate) entry: PathEntry,

@@ -1,20 +1,20 @@
-//! Messages between hosts and the scheduler of rolling updates, which grants each host its turn to make changes. The
-//! messages identify a role by its index in the host's list of rolling updates.
+//! Messages between hosts and the scheduler of rolling updates. The scheduler grants each host its turn to make
+//! changes. A message identifies a role by its index in the host's list of rolling updates.
 
 use super::updates::DrainTarget;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The state of a host's rolling updates, which the host sends to the scheduler before it waits. The status contains no
-/// error messages, because such messages may include secrets that other hosts cannot redact.
+/// The state of a host's rolling updates. The host sends it to the scheduler and then waits for a reply. It contains no
+/// error messages, because they may include secrets that other hosts cannot redact.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TurnStatus {
     pub(crate) roles: Vec<RoleStatus>,
     /// Indices of the roles that the host wants to update together in its next turn.
     pub(crate) requested: Vec<usize>,
-    /// Set if observed values from other hosts have not arrived yet, so that some work may be left after the requested
-    /// turn.
+    /// Set if the host is still waiting for observed values from other hosts. The requested turn may then not cover all
+    /// of its work.
     pub(crate) is_partial: bool,
     /// Targets that this host may currently be draining, such as servers taken out of its load balancer.
     pub(crate) drains: BTreeSet<DrainTarget>,
@@ -35,7 +35,7 @@ pub(crate) struct RoleStatus {
     pub(crate) health: Health,
 }
 
-/// The progress of a run through the resources of a role.
+/// The progress of the current run in applying the resources of a role.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum RoleProgress {
     #[default]
@@ -61,8 +61,8 @@ pub(crate) enum Health {
 /// A message from the turn scheduler to a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum TurnReply {
-    /// Asks the host to sleep until the role's pause between batches is over. The host measures the time, because the
-    /// scheduler has no clock.
+    /// Asks the host to sleep for the pause that the given role requires between batches. The host measures the time,
+    /// because the scheduler has no clock.
     Sleep(usize),
     /// Asks the host to run the role's health checks and leader check. If `retries` is set, the host repeats failed
     /// checks until the timeout.

@@ -18,7 +18,7 @@ pub struct UnitState {
     pub needs_reload: bool,
 }
 
-/// Further properties of a unit, as reported by a running service manager.
+/// The properties of a unit beyond its `UnitState`, as reported by a running service manager.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 #[expect(
@@ -40,14 +40,14 @@ pub struct UnitDetails {
     pub can_reload: bool,
     /// Set if systemd did not start the unit because a `Condition…=` setting in its file is not met.
     pub fails_condition: bool,
-    /// The sockets, timers and paths that start the unit.
+    /// The socket, timer and path units that start this unit.
     pub triggers: Vec<String>,
     /// The units that pull in this unit when they start, such as `multi-user.target`.
     pub dependents: Vec<String>,
     /// Set if the unit file has `[Install]` settings for `systemctl enable`.
     pub can_enable: bool,
-    /// The units that are named in this unit's `[Install]` section but do not pull this unit in, because the symlink
-    /// from `systemctl enable` is missing.
+    /// The units that should pull in this unit according to its `[Install]` section, but lack the symlink that
+    /// `systemctl enable` creates.
     pub missing_links: Vec<String>,
     /// The existing links to this unit that `systemctl enable` would no longer create. Only set for unit files in
     /// `/etc/systemd/system`.
@@ -81,9 +81,9 @@ pub enum UnitAction {
     Reenable,
     /// Keep the unit from starting at boot.
     Disable,
-    /// Prevent any start.
+    /// Prevent the unit from being started in any way.
     Mask,
-    /// Allow starts again.
+    /// Allow a masked unit to be started again.
     Unmask,
 }
 

@@ -19,7 +19,7 @@ impl UnitText {
         unit
     }
 
-    /// Adds the settings of a drop-in.
+    /// Parses `text`, such as a drop-in, and appends its settings.
     pub(crate) fn extend(&mut self, text: &str) {
         let (mut section, mut joined) = (String::new(), String::new());
         for line in text.lines().map(str::trim) {
@@ -85,7 +85,7 @@ impl UnitText {
         settings.map(|setting| setting.value.as_str()).collect()
     }
 
-    /// Returns whether the unit starts only if a condition is met.
+    /// Returns whether the unit has a `Condition…=` setting, which can keep it from starting.
     pub(crate) fn has_condition(&self) -> bool {
         self.0.iter().any(|setting| setting.key.starts_with("Condition"))
     }

@@ -15,8 +15,8 @@ pub(crate) struct HostUpdates {
 }
 
 impl HostUpdates {
-    /// Returns the resources that the rolling updates check or apply outside the catalog: health checks, hooks and
-    /// drains.
+    /// Returns the resources of health checks, hooks and drains. Rolling updates check or apply them separately from
+    /// the catalog.
     #[cfg(any(feature = "controller", feature = "testing"))]
     pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
         let of_roles = self.roles.iter().flat_map(|RoleUpdate { rules, .. }| {
@@ -44,7 +44,7 @@ pub(crate) struct RoleUpdate {
     pub(crate) after: BTreeSet<String>,
     /// Resources of the role. Also contains the resources of each included role that has no rolling update of its own.
     pub(crate) resources: BTreeSet<ResourceId>,
-    /// Resources that no other role declares. They are used to detect whether the role was applied to the host before.
+    /// Resources that only this role declares. They reveal whether the role was applied to the host before.
     pub(crate) distinctive: BTreeSet<ResourceId>,
     /// The role's services that must be running, each with the name of its systemd unit.
     pub(crate) services: Vec<(ResourceId, String)>,
@@ -55,7 +55,7 @@ pub(crate) struct RoleUpdate {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct UpdateRules {
-    /// Limits on unavailable hosts for the first, second and later batches. The last limit applies to all remaining
+    /// The maximum number of unavailable hosts for each batch, in order. The last limit applies to all remaining
     /// batches.
     pub(crate) limits: Vec<MaxUnavailable>,
     pub(crate) health_checks: Vec<HealthTest>,
@@ -66,7 +66,7 @@ pub(crate) struct UpdateRules {
     pub(crate) after_turn: Vec<Entry>,
 }
 
-/// A [`HostCheck`](super::HostCheck) that is built for one host, in a form that can be sent to that host.
+/// A [`HostCheck`](super::HostCheck) compiled for one host, in a form that can be sent to that host.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum HealthTest {
     Probe(Probe),

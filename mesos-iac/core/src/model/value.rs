@@ -11,7 +11,8 @@ use crate::words::{AbsPath, HumanDuration, Mode, Secret};
 /// A type that an attribute can have.
 ///
 /// To use a custom type, derive `Debug`, `Clone`, `PartialEq`, `Serialize` and `Deserialize`, and implement this trait
-/// with an empty body. The text passed to `--set` is first deserialised as a string, and as JSON if that fails.
+/// with an empty body. A value passed to `--set` is first deserialized as a string. If that fails, it is parsed as
+/// JSON.
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -69,13 +70,14 @@ impl<T: AttributeValue> AttributeValue for Secret<T> {
     const HOLDS_SECRETS: bool = true;
 }
 
-/// An argument of `.set(KEY, value)`: a value of the key's type, or text that parses as one.
+/// The `value` argument of `.set(KEY, value)`. It is either a value of the key's type, or text that parses as that
+/// type.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a valid value for an attribute of type `{T}`",
     label = "expected `{T}`, or text that parses as `{T}`"
 )]
 pub trait IntoValue<T> {
-    /// Returns the value.
+    /// Converts the argument to a `T`.
     ///
     /// # Errors
     /// Returns an error message if the text can't be parsed as `T`.
@@ -141,7 +143,8 @@ impl Value {
         Self(Arc::new(value))
     }
 
-    /// Parses a value from the command line. The text is first deserialised as a string, and as JSON if that fails.
+    /// Parses a value from the command line. The text is first deserialized as a string. If that fails, it is parsed as
+    /// JSON.
     ///
     /// # Errors
     /// Returns an error message if both attempts fail. The message doesn't quote the text if `T` can contain secrets.
@@ -180,13 +183,13 @@ impl Value {
         })
     }
 
-    /// Returns the value if it has this type.
+    /// Returns the value if its type is `T`.
     #[must_use]
     pub fn get<T: AttributeValue>(&self) -> Option<&T> {
         self.0.as_any().downcast_ref()
     }
 
-    /// Returns the full name of the type.
+    /// Returns the full name of the value's type.
     #[must_use]
     pub fn type_name(&self) -> &'static str {
         self.0.type_name()
@@ -195,7 +198,7 @@ impl Value {
     /// Converts the value to JSON. A secret is represented by its source.
     ///
     /// # Errors
-    /// The type doesn't serialise to JSON.
+    /// The value can't be serialized to JSON.
     pub fn to_json(&self) -> Result<serde_json::Value, serde_json::Error> {
         self.0.to_json()
     }

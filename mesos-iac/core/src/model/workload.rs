@@ -18,7 +18,7 @@ pub trait Workload: Any + DynClone + fmt::Debug + Send + Sync {
     /// Returns the scheduler that runs the workload.
     fn scheduler(&self) -> &'static dyn Scheduler;
 
-    /// Returns the location of its declaration.
+    /// Returns the location of the workload's declaration.
     fn declared_at(&self) -> &Location;
 }
 
@@ -32,7 +32,7 @@ pub trait Scheduler: Sync {
     /// Compiles the workloads to resources for each host that can reach the scheduler's API. Does no I/O.
     ///
     /// # Errors
-    /// All problems of the workloads.
+    /// At least one workload is invalid. The error lists all problems.
     fn compile(&self, workloads: &[&dyn Workload], cx: &WorkloadCx<'_>) -> Result<Scheduled, Problems>;
 }
 
@@ -52,14 +52,14 @@ impl<'w> WorkloadCx<'w> {
         self.world.cluster.name()
     }
 
-    /// Returns all endpoints of this type with their hosts, in order of the hosts.
+    /// Returns all endpoints of type `E`, each with its host. The result is in host order.
     #[must_use]
     pub fn endpoints<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
         self.world.endpoints_of()
     }
 
-    /// Returns whether endpoints are missing because `expose` failed for a role of this type. Use it to suppress
-    /// follow-up errors.
+    /// Returns whether `expose` failed for a role of type `R`, so that the role's endpoints are missing. Use it to
+    /// suppress follow-up errors.
     #[must_use]
     pub fn lacks_endpoints_of<R: Role>(&self) -> bool {
         self.world.has_failed_expose(|_: &R| true)
@@ -71,11 +71,11 @@ impl<'w> WorkloadCx<'w> {
 pub struct Scheduled {
     /// The workloads, in order of deployment.
     pub workloads: Vec<DeployedWorkload>,
-    /// The hosts that can reach the scheduler's API, in the order in which a deployment tries them.
+    /// The hosts that can reach the scheduler's API. A deployment tries them in this order.
     pub hosts: Vec<ScheduledHost>,
 }
 
-/// The resources to deploy from one host.
+/// A host from which the workloads can be deployed, with the resources that deploy them.
 #[derive(Debug)]
 pub struct ScheduledHost {
     /// The index of the host in the cluster.
@@ -91,7 +91,7 @@ pub struct ScheduledHost {
 pub struct DeployedWorkload {
     /// The ID of the resource that deploys the workload.
     pub id: ResourceId,
-    /// The name in the scheduler, such as `/shop/web`.
+    /// The workload's name in the scheduler, such as `/shop/web`.
     pub name: String,
     /// The number of instances, if specified.
     pub instances: Option<u32>,
@@ -108,8 +108,8 @@ pub struct Deployment {
     pub scheduler: String,
     /// The workloads, in order of deployment.
     pub workloads: Vec<DeployedWorkload>,
-    /// One catalog for each host that can reach the scheduler's API, in the order in which a deployment tries the
-    /// hosts. Only one of the catalogs is applied.
+    /// One catalog for each host that can reach the scheduler's API. A deployment tries the hosts in this order, and
+    /// applies only one catalog.
     pub catalogs: Vec<DeploymentCatalog>,
 }
 

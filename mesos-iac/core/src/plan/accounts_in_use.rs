@@ -6,8 +6,8 @@ use std::collections::HashSet;
 
 /// State for predicting whether an account or its ID is still in use after the earlier changes of a plan.
 pub(super) struct AccountsInUse {
-    /// Users and groups that are removed or get a new ID. Accounts to be removed are in the set from the start of
-    /// planning, because a run applies removals first.
+    /// Users and groups that the plan removes or gives a new ID. Removed accounts are added before planning starts,
+    /// because a run applies removals first.
     freed: HashSet<Effect>,
     /// True if an earlier change may terminate processes. A user's current processes may then be gone by the time the
     /// user is changed.
@@ -113,7 +113,8 @@ const fn is_account(effect: &Effect) -> bool {
     matches!(effect, Effect::User(_) | Effect::Group(_))
 }
 
-/// Reads the accounts in a file. Returns an empty list if the file does not exist.
+/// Reads the accounts in `path`, which is `/etc/passwd` or `/etc/group`. Returns an empty list if the file is missing
+/// or unreadable.
 fn read_accounts(system: &dyn ReadSystem, path: &str) -> Vec<Account> {
     let content = AbsPath::new(path)
         .ok()

@@ -1,4 +1,4 @@
-//! Limits that a saved plan sets for a run: only planned changes are made.
+//! Restricts a run to the changes in a saved plan.
 
 use super::types::{Because, Plan, Planned, PlannedRefresh, PlannedResource};
 use super::unified::change_text;
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Difference {
-    /// Resource.
+    /// The resource that differs.
     pub id: ResourceId,
     /// Planned change, as lines of text.
     pub planned: Vec<String>,
@@ -31,12 +31,12 @@ impl Difference {
     }
 }
 
-/// Changes that a run with a saved plan may make. The run reports any other change, but does not make it.
+/// The changes that a saved plan allows. A run reports any other change, but does not make it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Bounds {
     /// Resources that may be changed.
     pub changes: BTreeSet<ResourceId>,
-    /// Targets that may be refreshed, with the strongest allowed refresh.
+    /// Resources that may be refreshed, each with the strongest action allowed.
     pub refreshes: BTreeMap<ResourceId, RefreshAction>,
     /// Orphans that `--prune` may remove.
     pub removed: BTreeSet<ResourceId>,
@@ -45,8 +45,8 @@ pub struct Bounds {
 }
 
 impl Plan {
-    /// Returns the changes that a run with this plan may make. Refreshes that the plan expects to be postponed are not
-    /// included, because they were not approved.
+    /// Returns the changes that this plan allows a run to make. If the plan shows a refresh as postponed, that refresh
+    /// was not approved and is left out.
     #[must_use]
     pub fn bounds(&self, catalog: &Catalog) -> Bounds {
         let orphans = |is_meant: fn(&Planned) -> bool| {
@@ -61,8 +61,9 @@ impl Plan {
         }
     }
 
-    /// Returns the strongest planned refresh of each target. A planned start of a service also allows a restart. The
-    /// restart is needed if an interrupted run started the service but did not record the start.
+    /// Returns the strongest planned refresh of each target. A planned start of a service counts as a restart, because
+    /// an interrupted run may have started the service without recording it. The next run must then restart the
+    /// service.
     fn planned_refreshes(
         &self,
         catalog: &Catalog,
@@ -97,9 +98,9 @@ impl Plan {
         foreseen
     }
 
-    /// Returns the digests of the observed values that the planned changes depend on. Also includes the digest of every
-    /// secret that this host observes. The host that receives such a secret may be new, and a new host has no digest
-    /// key with which to detect a change.
+    /// Returns the digests of the observed values that must not change between plan and run. These are the values that
+    /// planned changes depend on, and all secrets that this host observes. Secrets are always included because they may
+    /// be sent to a new host. A new host has no digest key yet, so it cannot detect a change itself.
     pub(crate) fn bound_values(&self, catalog: &Catalog) -> HashMap<&ResourceId, &str> {
         let relevant = relevant_resources(self, catalog);
         let is_secret = |id: &ResourceId| {
@@ -143,7 +144,7 @@ impl Plan {
 
 /// Compares a new plan (`now`) with a saved plan (`earlier`), and returns the changes that only the new plan contains.
 /// Ignores changes in `earlier` that are no longer needed, so that an interrupted run can be repeated. Compares only
-/// resources that the planned changes depend on.
+/// the resources that `earlier` changes or refreshes, and their dependencies.
 #[must_use]
 pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> {
     let earlier_of: BTreeMap<&ResourceId, &PlannedResource> = earlier
@@ -171,8 +172,8 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
             | (Planned::Unknown { .. }, _) => true,
             (planned, now) => planned == now,
         };
-        // A seal is the keyed digest of a secret, so a different seal means that the secret has changed. The saved plan
-        // has no seal if the host had no key yet when that plan was made. Skip the comparison in that case.
+        // A seal is the keyed digest of a secret, so a different seal means that the secret has changed. Skip this
+        // comparison if the saved plan has no seal. That happens if the host had no key at planning time.
         let is_broken = known.seal.is_some() && resource.seal != known.seal && resource.planned != Planned::NoChange;
         if read.contains(&resource.id) && !is_within {
             differences.push(Difference {
@@ -214,8 +215,8 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
     differences
 }
 
-/// Returns the changes to undeclared packages, such as dependencies, that the new plan (`now`) adds to the saved plan
-/// (`earlier`).
+/// Returns the changes to undeclared packages, such as dependencies, that are in the new plan (`now`) but not in the
+/// saved plan (`earlier`).
 fn undeclared_package_differences(earlier: &Plan, now: &Plan) -> Vec<Difference> {
     // If the saved plan could not predict a package transaction, accept any package changes.
     if earlier

@@ -1,7 +1,7 @@
 use crate::model::{Error, Result, catch_panic};
 
-/// Runs code of a resource kind, and converts a panic to an error, so that only this resource fails instead of the
-/// whole run.
+/// Runs `work`, which calls the implementation of a resource kind. Converts a panic to an error, so that one resource
+/// fails instead of the whole run.
 pub(crate) fn call_kind<T>(action: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {
     catch_panic(work).unwrap_or_else(|panicked| {
         Err(Error::message(format!(

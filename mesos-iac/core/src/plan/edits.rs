@@ -6,10 +6,10 @@ use crate::model::{Entry, ReadSystem};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::HashMap;
 
-/// The state of a file that an earlier entry would change or might change.
+/// The content of a file after the earlier entries of the plan are applied.
 pub(super) enum PlannedContent<'c> {
     Known(Vec<u8>),
-    /// The content is unknown, because the result of the entry with this ID is unknown.
+    /// The content is unknown, because the plan cannot predict the result of this entry.
     Unknown(&'c ResourceId),
 }
 
@@ -25,8 +25,8 @@ impl<'c> EditedFiles<'c> {
         self.0.get(&system.resolve(path).ok()?)
     }
 
-    /// Records the content that a file would have after `entry` is applied. This covers edits, and `file` resources
-    /// that set the content only when they create the file.
+    /// Records the content that a file would have after `entry` is applied. Two kinds of entries count: edits, and
+    /// `file` resources that set only the initial content of a new file.
     pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, system: &dyn ReadSystem) {
         let Some((path, content)) = self.content_after(entry, planned, system) else {
             return;

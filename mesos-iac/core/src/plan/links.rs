@@ -7,11 +7,12 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Maximum number of nested links that Linux follows.
 const MAX_NESTED_LINKS: usize = 40;
 
-/// View of a system as if all symbolic links of a catalog were in place. Paths below a declared link resolve to the
-/// link's declared target, not to its current target.
+/// View of a system as if all symbolic links declared in a catalog already existed. A path through such a link follows
+/// the declared target, not the current one.
 pub(crate) struct Linked<'s> {
     system: &'s dyn ReadSystem,
-    /// Links that are currently missing or have another target, with their declared targets.
+    /// Map from the path of a declared link to its declared target. Contains only links that are currently missing or
+    /// point elsewhere.
     links: BTreeMap<AbsPath, AbsPath>,
 }
 
@@ -23,9 +24,8 @@ impl<'s> Linked<'s> {
         };
         for entry in &catalog.entries {
             for (path, target) in entry.resource.behavior().effects().links {
-                // Ignore a path that cannot be resolved, because checking its resource reports the error. One pass over
-                // the catalog is enough: if the path of one link leads through another link, the other link is listed
-                // first.
+                // Skip a path that cannot be resolved: the check of the link's resource reports that error. One pass is
+                // enough, because the catalog lists each link before any link whose path leads through it.
                 let Ok(location) = linked.place(&path) else { continue };
                 if !linked.has_target(&location, &target) {
                     linked.links.insert(location, target);
@@ -40,7 +40,7 @@ impl<'s> Linked<'s> {
         if self.is_unchanged() { self.system } else { self }
     }
 
-    /// Returns whether all links are in place already.
+    /// Returns whether all declared links already exist with their declared targets.
     pub(crate) fn is_unchanged(&self) -> bool {
         self.links.is_empty()
     }
@@ -80,8 +80,8 @@ impl<'s> Linked<'s> {
         prefixes.push(path.clone());
         for prefix in prefixes {
             let Some(parent) = prefix.parent() else { continue };
-            // Resolve the parent on the real system. This is correct because the parent contains no planned link: such
-            // a link would have matched a shorter prefix in an earlier iteration.
+            // The parent can be resolved on the real system, because it contains no planned link. The loop would
+            // already have returned at such a link.
             let location = join(&self.system.resolve(&parent)?, prefix.file_name(), path)?;
             if let Some(target) = self.links.get(&location) {
                 let rest = path.as_str().get(prefix.as_str().len()..).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Detects resources whose different paths lead to the same file on a host because of a symbolic link.
+//! Detects resources that manage the same file under different paths, because of a symbolic link on the host.
 
 use super::call_kind::call_kind;
 use crate::model::{Catalog, Effect, Entry, ReadSystem};
@@ -13,7 +13,8 @@ use std::collections::{BTreeMap, HashMap};
 pub(crate) struct Locations<'c> {
     catalog: &'c Catalog,
     paths: BTreeMap<AbsPath, Vec<&'c ResourceId>>,
-    /// Exclusive directories, from which unmanaged files are removed.
+    /// Exclusive directories, each with the entry that declares it. A run deletes all unmanaged files in such a
+    /// directory.
     exclusive: Vec<(&'c Entry, AbsPath)>,
 }
 
@@ -34,7 +35,7 @@ impl<'c> Locations<'c> {
         }
     }
 
-    /// Finds the locations of all resources on this system.
+    /// Resolves the real path of every resource in `catalog` on this system.
     pub(crate) fn all(catalog: &'c Catalog, system: &dyn ReadSystem) -> Self {
         let mut all = Self::new(catalog);
         for entry in &catalog.entries {
@@ -45,24 +46,24 @@ impl<'c> Locations<'c> {
         all
     }
 
-    /// Returns the location of each resource.
+    /// Returns the real path of each resource.
     pub(crate) fn paths(&self) -> HashMap<&'c ResourceId, AbsPath> {
         let each = self.paths.iter();
         each.flat_map(|(path, ids)| ids.iter().map(move |id| (*id, path.clone())))
             .collect()
     }
 
-    /// Adds the location of a resource.
+    /// Records the real path of a resource.
     pub(crate) fn add(&mut self, id: &'c ResourceId, path: AbsPath) {
         self.paths.entry(path).or_default().push(id);
     }
 
-    /// Removes all locations.
+    /// Forgets all recorded paths.
     pub(crate) fn clear(&mut self) {
         self.paths.clear();
     }
 
-    /// Returns the resources with conflicting locations, with an error message for each.
+    /// Returns the resources whose real paths conflict, with an error message for each.
     pub(crate) fn shared(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut shared = self.exclusive_conflicts(system);
         for (path, ids) in &self.paths {
@@ -92,8 +93,8 @@ impl<'c> Locations<'c> {
         shared
     }
 
-    /// Returns a conflict for each managed file that is inside an exclusive directory because of a symbolic link.
-    /// Applying the directory would delete that file as unmanaged.
+    /// Returns a conflict for each managed file that a symbolic link places inside an exclusive directory. Applying the
+    /// directory would mistake that file for an unmanaged one and delete it.
     fn exclusive_conflicts(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut hidden = HashMap::new();
         for (entry, directory) in &self.exclusive {
@@ -109,7 +110,7 @@ impl<'c> Locations<'c> {
     }
 }
 
-/// Returns the error message if other resources have the same location.
+/// Returns an error message if `id` is not the only resource at `path`. `ids` lists all resources at that path.
 fn conflict_message(id: &ResourceId, path: &AbsPath, ids: &[&ResourceId]) -> Option<String> {
     let others: Vec<String> = ids
         .iter()
@@ -128,8 +129,8 @@ pub(crate) fn location(entry: &Entry, system: &dyn ReadSystem) -> Option<AbsPath
         .flatten()
 }
 
-/// Returns the resources that are inside an exclusive directory only because of a link. The exclusive directory would
-/// delete their files as unmanaged.
+/// Finds the managed files that a symbolic link places inside an exclusive directory, where they would be deleted as
+/// unmanaged. Returns an error message for each such file and for the directory.
 fn find_files_linked_into_directory<'c>(
     catalog: &'c Catalog,
     exclusive: &'c Entry,

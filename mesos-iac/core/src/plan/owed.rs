@@ -1,4 +1,4 @@
-//! Evaluation of refreshes that have been pending since earlier runs.
+//! Decides which pending refreshes from earlier runs are still needed.
 
 use super::call_kind::call_kind;
 use crate::model::{Catalog, Entry, Ledger, LedgerRecord, OwedRefresh, ReadSystem, RefreshCause, Timing};
@@ -8,7 +8,7 @@ use std::collections::HashMap;
 /// Result of [`evaluate_refreshes`].
 #[derive(Default)]
 pub(crate) struct Evaluation {
-    /// Records that clear refreshes which are no longer needed.
+    /// Journal records that cancel the refreshes that are no longer needed.
     pub(crate) records: Vec<LedgerRecord>,
     /// Pending refreshes that a reboot has made unnecessary.
     pub(crate) satisfied: Vec<(ResourceId, OwedRefresh)>,
@@ -16,9 +16,9 @@ pub(crate) struct Evaluation {
     pub(crate) notes: Vec<String>,
 }
 
-/// Finds the pending refreshes that are no longer needed, because the host was rebooted or the change was undone. A
-/// refresh whose record is damaged stays pending, with the strongest action that the definition declares for its
-/// target.
+/// Finds the pending refreshes that are no longer needed, because the host was rebooted or the triggering change was
+/// undone. If the record of a refresh is damaged, the refresh stays pending. It then gets the strongest action that is
+/// declared for its target.
 pub(crate) fn evaluate_refreshes(
     catalog: &Catalog,
     system: &dyn ReadSystem,
@@ -66,7 +66,7 @@ pub(crate) fn evaluate_refreshes(
     result
 }
 
-/// Returns the journal records for every refresh that the entry subscribes to, as if all its triggers had changed.
+/// Returns journal records that mark each of the entry's refreshes as pending, as if all its triggers had changed.
 fn records_for_all_refreshes<'e>(entry: &'e Entry, boot: Option<&'e str>) -> impl Iterator<Item = LedgerRecord> + 'e {
     entry.refresh_on.iter().map(move |subscription| LedgerRecord::Owed {
         target: entry.id.clone(),

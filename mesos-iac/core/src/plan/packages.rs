@@ -1,4 +1,4 @@
-//! Prediction of package transactions: exact versions, and changes of undeclared packages.
+//! Predicts which versions a package transaction installs, and which undeclared packages it changes.
 
 use super::call_kind::call_kind;
 use super::types::PlannedTransaction;
@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 pub(super) enum Foreseen<'c> {
     /// This version will be installed.
     At(String),
-    /// An earlier transaction installs the package as a dependency. Holds the ID of a declared package from the
+    /// An earlier transaction installs the package as a dependency. The ID names the first declared package of the
     /// preceding transaction.
     InstalledAsDependency(&'c ResourceId),
     /// The package cannot be installed or removed.
@@ -21,7 +21,7 @@ pub(super) enum Foreseen<'c> {
     NoLists,
 }
 
-/// Predicted results of all transactions.
+/// Predicted results of all package transactions in a plan.
 #[derive(Default)]
 pub(super) struct Forecast<'c> {
     foreseen: HashMap<&'c ResourceId, Foreseen<'c>>,
@@ -96,7 +96,8 @@ impl<'c> Forecast<'c> {
         self.foreseen.get(id)
     }
 
-    /// Returns the name of a package, and the names of the undeclared packages that change in the same transaction.
+    /// Returns the name of the package `id`, and the names of the undeclared packages that change in the same
+    /// transaction.
     pub(super) fn names_in_same_transaction(&self, id: &ResourceId) -> Vec<&str> {
         let transaction = self.transactions.iter().find(|transaction| transaction.of.contains(id));
         let along = transaction.into_iter().flat_map(|transaction| &transaction.along);
@@ -111,8 +112,8 @@ impl<'c> Forecast<'c> {
     }
 }
 
-/// Groups the packages that would change into transactions. The keys give the order of the transactions. Each package
-/// joins the earliest possible transaction: the one after the last package change that the package depends on.
+/// Groups the packages that would change into transactions, keyed by their position in the run. Each package joins the
+/// earliest transaction that comes after all package changes that it depends on.
 fn group_into_transactions<'c>(
     catalog: &'c Catalog,
     system: &dyn ReadSystem,

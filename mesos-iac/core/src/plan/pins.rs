@@ -4,7 +4,7 @@ use crate::kinds::File;
 use crate::model::{Effect, Effects, Entry, ReadSystem};
 use std::any::Any;
 
-/// Returns whether a resource writes only apt preferences files.
+/// Returns whether a resource writes apt preferences files and nothing else.
 pub(super) fn is_pin(effects: &Effects) -> bool {
     let is_preference = |effect: &Effect| match effect {
         Effect::Path(path) => path.as_str().starts_with("/etc/apt/preferences"),
@@ -37,8 +37,7 @@ fn may_select_any_package(text: &str, names: &[&str]) -> bool {
         field.trim().eq_ignore_ascii_case("package").then_some(value)
     });
     let mut patterns = packages.flat_map(str::split_whitespace);
-    // Do not evaluate a pattern that is a wildcard, a regular expression or a source package (`src:NAME`). Assume that
-    // such a pattern matches.
+    // Assume a match for wildcards, regular expressions and source packages (`src:NAME`), instead of evaluating them.
     patterns.any(|pattern| pattern.contains(['*', '?', '[', '/', ':']) || names.contains(&pattern))
 }
 

@@ -1,4 +1,4 @@
-//! Directories, users and groups that a change needs, and that earlier changes may create.
+//! Checks that the directories, users and groups that a change needs either exist or are created by an earlier change.
 
 use super::provided::is_missing;
 use crate::model::{Diff, Effect, Effects, Entry, ReadSystem, SystemError, Work};
@@ -10,8 +10,8 @@ use std::collections::{HashMap, HashSet};
 pub(super) struct Directories<'c> {
     /// Paths that would be created or might be created.
     coming: HashSet<AbsPath>,
-    /// Entries that may create arbitrary paths, such as commands and packages, and the entries that depend on them.
-    /// The value is the ID that the plan names as the cause when a dependent entry's result is unknown.
+    /// Entries that may create arbitrary paths, such as commands and packages, and all their dependents. Each maps to
+    /// the resource that the plan reports as the cause of an unknown result.
     open: HashMap<&'c ResourceId, &'c ResourceId>,
 }
 
@@ -46,15 +46,15 @@ impl<'c> Directories<'c> {
         entry.after.iter().find_map(|edge| self.open.get(&edge.on).copied())
     }
 
-    /// Records an anchor. If the anchor depends on an entry with unknown effects, the anchor's dependents inherit that
-    /// dependency.
+    /// Records an anchor, which is an entry that only orders other entries. If the anchor has an unpredictable
+    /// dependency, the entries after the anchor inherit it.
     pub(super) fn record_anchor(&mut self, anchor: &'c Entry) {
         if let Some(open) = self.find_unpredictable_dependency(anchor) {
             self.open.insert(&anchor.id, open);
         }
     }
 
-    /// Returns an error if the change needs a directory or file that is missing and that no earlier entry creates.
+    /// Returns an error if the change needs a missing directory or file that no earlier entry creates.
     pub(super) fn missing(&self, entry: &Entry, diff: &Diff, system: &dyn ReadSystem) -> Option<SystemError> {
         let behavior = entry.resource.behavior();
         let no_directory = || {
@@ -84,7 +84,8 @@ impl<'c> Directories<'c> {
     }
 }
 
-/// Returns whether a resource changes only users, groups or units, and therefore creates no directories.
+/// Returns whether a resource changes only users, groups, units or debconf settings, and therefore creates no files or
+/// directories.
 pub(super) fn creates_no_paths(effects: &Effects) -> bool {
     let is_elsewhere = |effect: &Effect| {
         matches!(
@@ -102,7 +103,7 @@ pub(super) struct Accounts {
 }
 
 impl Accounts {
-    /// Records an entry that would change or might change.
+    /// Records the users and groups that an entry creates. Called for each entry that may change.
     pub(super) fn record(&mut self, entry: &Entry) {
         let effects = entry.resource.behavior().effects();
         if effects.removes {
@@ -113,7 +114,7 @@ impl Accounts {
             .extend(accounts.filter(|effect| matches!(effect, Effect::User(_) | Effect::Group(_))));
     }
 
-    /// Returns an error if a change needs a user or group that is missing and that no earlier entry creates.
+    /// Returns an error if a change needs a missing user or group that no earlier entry creates.
     pub(super) fn missing(&self, effects: &Effects, system: &dyn ReadSystem) -> Option<SystemError> {
         if effects.removes || !system.needs_accounts() {
             return None;

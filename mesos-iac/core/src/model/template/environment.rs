@@ -42,7 +42,7 @@ fn lock_idle_environments() -> MutexGuard<'static, HashMap<SourceKey, Vec<Guarde
 /// the call.
 ///
 /// # Errors
-/// An included template is invalid, or the closure fails.
+/// An included template is invalid, or `work` fails.
 pub(super) fn with_environment<T>(
     source: &TemplateSource,
     guard: &Arc<Guard>,

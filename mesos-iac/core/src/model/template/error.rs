@@ -6,14 +6,14 @@ use std::error::Error;
 /// An error while rendering a template.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TemplateError {
-    /// An error in the template or in an included one.
+    /// An error in the template itself or in a template that it includes.
     #[error("cannot render template {template}{}: {why}", format_line_suffix(*.line))]
     Render {
-        /// The name of the template with the error, which may be an included one.
+        /// The name of the template that contains the error. This may be an included template.
         template: String,
         /// The line, starting at 1, if known.
         line: Option<usize>,
-        /// The reason, and the templates that include the failing one.
+        /// The cause of the error. For an included template, it also lists the locations of the `include` tags.
         why: String,
     },
     /// An operation in the template needs the value of a secret, but that value is unknown during rendering.
@@ -35,7 +35,7 @@ pub enum TemplateError {
         template: String,
         /// The line, starting at 1, if known.
         line: Option<usize>,
-        /// The exceeded limit.
+        /// A description of the exceeded limit.
         why: String,
     },
 }
@@ -54,8 +54,8 @@ fn format_line_suffix(line: Option<usize>) -> String {
     line.map(|line| format!(":{line}")).unwrap_or_default()
 }
 
-/// The reason why a rendering was stopped. The guard stores the reason, because a minijinja error can't carry this
-/// type, and some minijinja callbacks can't return an error at all.
+/// The reason why a rendering was stopped. It is stored in the rendering's `Guard`, because a minijinja error can't
+/// carry this type, and some minijinja callbacks can't return an error at all.
 #[derive(Debug, Clone)]
 pub(super) enum StopReason {
     Secret(String),
@@ -63,8 +63,8 @@ pub(super) enum StopReason {
 }
 
 impl StopReason {
-    /// Converts the reason to a [`TemplateError`]. `error` is the error that minijinja returned, if any, and provides
-    /// the template name and line.
+    /// Converts the reason to a [`TemplateError`]. If minijinja returned an `error`, the template name and line are
+    /// taken from it.
     pub(super) fn into_error(self, source: &TemplateSource, error: Option<&minijinja::Error>) -> TemplateError {
         let place = error.map(find_innermost_error);
         let line = place.as_ref().and_then(|(place, _)| place.line());
@@ -102,8 +102,8 @@ pub(super) fn convert_render_error(source: &TemplateSource, error: &minijinja::E
     }
 }
 
-/// Unwraps an error in an included template. Returns the innermost error, and the locations of the `include` tags that
-/// led to it, innermost first.
+/// Follows an error through nested `include` tags. Returns the innermost error and the locations of those tags,
+/// innermost first.
 fn find_innermost_error(error: &minijinja::Error) -> (&minijinja::Error, Vec<String>) {
     let (mut place, mut includers) = (error, Vec::new());
     while matches!(place.kind(), ErrorKind::BadInclude | ErrorKind::EvalBlock)

@@ -152,7 +152,7 @@ fn find_inspected_secret(
     let passes_on = PASS_THROUGH_FILTERS.contains(&name) && !(name == "dictsort" && sorts_by_value(arguments));
     if PRESENCE_CHECKS.contains(&name) {
         // `default(…, true)` evaluates its input as a boolean, which is not allowed for secrets. A secret object
-        // detects that evaluation itself. A plain string cannot, so check here whether the string contains a secret.
+        // reports this misuse on its own, but a plain string that contains a secret does not. So check strings here.
         let text = arguments.first().filter(|value| value.as_str().is_some());
         return Ok(text.and_then(|text| guard.describe_if_secret(text)));
     }

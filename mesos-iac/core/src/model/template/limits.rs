@@ -1,17 +1,17 @@
-//! Limits for the size of output, texts and lists in templates.
+//! Size limits for the output of a template and for the strings and lists that it uses.
 
 use minijinja::Value;
 use minijinja::value::{Kwargs, ValueKind};
 
-/// The size limit in bytes for each string in a template and for the template's total output, including macros and
-/// blocks.
+/// The size limit in bytes for each string in a template, and for the template's total output. The output of macros and
+/// blocks counts toward that total.
 pub(super) const MAX_TEXT_BYTES: usize = 64 << 20;
 
-/// The maximum number of items in lists that filters process.
+/// The maximum length of a list that is passed to a filter.
 pub(super) const MAX_ITEMS: usize = 1_000_000;
 
-/// The maximum number of bytes of static text that the loops of a template may print in total. The output of a `set`
-/// block can't be measured while it grows, so [`fuel`] converts this limit to a maximum number of evaluation steps.
+/// The limit in bytes on all static text that a template prints in loops. The output of a `set` block can't be measured
+/// while it grows, so [`fuel`] enforces this limit by capping the number of evaluation steps.
 const MAX_REPEATED_BYTES: usize = 1 << 30;
 
 /// Returns the error message for exceeding [`MAX_TEXT_BYTES`]. `action` starts the message, such as

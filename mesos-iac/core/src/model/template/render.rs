@@ -13,7 +13,7 @@ use minijinja::{AutoEscape, Environment, Error, ErrorKind, Output, State, Value}
 use std::io;
 use std::sync::Arc;
 
-/// Prints a value. Booleans are printed in lower case, as in most configuration files; missing values are errors.
+/// Prints a value. Booleans are printed in lower case, as in most configuration files. Printing `none` is an error.
 pub(super) fn print(
     guard: &Guard,
     out: &mut Output<'_>,
@@ -27,8 +27,7 @@ pub(super) fn print(
             let reason = "the value is none: test it with `is none`, or add a default";
             Err(Error::new(ErrorKind::BadSerialization, reason))
         }
-        // Reject functions, because minijinja would print their Rust name, which is never what the template's author
-        // wants.
+        // Reject functions. minijinja would print their Rust name, which is of no use in a file.
         ValueKind::Plain => {
             let reason = "functions and similar objects cannot be printed";
             Err(Error::new(ErrorKind::BadSerialization, reason))
@@ -47,7 +46,7 @@ pub(super) fn print(
 /// Renders a template. The result contains references to secrets, not their values.
 ///
 /// # Errors
-/// The template fails, exceeds a limit, or processes a secret.
+/// The template fails, exceeds a limit, or inspects or transforms a secret.
 pub(super) fn render(
     source: &TemplateSource,
     context: &[(&'static str, serde_json::Value)],
@@ -55,8 +54,8 @@ pub(super) fn render(
     let holds_secrets = context.iter().any(|(_, json)| holds_secret(json));
     let guard = Arc::new(Guard::new(holds_secrets));
     let text = render_with_guard(source, &guard, convert_context(context, &guard)).map_err(|error| match error {
-        // Add an explanation to the error. Secrets are implemented as maps, so minijinja's message says "map" where the
-        // template used a secret.
+        // Secrets are implemented as maps, so minijinja's error says "map" where the template used a secret. Add that
+        // explanation to the error.
         TemplateError::Render { template, line, why }
             if holds_secrets && why.contains("unsupported types") && why.contains(" map") =>
         {
@@ -81,9 +80,8 @@ pub(super) fn render(
             continue;
         }
         let guard = Arc::new(Guard::with_stand_in(stand_in));
-        // A template that only prints its secrets renders the expected text, so reject any other output. A rendering
-        // error rejects the template only if the test value is a string, because even a valid template may fail on a
-        // number.
+        // If the template only prints its secrets, the output equals `expected`. Reject any other output. A rendering
+        // error counts only if the test value is a string, because even a valid template may fail on a number.
         if render_with_guard(source, &guard, convert_context(context, &guard)).map_or(is_text, |text| text != expected)
         {
             let is_observed = |(_, json): &(_, _)| observed_references(json).next().is_some();
@@ -98,7 +96,7 @@ pub(super) fn render(
     Ok(content)
 }
 
-/// Renders a template with values that contain no secrets.
+/// Renders a template. `values` must not contain secrets.
 ///
 /// # Errors
 /// The template fails or exceeds a limit.
@@ -140,7 +138,7 @@ fn render_in_environment(
     }
 }
 
-/// Returns whether the template, or an included one, exceeded the limit of steps.
+/// Returns whether `error` or one of its causes is about exceeding the limit on evaluation steps.
 fn is_out_of_fuel(error: &Error) -> bool {
     let first: &(dyn std::error::Error + 'static) = error;
     std::iter::successors(Some(first), |error| error.source())

@@ -103,7 +103,7 @@ impl Guard {
         self.holds_secrets
     }
 
-    /// Records the reason to stop the rendering. An earlier reason is kept.
+    /// Records why the rendering must stop, unless a reason is already recorded.
     fn record_stop(&self, stop: StopReason) {
         lock(&self.stop).get_or_insert(stop);
     }
@@ -131,7 +131,8 @@ impl Guard {
         namespaces.push(namespace.clone());
     }
 
-    /// Counts printed bytes towards the output limit, whether they go to the file or are captured in a string.
+    /// Adds `bytes` to the total output, which is checked against the size limit. Output that is captured in a string
+    /// counts too.
     ///
     /// # Errors
     /// The limit is exceeded.
@@ -143,7 +144,7 @@ impl Guard {
         self.check_growth()
     }
 
-    /// Checks that the strings in all tracked namespaces together do not exceed the size limit.
+    /// Checks the total length of the strings in all tracked namespaces against the size limit.
     ///
     /// # Errors
     /// The limit is exceeded.
@@ -199,8 +200,7 @@ impl Guard {
         format!("<\"Secret {:016x}.{index}\">", self.nonce)
     }
 
-    /// Splits the rendered text at the placeholders (marks) of secrets, and returns content that refers to those
-    /// secrets.
+    /// Converts the rendered text to `Content`, replacing each placeholder (mark) with a reference to its secret.
     ///
     /// # Errors
     /// The template has altered a placeholder, or has dropped one from the output.

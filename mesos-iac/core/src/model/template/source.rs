@@ -8,9 +8,9 @@ use serde::Serialize;
 pub struct TemplateSource {
     /// The name, for error messages.
     pub name: &'static str,
-    /// The text.
+    /// The source text of the template.
     pub text: &'static str,
-    /// The names and texts of all templates that it includes, imports or extends, directly or indirectly.
+    /// The names and texts of all templates that this one includes, imports or extends, directly or indirectly.
     pub includes: &'static [(&'static str, &'static str)],
 }
 
@@ -41,7 +41,7 @@ pub trait Template {
     /// Returns the template's variables: the name and JSON value of each field of the struct.
     ///
     /// # Errors
-    /// A field can't be serialised.
+    /// A field can't be serialized.
     fn context(&self) -> Result<Vec<(&'static str, serde_json::Value)>>;
 
     /// Renders the template.
@@ -53,8 +53,8 @@ pub trait Template {
     }
 }
 
-/// A template whose variables are attributes of the host, created by `template!("zk.j2", Lab)`. It reads only the
-/// attributes that it uses.
+/// A template whose variables are host attributes. Only the attributes that the template uses are read. Create one with
+/// `template!("zk.j2", Lab)`.
 #[derive(Debug, Clone, Copy)]
 pub struct AttributeTemplate {
     /// The template.
@@ -88,26 +88,27 @@ impl AttributeTemplate {
 /// Converts a template variable to JSON.
 ///
 /// # Errors
-/// The value can't be serialised.
+/// The value can't be serialized.
 pub fn template_value<T: Serialize + ?Sized>(field: &str, value: &T) -> Result<serde_json::Value> {
     serde_json::to_value(value).map_err(|error| Error::message(format!("cannot serialise field `{field}`: {error}")))
 }
 
-/// The registration of a template, which lets `testing::render_every_template` find all templates of a program.
+/// An entry in the registry of all templates in a program. `testing::render_every_template` uses the registry to find
+/// them.
 #[derive(Debug, Clone)]
 pub struct TemplateRegistration {
     /// The template.
     pub source: TemplateSource,
-    /// The names of its variables.
+    /// The names of the template's variables.
     pub fields: &'static [&'static str],
     /// The source file that declares the template.
     pub file: &'static str,
-    /// The line in that file.
+    /// The line number of the declaration in `file`.
     pub line: u32,
 }
 
 impl TemplateRegistration {
-    /// Returns the location of its declaration.
+    /// Returns the location of the template's declaration.
     #[must_use]
     pub fn at(&self) -> Location {
         Location {

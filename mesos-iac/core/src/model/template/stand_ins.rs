@@ -1,10 +1,10 @@
-//! Replacement values for secrets, to test whether a template depends on their values.
+//! Test values that replace secrets. Rendering with them reveals whether a template depends on the value of a secret.
 
 use super::TemplateSource;
 use minijinja::Value;
 use std::collections::BTreeSet;
 
-/// The maximum number of replacement texts.
+/// The maximum number of test values of each type (strings and numbers).
 const MAX_STAND_INS: usize = 100;
 
 /// Returns test strings to substitute for a secret, in order to detect whether the template compares the secret with
@@ -41,8 +41,8 @@ pub(super) fn stand_ins(source: &TemplateSource, context: &[(&'static str, serde
 
 /// Returns test numbers to substitute for a secret, because a test string would not reveal a comparison with a number.
 ///
-/// The result includes `i64::MIN` and the integers in the template and in `context`. It also includes `0` and `1`,
-/// which compare equal to the booleans.
+/// The result includes `i64::MIN` and every integer that occurs in the template or in `context`. It also includes `0`
+/// and `1`, which compare equal to `false` and `true`.
 pub(super) fn numeric_stand_ins(source: &TemplateSource, context: &[(&'static str, serde_json::Value)]) -> Vec<Value> {
     let sources = source.includes.iter().map(|(_, text)| *text).chain([source.text]);
     let context: Vec<String> = context.iter().map(|(_, json)| json.to_string()).collect();
