@@ -52,7 +52,8 @@ const HARMLESS_ENDINGS: [&str; 12] = [
     "proxypass",
 ];
 
-/// Configuration keywords that are not treated as passwords, such as those of `nsswitch.conf` and PAM.
+/// Configuration keywords that are not treated as passwords. Some follow `passwd` or `password` in `nsswitch.conf` and
+/// PAM files.
 const HARMLESS_VALUES: [&str; 13] = [
     "yes",
     "no",
@@ -126,7 +127,7 @@ pub(super) fn is_secret_name(name: &str) -> bool {
         && !HARMLESS_ENDINGS.iter().any(|ending| joined.ends_with(ending))
 }
 
-/// Returns whether a named value is or contains a secret.
+/// Returns whether `value` is a secret, judging by `name`, or contains a password.
 pub(super) fn is_secret(name: &str, value: &str) -> bool {
     let is_setting = value.is_empty() || is_path(value) || HARMLESS_VALUES.contains(&value.to_lowercase().as_str());
     is_secret_name(name) && !is_setting || !find(value).is_empty()

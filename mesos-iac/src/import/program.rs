@@ -79,7 +79,7 @@ impl Program {
         self.record(&at.file, at.line as usize, text, outcome);
     }
 
-    /// Records the warnings that an inventory or table caused. Each warning becomes an unconverted item.
+    /// Records each warning about an inventory or table as an unconverted item.
     pub(super) fn record_warnings(&mut self, warnings: &Problems) {
         for warning in warnings.iter() {
             let (file, line) = warning
@@ -187,7 +187,7 @@ pub(super) fn check(cluster: ClusterBuilder) -> Problems {
     }
 }
 
-/// Returns the first error of a cluster, without running the lints.
+/// Builds and compiles a cluster, and returns the first error. Does not run the lints.
 pub(super) fn find_build_error(cluster: ClusterBuilder) -> Option<String> {
     let problems = cluster
         .build()

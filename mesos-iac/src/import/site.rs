@@ -6,7 +6,7 @@ use crate::model::registry;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// Words that Rust or templates reserve.
+/// Words that are reserved in Rust or in templates.
 const RESERVED_WORDS: &str = "abstract as async await become box break const continue crate do dyn else enum extern false final fn \
     for gen if impl in let loop macro match mod move mut override priv pub ref return self static struct super trait true try \
     type typeof unsafe unsized use virtual where while yield \
@@ -57,7 +57,7 @@ static LIBRARY_NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
         .collect()
 });
 
-/// Returns the code for a value of [`Type::List`].
+/// Returns the Rust expression for a value of [`Type::List`].
 pub(super) fn list_code(items: &[&str]) -> String {
     if items.is_empty() {
         "Vec::<String>::new()".into()

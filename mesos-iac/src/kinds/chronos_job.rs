@@ -27,9 +27,9 @@ const SCHEDULER_PATH_BEFORE_3: &str = "/scheduler";
 
 /// Ensures that a Chronos job matches a JSON definition, or that it does not exist.
 ///
-/// Fields that are missing in the JSON keep their values, except for two groups of fields. The first group is
-/// `schedule`, `scheduleTimeZone` and `parents`, and the second group is `command` and `container`. If the JSON sets
-/// only some fields of a group, the group's other fields are removed from the job.
+/// Fields that the JSON omits keep their current values, except in two groups. The first group is `schedule`,
+/// `scheduleTimeZone` and `parents`. The second is `command` and `container`. If the JSON sets only some fields of a
+/// group, the group's other fields are removed from the job.
 ///
 /// With every run of the job, Chronos moves the start of the schedule forward and decrements the number of repetitions.
 /// The resource does not treat these changes as drift.

@@ -1,14 +1,14 @@
-//! Comparison of ISO 8601 schedules. Chronos changes the schedule of a job with every run: after two runs, it returns
-//! `R3/2026-01-03T03:00:00.000Z/P1D` instead of `R5/2026-01-01T03:00:00Z/P1D`.
+//! Compares ISO 8601 schedules. Chronos advances a job's schedule with every run. For example, two runs turn
+//! `R5/2026-01-01T03:00:00Z/P1D` into `R3/2026-01-03T03:00:00.000Z/P1D`.
 
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
 
-/// Returns whether `current` is the desired schedule, either unchanged or as Chronos has advanced it after some runs.
+/// Returns whether `current` equals the `desired` schedule, or results from it after some runs of the job.
 ///
-/// If the job has a time zone (`has_time_zone`), Chronos ignores the UTC offset of the desired start, and returns the
-/// offset of the time zone. In that case, only the local times are compared. Local times are also compared if the
-/// desired start has no UTC offset.
+/// Start times are compared as local times if the job has a time zone (`has_time_zone`), or if the desired start has no
+/// UTC offset. For a job with a time zone, Chronos replaces the desired start's UTC offset with the offset of that
+/// zone.
 ///
 /// If the job's period is in hours or minutes, a switch to or from daylight saving time shifts the local start time by
 /// an hour. For jobs with such a period, local times that differ by exactly one hour therefore count as equal.

@@ -51,7 +51,7 @@ pub(crate) struct DaemonApi {
     /// Addresses to try, in order.
     pub(crate) addresses: Vec<DaemonAddress>,
     pub(crate) port: u16,
-    /// `USER:PASSWORD` for HTTP requests.
+    /// Credentials for HTTP requests, in the form `USER:PASSWORD`.
     pub(crate) login: Option<Content>,
 }
 
@@ -115,7 +115,8 @@ impl Client<'_> {
         self.parse(path, &self.get(path)?)
     }
 
-    /// Parses the JSON body of the response to `path`. Returns an error unless the status is 200.
+    /// Parses the JSON body of `response`. Returns an error unless the status is 200. The requested `path` is used in
+    /// error messages.
     pub(super) fn parse(&self, path: &str, response: &HttpAnswer) -> Result<Json> {
         self.require_success(path, response)?;
         parse_json(

@@ -6,7 +6,7 @@ use crate::model::{Check, Converge, Diff, Error, ReadSystem, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// A read-only check of a daemon on this host. A failed check returns a diff that describes the reason.
+/// A read-only check of a daemon on this host. If the check fails, the returned diff gives the reason.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.daemon-check", key = name)]
@@ -34,7 +34,7 @@ pub(crate) enum Expected {
     RegisteredAgent,
     /// `/ping` returns status 200.
     Ping,
-    /// The field `leader` of the JSON response at `path` equals `address`.
+    /// A request for `path` returns a JSON object whose `leader` field equals `address`.
     LeadingFramework {
         path: String,
         address: String,
@@ -57,9 +57,9 @@ impl Converge for DaemonCheck {
             }
             Expected::MasterInQuorum { quorum, peers } => {
                 let metrics = daemon.metrics()?;
-                // Ignore a missing metric, because old Mesos releases and masters without a replicated log do not
-                // report these metrics. Require only a quorum, not all masters, so that one stopped master does not
-                // make the others look unhealthy.
+                // Ignore missing metrics: old Mesos releases lack them, and so do masters without a replicated log.
+                // Require a quorum instead of all masters, so that one stopped master does not make the others look
+                // unhealthy.
                 for (name, minimum) in [("registrar/log/recovered", 1), ("registrar/log/ensemble_size", *quorum)] {
                     if let Some(value) = metrics.get(name).filter(|value| *value < minimum.into()) {
                         diff.push(name, value.to_string(), format!("at least {minimum}"));

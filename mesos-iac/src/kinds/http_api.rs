@@ -11,7 +11,7 @@ use std::time::Duration;
 /// Timeout for one request. For longer operations, such as deployments, the caller polls the status.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Maximum number of items from an API response that an error message lists.
+/// Maximum number of items that an error message quotes from an API response.
 pub(super) const MAX_ITEMS: usize = 10;
 
 /// Address of an HTTP API, as seen from the host that calls it.
@@ -25,7 +25,7 @@ pub struct HttpApi {
 }
 
 impl HttpApi {
-    /// Creates the connection settings for an API at `address` that needs no credentials.
+    /// Creates connection settings without credentials for the API at `address`.
     #[must_use]
     pub const fn new(address: SocketAddr) -> Self {
         Self {
@@ -128,7 +128,7 @@ pub(super) fn shorten(text: &str, system: &dyn ReadSystem) -> String {
     }
 }
 
-/// Replaces references to secrets in the JSON by the values of the secrets.
+/// Replaces each secret reference in `json` with the secret's value.
 pub(super) fn reveal_secrets(json: &Json, system: &dyn ReadSystem) -> Result<Json> {
     Ok(match json {
         Json::Object(map) if map.contains_key(SECRET_FIELD) => {

@@ -1,5 +1,5 @@
-//! Comparison of a desired JSON object with the current object that an API returns. The comparison ignores fields that
-//! are missing in the desired object, and values that the server adds by itself.
+//! Compares a desired JSON object with the current object from an API. The comparison ignores fields that the desired
+//! object omits, and values that the server adds by itself.
 //!
 //! An API request replaces each top-level field as a whole. To preserve nested values that the definition does not set,
 //! [`keep_current_values`] copies them into the request. The exceptions are [`COMPLETE_MAPS`] and [`REPLACED_FIELDS`],
@@ -49,8 +49,8 @@ const UNORDERED_LISTS: [&str; 6] = [
     "environmentVariables",
 ];
 
-/// Names of port fields in which 0 asks the server to choose a port. The server's response then contains the chosen
-/// port instead of 0.
+/// Names of port fields. In these fields, the value 0 asks the server to choose a port. The server's response then
+/// contains the chosen port instead of 0.
 const PORT_FIELDS: [&str; 4] = ["port", "ports", "servicePort", "hostPort"];
 
 /// Adds the differences between the desired and the current object to `diff`. The argument `revealed` is a copy of the
@@ -59,8 +59,8 @@ pub(super) fn compare(desired: &Json, revealed: &Json, current: &Json, diff: &mu
     compare_objects("", desired, revealed, Some(current), diff);
 }
 
-/// Returns the fields of a group that an update must remove: those that the current object has and the desired object
-/// omits. Returns nothing if the desired object sets no field of the group.
+/// Returns the fields of `group` that are set in `current` but omitted from `desired`. An update must remove these
+/// fields. Returns an empty list if `desired` omits the whole group.
 pub(super) fn superseded_fields<'a>(
     group: &'static [&'static str],
     desired: &Json,
@@ -200,7 +200,7 @@ fn is_server_value(parent: &str, name: &str, value: &Json) -> bool {
     let is_server_field = SERVER_FIELDS
         .iter()
         .any(|(field, names)| *field == parent && names.contains(&name));
-    // Older versions of Marathon add the path `/` to checks without a path.
+    // Older versions of Marathon set `path` to `/` if a check has no path.
     is_server_field || is_empty(value) || (name, value.as_str()) == ("path", Some("/"))
 }
 
@@ -256,7 +256,7 @@ fn remove_duplicates(items: &[Json]) -> Vec<&Json> {
     distinct
 }
 
-/// Pairs as many desired items as possible with a matching current item, and uses each current item at most once.
+/// Pairs as many desired items as possible with matching current items. Each current item is used at most once.
 ///
 /// A desired item may omit fields, so it can match several current items. Taking the first match could leave another
 /// item unpaired, so this function computes a maximum bipartite matching.
@@ -264,8 +264,9 @@ fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_repla
     let candidates: Vec<Vec<usize>> = desired
         .iter()
         .map(|desired| {
-            // `matches` ignores the order of a list whose name is in `UNORDERED_LISTS`. But order matters within a
-            // nested list, such as one entry of `constraints`. So pass the name only if the item is an object.
+            // Pass the list's name only for an item that is an object. If the item is itself a list, such as one entry
+            // of `constraints`, its order matters. But `matches` would ignore that order if given a name from
+            // `UNORDERED_LISTS`.
             let name = if desired.is_object() { name } else { "" };
             let is_match = |index: &usize| matches(name, desired, current.get(*index).copied(), is_replaced);
             (0..current.len()).filter(is_match).collect()
@@ -385,7 +386,8 @@ mod tests {
         ] {
             assert_eq!(differences(&same, &current), [""; 0], "{same}");
         }
-        // The result must not depend on the order of the items.
+        // A desired item without an interval matches both current items. The pairing must succeed whether that item
+        // comes first or last.
         let twice = json!([{ "path": "/a", "intervalSeconds": 5 }, { "path": "/a", "intervalSeconds": 60 }]);
         for same in [
             json!([{ "path": "/a" }, { "path": "/a", "intervalSeconds": 5 }]),

@@ -46,14 +46,15 @@ const TASKS_PROPERTY: &str = "tasks";
 /// Diff properties that can change without Marathon replacing the app's running tasks.
 const PROPERTIES_WITHOUT_RESTART: [&str; 2] = ["instances", "deployment"];
 
-/// Ensures that a Marathon app matches a JSON definition, or that it does not exist. Waits until its deployments have
-/// finished.
+/// Ensures that a Marathon app matches a JSON definition, or that the app does not exist. Waits until the app's
+/// deployments have finished.
 ///
 /// Fields that are missing in the JSON keep their values, with these exceptions:
 ///
 /// - `env`, `labels`, `secrets`, `container`, `portDefinitions` and checks are replaced as a whole. Within them, only
 ///   these values are kept: service ports, and each check's intervals, timeouts and counts.
-/// - If the JSON sets one of `cmd`, `args`, `container` and `ipAddress`, those that it omits are removed from the app.
+/// - If the JSON sets any of the four fields `cmd`, `args`, `container` and `ipAddress`, the omitted ones are removed
+///   from the app.
 ///
 /// Marathon before 1.4 cannot remove any of these four fields from an app. To remove such a field, the resource deletes
 /// and recreates the app, which stops its instances. The plan shows when an app will be recreated.
@@ -73,8 +74,8 @@ pub struct MarathonApp {
 }
 
 impl MarathonApp {
-    /// Creates a resource for an app that must match `app`. `id` is the absolute ID, such as `/shop/web`. The argument
-    /// `within` is the time limit of a deployment.
+    /// Creates a resource for an app that must match `app`. `id` is the absolute ID, such as `/shop/web`. `within` is
+    /// the maximum time to wait for a deployment.
     #[must_use]
     pub fn new(id: impl Into<String>, api: HttpApi, app: Json, within: Duration) -> Self {
         Self {
@@ -85,7 +86,7 @@ impl MarathonApp {
         }
     }
 
-    /// Creates a resource for an app that must not exist. `within` is the time limit of its removal.
+    /// Creates a resource for an app that must not exist. `within` is the maximum time to wait for the app's removal.
     #[must_use]
     pub fn absent(id: impl Into<String>, api: HttpApi, within: Duration) -> Self {
         Self {
@@ -362,7 +363,7 @@ impl MarathonApp {
     }
 }
 
-/// Name of the JSON field with Marathon's settings for resident apps, which are apps with persistent volumes.
+/// Name of the JSON field in which Marathon configures resident apps. A resident app is an app with persistent volumes.
 const RESIDENCY: &str = "residency";
 
 /// Returns whether a complete update should keep the field [`RESIDENCY`]. The field is kept if the desired app sets it
@@ -432,8 +433,8 @@ impl Converge for MarathonApp {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        // Send no request if the only difference is an unfinished deployment of an earlier run. In that case, just wait
-        // for the deployment.
+        // If the only difference is an unfinished deployment from an earlier run, send no request and just wait for
+        // that deployment.
         let has_changes = diff.changes.iter().any(|change| change.property != "deployment");
         let deployment = match has_changes {
             true => self.request_change(system, diff)?,

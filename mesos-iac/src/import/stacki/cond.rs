@@ -44,10 +44,11 @@ impl From<&str> for CondValue {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CondError {
-    /// The condition is not valid Python. Stacki 5 treats such a condition as false instead.
+    /// The condition is not valid Python. Under Stacki 5, such a condition is false and causes no error.
     #[error("invalid syntax: expected a Python expression")]
     Syntax,
-    /// Evaluating the condition raises a Python exception. Stacki 5 treats such a condition as false instead.
+    /// Evaluating the condition raises a Python exception. Under Stacki 5, such a condition is false and causes no
+    /// error.
     #[error("invalid operands: Python raises an exception")]
     Exception,
     /// The condition uses a part of Python that this crate does not implement.
@@ -102,7 +103,8 @@ impl Cond {
     /// `None` if the attribute is undefined.
     ///
     /// # Errors
-    /// An operation is not supported for these values, or this release of Stacki stops with an exception.
+    /// An operation is not supported for the attribute values, or the condition raises an exception that is fatal in
+    /// this release of Stacki.
     pub fn evaluate(&self, attribute: impl Fn(&str) -> Option<CondValue>) -> Result<bool, CondError> {
         let interpreter = Interpreter {
             release: self.release,
@@ -158,10 +160,10 @@ pub struct CondBuilder {
     readers: BTreeMap<&'static str, AttributeReader>,
 }
 
-/// Starts building a [`Condition`] for a cluster definition from the text of a Stacki condition.
+/// Starts building a [`Condition`] from the text of a Stacki condition, for use in a cluster definition.
 ///
 /// `hostname`, `hostaddr` and `appliance` come from the host. Pass all other attributes to [`CondBuilder::with`]. As in
-/// Stacki, an attribute with an empty text is undefined.
+/// Stacki, an attribute whose value is empty text counts as undefined.
 pub fn cond(text: &str, release: Release) -> CondBuilder {
     CondBuilder {
         text: text.to_owned(),

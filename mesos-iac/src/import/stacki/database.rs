@@ -18,7 +18,7 @@ use std::net::IpAddr;
 /// Attributes whose values are lists.
 pub(super) const LIST_ATTRIBUTES: [&str; 2] = ["carts", "pallets"];
 
-/// Columns of a host table that are attributes in Stacki.
+/// Host table columns that Stacki treats as attributes.
 const ATTRIBUTE_COLUMNS: [&str; 4] = ["rack", "rank", "box", "groups"];
 
 /// Names of the appliances (host types) that Stacki and Rocks predefine. The first name is the default.
@@ -58,8 +58,8 @@ pub(super) struct StackiHost {
 struct AttributeUsage {
     in_file: bool,
     in_condition: bool,
-    /// `true` if a condition uses the attribute's exact value, for example in a comparison, and not only its truth
-    /// value.
+    /// `true` if a condition needs more than the attribute's truth value, for example because it compares the
+    /// attribute.
     is_compared: bool,
     /// Default value that lets a condition be evaluated on hosts without this attribute. Used only if the tables set no
     /// global value.
@@ -120,8 +120,8 @@ impl Database {
         program.record_warnings(table.warnings());
     }
 
-    /// Adds the values of an attribute table. If no host table was imported, assumes that each unknown name in the
-    /// `target` column is a host, and adds that host.
+    /// Adds the values of an attribute table. If no host table was imported, adds a host for each unknown name in the
+    /// `target` column.
     pub(super) fn add_attributes(&mut self, table: &AttributeTable, has_host_table: bool, program: &mut Program) {
         for row in table.rows() {
             let host = row.target.to_lowercase();
@@ -236,8 +236,8 @@ impl Database {
             // Stacki 5 accepts `&NAME;` on every host if at least one host defines the attribute NAME, so no fallback
             // is needed.
             Release::Stacki5 if self.values.contains_key(name) => None,
-            // A condition such as `&master;` expands to empty text if the attribute has no value, and an empty
-            // condition is true on all hosts. So assume the value `False` if the entity `&NAME;` is a whole operand.
+            // An entity without a value expands to empty text, and an empty condition is true on all hosts. To prevent
+            // this, assume `False` if the entity is a whole operand, as in the condition `&master;`.
             _ => cond
                 .text
                 .split([' ', '(', ')'])

@@ -1,5 +1,5 @@
-//! Stacki's files. [`hosts`] and [`attributes`] read tables, [`Cond`] evaluates conditions, and [`convert`] turns node
-//! files and tables into a program.
+//! Imports Stacki's files. [`hosts`] and [`attributes`] read tables, [`Cond`] evaluates conditions, and [`convert`]
+//! turns node files and tables into a program.
 
 mod cond;
 mod database;
@@ -28,8 +28,8 @@ use xml::{Piece, entities, split_entities};
 /// Converts node files, host tables and attribute tables to a program. Each node file becomes a role that is assigned
 /// to all hosts.
 ///
-/// If `release` is `None`, the root element `<kickstart>` selects [`Release::Stacki4`], and `<stack:stack>` selects
-/// [`Release::Stacki5`].
+/// If `release` is `None`, the root element of each node file determines the release: [`Release::Stacki4`] for
+/// `<kickstart>`, and [`Release::Stacki5`] for `<stack:stack>`.
 ///
 /// # Errors
 /// A file is invalid.
@@ -87,7 +87,8 @@ fn exclude_replaced_files(nodes: &mut [NodeFile<'_>]) {
     }
 }
 
-/// Returns whether the header has the column `target`. A host table has the column `name` instead.
+/// Returns whether `file` is an attribute table, whose header has the column `target`. A host table has the column
+/// `name` instead.
 fn is_attribute_table(file: &SourceFile) -> bool {
     let has = |line: &str, column: &str| {
         line.split([',', ';', '\t'])
@@ -110,8 +111,8 @@ fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database
     Ok(database)
 }
 
-/// Declares a secret attribute for each password in the content of a declared file. Ignores other kinds of resources.
-/// Replaces each password with the entity `&NAME;`, where `NAME` is the new attribute.
+/// Replaces each password in a declared file with the entity `&NAME;`, and declares `NAME` as a secret attribute. Does
+/// nothing if the resource is not a file.
 fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> Result<(), String> {
     let Spec::File(FileSpec {
         path,

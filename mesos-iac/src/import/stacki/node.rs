@@ -1,4 +1,4 @@
-//! Finds the packages, files and services in a node file.
+//! Finds the packages, files and services that a Stacki node file declares.
 
 use super::cond::{Cond, Release};
 use super::database::LIST_ATTRIBUTES;
@@ -362,8 +362,8 @@ fn append_conditions(reason: &str, conds: &[Cond]) -> String {
     })
 }
 
-/// Combines the element's XML attributes `arch`, `os`, `release` and `cond` into one condition with `and`. Like Stacki,
-/// does not put parentheses around `cond`.
+/// Joins the element's XML attributes `arch`, `os`, `release` and `cond` into one condition, using the operator `and`.
+/// As in Stacki, `cond` is not wrapped in parentheses.
 fn parse_condition(element: &Element, release: Release) -> Result<Option<Cond>, String> {
     let part = |name: &&str| {
         let value = element.attribute(name)?;

@@ -1,4 +1,4 @@
-//! Evaluation of expressions with the rules of Python 2 (Rocks, Stacki 1 to 4) and Python 3 (Stacki 5).
+//! Evaluates expressions by the rules of Python 2 (Rocks, Stacki 1 to 4) or Python 3 (Stacki 5).
 
 use super::cond::{CondError, CondValue, DOT_PLACEHOLDER, Release};
 use super::syntax::Expr;
@@ -70,8 +70,8 @@ impl Value {
         }
     }
 
-    /// Evaluates Python's operator `is`. Two equal values are the same object if Python interns them, which applies to
-    /// small integers and to string constants that look like identifiers. Attribute values count as constants, because
+    /// Evaluates Python's operator `is`. Two equal values are the same object if Python interns them. Python interns
+    /// small integers, and string constants that look like identifiers. Attribute values count as constants, because
     /// Stacki reads them from a Python literal.
     fn is_identical(&self, other: &Self) -> Result<bool> {
         let is_name =
@@ -184,7 +184,7 @@ fn apply_binary_operator(operator: &str, left: Value, right: Value) -> Result<Va
     }
 }
 
-/// Evaluates expressions with the attributes of one host.
+/// Interpreter for conditions, which reads the attributes of one host.
 pub(super) struct Interpreter<'a> {
     pub(super) release: Release,
     pub(super) attribute: &'a dyn Fn(&str) -> Option<CondValue>,

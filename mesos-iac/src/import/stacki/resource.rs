@@ -1,4 +1,4 @@
-//! Resources found in Stacki's node files, and the Rust code that is generated for them.
+//! Represents the resources in Stacki's node files, and generates Rust code for them.
 
 use super::cond::Cond;
 use super::database::host_property;
@@ -41,7 +41,7 @@ impl FileSpec {
             built = call!(built, content(Built::new(text.clone(), content_code(text))));
         }
         if let Some(owner) = &self.owner {
-            // Old node files write the owner as `user.group`, which `chown` accepts as well as `user:group`.
+            // Old node files write the owner as `user.group`. `chown` accepts both that form and `user:group`.
             built = match owner.split_once(':').or_else(|| owner.split_once('.')) {
                 Some((user, group)) => call!(call!(built, owner(user)), group(group)),
                 None => call!(built, owner(owner.as_str())),
@@ -90,8 +90,8 @@ impl Spec {
         }
     }
 
-    /// Returns whether this declaration overrides every property that a previous declaration of the same resource
-    /// (`earlier`) sets.
+    /// Returns whether this declaration overrides every property that `earlier` sets. `earlier` is a previous
+    /// declaration of the same resource.
     pub(super) fn replaces(&self, earlier: &Self) -> bool {
         let (Self::File(new), Self::File(old)) = (self, earlier) else {
             return true;
@@ -206,12 +206,13 @@ fn join_operands(parts: Vec<String>, operator: &str) -> String {
     }
 }
 
-/// Returns whether a condition only combines names with `and`, `or` and `not`.
+/// Returns whether a condition consists only of attribute names and the operators `and`, `or` and `not`.
 pub(super) fn is_boolean(cond: &Cond) -> bool {
     boolean_code(cond, &|_| Some(String::new())).is_some()
 }
 
-/// Translates a boolean condition to Rust. The callback `flag` returns the Rust expression for an attribute name.
+/// Translates a condition to Rust if it consists only of attribute names, `and`, `or` and `not`. The callback `flag`
+/// returns the Rust expression for an attribute name.
 fn boolean_code(cond: &Cond, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
     fn code(expr: &Expr, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
         let both = |[left, right]: &[Expr; 2], operator| {

@@ -1,4 +1,5 @@
-//! Finds the lines of a shell script that always run.
+//! Determines which lines of a shell script run unconditionally, and recognizes commands that enable or disable
+//! services.
 
 /// Parser state after reading some lines of a shell script. Determines whether the next line runs unconditionally.
 #[derive(Debug, Default)]

@@ -6,7 +6,8 @@
 use super::cond::{CondError, DOT_PLACEHOLDER, Release};
 use super::python::Value;
 
-/// Size limits for a condition. They restrict the recursion depth of parsing and evaluation.
+/// Maximum number of tokens in a condition. Together with `MAX_BRACKET_DEPTH`, it limits the recursion depth of parsing
+/// and evaluation.
 const MAX_TOKENS: usize = 500;
 const MAX_BRACKET_DEPTH: usize = 20;
 
@@ -29,7 +30,7 @@ type Result<T> = std::result::Result<T, CondError>;
 #[derive(Debug, Clone)]
 pub(super) enum Expr {
     Constant(Value),
-    /// The name of an attribute, with its original dots, such as `os.version`.
+    /// An attribute name, such as `os.version`. Its dots are not replaced by placeholders.
     Name(String),
     List(Vec<Self>),
     Tuple(Vec<Self>),
@@ -47,7 +48,7 @@ pub(super) enum Expr {
     Call,
 }
 
-/// An expression with the attributes that it reads.
+/// A parsed expression and the names of the attributes that it reads.
 #[derive(Debug, Clone)]
 pub(super) struct Parsed {
     pub(super) expr: Expr,

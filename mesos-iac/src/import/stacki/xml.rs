@@ -87,7 +87,7 @@ pub(super) enum Content {
     Element(Element),
     Text(Range<usize>, String),
     Comment(Range<usize>),
-    /// A document type or a processing instruction.
+    /// A `<!DOCTYPE>` declaration or a processing instruction.
     Instruction(Range<usize>),
 }
 
@@ -140,7 +140,7 @@ impl Element {
     }
 }
 
-/// Parses an XML file. Returns a synthetic element without a name, whose children are the top-level nodes of the file.
+/// Parses an XML file. Returns an unnamed, synthetic element whose children are the top-level nodes of the file.
 pub(super) fn parse(file: &SourceFile) -> Result<Element, ConvertError> {
     let error = |position: usize, reason: String| {
         let line = file.text.bytes().take(position).filter(|byte| *byte == b'\n').count() + 1;

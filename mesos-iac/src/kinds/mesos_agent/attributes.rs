@@ -37,7 +37,7 @@ impl Attributes {
         self.0.iter().map(|(key, value)| (key.as_str(), value))
     }
 
-    /// Returns the first value of a key.
+    /// Returns the value of the first attribute named `key`.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&Value> {
         self.0.iter().find(|(name, _)| name == key).map(|(_, value)| value)
@@ -52,8 +52,8 @@ impl Attributes {
     /// Checks that Mesos reads every attribute as intended.
     ///
     /// # Errors
-    /// A key is empty, duplicate, or contains `:`, `;` or white space. The check also fails if a value is a set, or if
-    /// Mesos would misread it. For example, Mesos reads the text `12` as a number.
+    /// A key is empty, occurs twice, or contains `:`, `;` or white space. The check also fails if a value is a set, or
+    /// if Mesos would misread a value. For example, Mesos reads the text `12` as a number.
     pub fn check(&self) -> Result<(), GrammarError> {
         for (index, (key, value)) in self.0.iter().enumerate() {
             let invalid = |reason: &str| Err(GrammarError::new(format!("invalid attribute `{key}`: {reason}")));
@@ -76,8 +76,8 @@ impl Attributes {
     /// Mesos packages read these files from a directory such as `/etc/mesos-slave/attributes`.
     ///
     /// # Errors
-    /// [`check`](Self::check) fails, or a key contains `/` or starts with `.`. The init scripts would not find such a
-    /// file.
+    /// [`check`](Self::check) fails. It is also an error if a key contains `/` or starts with `.`, because the init
+    /// scripts would not find that key's file.
     pub fn files(&self) -> Result<Vec<(String, String)>, GrammarError> {
         self.check()?;
         self.iter().map(|(key, value)| to_file(key, value)).collect()

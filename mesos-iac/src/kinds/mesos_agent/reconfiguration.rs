@@ -11,13 +11,13 @@ pub struct AgentDescription {
     pub hostname: String,
     /// Port that the agent listens on.
     pub port: u16,
-    /// Fault domain, as the value of `--domain`.
+    /// Fault domain, as set by `--domain`.
     pub domain: Option<String>,
     /// Attributes that the agent publishes, as set by `--attributes`.
     pub attributes: Attributes,
     /// Resources that the agent offers, as set by `--resources`.
     pub resources: Resources,
-    /// Mesos role for resources that name no role. `None` means `*`.
+    /// Mesos role for resources that do not specify one. `None` means the role `*`.
     pub default_role: Option<RoleName>,
 }
 
@@ -51,10 +51,10 @@ pub enum Subject {
     Resource(String),
 }
 
-/// Effect of a changed description on the next start of the agent.
+/// Effect that a changed description has when the agent next starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
-    /// The agent starts, keeps its ID, and its tasks continue.
+    /// The agent starts and keeps its ID. Its tasks keep running.
     Kept,
     /// The effect cannot be predicted, because it depends on a resource amount that the agent detects at startup.
     Unknown,
@@ -146,8 +146,8 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
         verdict(old.domain.is_none()),
     );
 
-    // Resources that the agent detects automatically belong to the default role. If the agent has any of these,
-    // changing the default role requires a new agent ID. Explicitly configured resources are compared further below.
+    // Automatically detected resources belong to the default role. If the agent detects any resource, changing that
+    // role therefore requires a new agent ID. Explicitly configured resources are compared further below.
     let detects_resources = |agent: &AgentDescription| {
         DETECTED_RESOURCES
             .iter()
@@ -193,7 +193,8 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
     changes
 }
 
-/// Resources that an agent detects automatically, unless the definition configures them for some Mesos role.
+/// Resources that an agent detects automatically. A resource is not detected if the definition configures it for any
+/// Mesos role.
 const DETECTED_RESOURCES: [&str; 5] = ["cpus", "mem", "disk", "gpus", "ports"];
 
 /// Returns whether `new` includes everything in `old`. For example, `new` may be a larger number, or a set with

@@ -49,7 +49,7 @@ pub enum DiskSource {
 }
 
 impl AgentResource {
-    /// Creates a resource with any name.
+    /// Creates a resource with the given name and value.
     #[must_use]
     pub fn new(name: impl Into<String>, value: impl Into<Value>) -> Self {
         Self {
@@ -361,8 +361,8 @@ impl Resources {
     /// Checks that Mesos accepts the resources.
     ///
     /// # Errors
-    /// A name is invalid, a value has the wrong type, `gpus` is a fraction, a resource other than a disk has a source,
-    /// or two resources of the same name have values of different types.
+    /// A name is invalid, a value has the wrong type, or `gpus` is a fraction. It is also an error if a resource other
+    /// than a disk has a source, or if two resources with the same name differ in value type.
     pub fn check(&self) -> Result<(), GrammarError> {
         for (index, resource) in self.0.iter().enumerate() {
             let value = resource.check()?;
@@ -384,8 +384,8 @@ impl Resources {
     /// Mesos packages read these files from a directory such as `/etc/mesos-slave/resources`.
     ///
     /// # Errors
-    /// [`check`](Self::check) fails, or a disk has a source, which requires JSON. It is also an error if a file name
-    /// contains `/` or starts with `.`, because the init scripts would not find the file.
+    /// [`check`](Self::check) fails, or a disk has a source. A source can only be written as JSON. It is also an error
+    /// if a file name contains `/` or starts with `.`, because the init scripts would not find the file.
     pub fn files(&self) -> Result<Vec<(String, String)>, GrammarError> {
         self.check()?;
         let file = |resource: &AgentResource| match &resource.source {
@@ -428,7 +428,7 @@ impl fmt::Display for Resources {
 impl FromStr for Resources {
     type Err = GrammarError;
 
-    /// Parses `name(role):value` items separated by `;`, or a JSON array.
+    /// Parses either a JSON array or a `;`-separated list of `name(role):value` items.
     fn from_str(text: &str) -> Result<Self, GrammarError> {
         let resources: Self = match serde_json::from_str::<Json>(text) {
             Ok(Json::Array(items)) => items.iter().map(AgentResource::parse_json).collect::<Result<_, _>>()?,

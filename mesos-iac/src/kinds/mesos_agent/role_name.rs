@@ -2,7 +2,8 @@ use super::GrammarError;
 use std::fmt;
 use std::str::FromStr;
 
-/// Name of a Mesos role, for which resources can be reserved: `*`, `prod`, or `prod/web` since Mesos 1.3.
+/// Name of a Mesos role, such as `*` or `prod`. Resources can be reserved for a role. Hierarchical names such as
+/// `prod/web` require Mesos 1.3.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RoleName(String);
 
@@ -19,7 +20,7 @@ impl RoleName {
         &self.0
     }
 
-    /// Returns whether the name has several parts, which requires Mesos 1.3.
+    /// Returns whether the name contains `/`, as in `prod/web`. Such names require Mesos 1.3.
     #[must_use]
     pub fn is_hierarchical(&self) -> bool {
         self.0.contains('/')

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::RangeInclusive;
 
-/// A non-negative number with up to three decimals, the precision of Mesos.
+/// A non-negative number with up to three decimal places. Mesos uses the same precision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Scalar(u64);
 
@@ -24,7 +24,7 @@ impl Scalar {
         Some(Self(thousandths as u64))
     }
 
-    /// Creates a whole number.
+    /// Creates a scalar from a whole number.
     #[must_use]
     pub const fn whole(number: u32) -> Self {
         Self(number as u64 * 1000)
@@ -57,7 +57,7 @@ impl fmt::Display for Scalar {
     }
 }
 
-/// Value of an attribute or a resource of an agent.
+/// Value of an agent's attribute or resource.
 ///
 /// ```
 /// use mesos_iac::kinds::mesos_agent::Value;
@@ -102,11 +102,11 @@ impl Value {
     }
 
     /// Parses a value as Mesos does. Spaces are ignored. `[` starts a list of ranges, and `{` starts a set. Any other
-    /// value is a number, or a text if it is not a valid number.
+    /// value is parsed as a number if possible, and as text otherwise.
     ///
     /// # Errors
-    /// The value is empty, brackets are unbalanced or not at the ends, a range is invalid, or a set has an empty or
-    /// duplicate item.
+    /// The value is empty, a range is invalid, or a set has an empty or duplicate item. It is also an error if brackets
+    /// are unbalanced or do not enclose the whole value.
     pub fn read(text: &str) -> Result<Self, GrammarError> {
         let compact: String = text.chars().filter(|c| *c != ' ').collect();
         let invalid = |reason: &str| GrammarError::new(format!("invalid value `{text}`: {reason}"));
