@@ -1,4 +1,4 @@
-//! Apps in Marathon's JSON: their labels, service ports and tasks.
+//! Reads the labels, service ports and tasks of apps from Marathon's JSON response.
 
 use super::config::Routing;
 use super::haproxy::MAX_HOST_NAMES;
@@ -93,8 +93,8 @@ impl Apps {
             if services.is_empty() {
                 tasks.lines += 1;
             }
-            // Count the position in `task.ports` separately from the index of the service port. The two can differ,
-            // because a task lists only the ports that are mapped to its host.
+            // `next_port` is an index into `task.ports`. It can lag behind the index of the service port, because a
+            // task lists only the ports that are mapped to its host.
             let mut next_port = 0;
             for (index, service) in services.iter().enumerate() {
                 let mut servers = Vec::new();
@@ -283,7 +283,7 @@ mod tests {
     fn reads_tasks_of_all_marathon_versions() {
         let staging = json!({ "host": "10.0.0.9", "ports": [1, 2], "state": "TASK_STAGING" });
         let host = json!([
-            // Marathon 1.5 and later.
+            // Apps in the format of Marathon 1.5 and later.
             { "id": "/shop/web", "container": null, "portDefinitions": [{ "port": 10000, "protocol": "tcp", "name": "default" }],
               "tasks": [task("10.0.0.1", &[31000]), task("10.0.0.2", &[31001]), staging] },
             { "id": "/www", "container": { "type": "DOCKER", "portMappings": [
@@ -291,7 +291,7 @@ mod tests {
                 { "containerPort": 81, "servicePort": 10002, "protocol": "tcp" },
                 { "containerPort": 82, "hostPort": 0, "servicePort": 10003, "protocol": "udp,tcp" } ] },
               "portDefinitions": null, "tasks": [task("2001:db8::7", &[31003, 31004])] },
-            // Marathon 1.4 and earlier.
+            // Apps in the format of Marathon 1.4 and earlier.
             { "id": "/old", "ports": [10004], "container": { "docker": { "image": "x", "portMappings": [
                 { "containerPort": 80, "hostPort": 0, "servicePort": 10004, "protocol": "tcp" } ] } },
               "tasks": [{ "host": "h1.lab", "ports": [31005], "startedAt": "2026-01-01T00:00:00Z" },

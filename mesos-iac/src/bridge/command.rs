@@ -6,8 +6,9 @@ use std::process::ExitCode;
 
 mesos_iac_core::agent_command!("haproxy-bridge" => haproxy_bridge);
 
-/// Runs the bridge once, as the command `mesos-iac-agent haproxy-bridge --config FILE`. Prints changes, skipped
-/// services and errors. A timer runs the command every few seconds, so a run without changes prints nothing.
+/// Runs the bridge once. This implements `mesos-iac-agent haproxy-bridge --config FILE`, and prints any changes,
+/// skipped services and errors. A run without changes prints nothing, because a timer starts the command every few
+/// seconds.
 fn haproxy_bridge(arguments: &[OsString]) -> ExitCode {
     let (output, exit_code) = match arguments {
         [option, file] if option == "--config" => match run(Path::new(file)) {

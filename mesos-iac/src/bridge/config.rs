@@ -10,14 +10,14 @@ use std::path::Path;
 /// Key of the [`Options`] in the configuration file.
 const OPTIONS: &str = "options";
 
-/// Format version that this release reads and writes, see [`BridgeConfig::format`].
+/// Version of the configuration format that this release reads and writes. See [`BridgeConfig::format`].
 pub const BRIDGE_FORMAT: u32 = 1;
 
 /// Configuration of the bridge: a JSON file that the role `HaProxy` writes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BridgeConfig {
-    /// Version of this file format, [`BRIDGE_FORMAT`].
+    /// Version of the file format. Must equal [`BRIDGE_FORMAT`].
     pub format: u32,
     /// Addresses of the Marathon servers, in the order in which the bridge tries them. Host names are not supported,
     /// because the mesos-iac agent does not resolve them.
@@ -56,7 +56,7 @@ pub enum Routing {
     },
     /// Routing by host name: all apps share one port, and the HTTP `Host` header selects the app.
     HostNames {
-        /// Domain of the default host names, such as `example.com`.
+        /// Domain under which each app gets its default host name, such as `example.com`.
         domain: String,
         /// TCP port on which HAProxy accepts the requests for all apps.
         port: u16,

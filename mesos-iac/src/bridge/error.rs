@@ -32,21 +32,21 @@ pub enum BridgeError {
         "invalid HAProxy configuration: `{command}` failed ({ended}): {said}; HAProxy keeps its previous configuration"
     )]
     Refused {
-        /// The command that validated the configuration.
+        /// The validation command that rejected the configuration.
         command: CommandLine,
         /// Exit status of the command.
         ended: String,
-        /// Output of the command, joined to one line.
+        /// Output of the command, as a single line.
         said: String,
     },
-    /// The new configuration is in place, but HAProxy was not reloaded.
+    /// The new configuration is installed, but the command that reloads HAProxy failed.
     #[error("cannot reload HAProxy: `{command}` failed ({ended}): {said}; the next run tries again")]
     Reload {
         /// The command that reloads HAProxy.
         command: CommandLine,
         /// Exit status of the command.
         ended: String,
-        /// Output of the command, joined to one line.
+        /// Output of the command, as a single line.
         said: String,
     },
     /// Another run of the bridge is in progress.

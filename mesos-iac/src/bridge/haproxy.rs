@@ -84,9 +84,9 @@ impl Writer<'_> {
         self.rendered.skipped.add(name, reason);
     }
 
-    /// Writes a `defaults` section, so that the file does not depend on the defaults in `haproxy.cfg`. All versions
-    /// since 1.4 support this syntax. The older keywords `contimeout`, `clitimeout` and `srvtimeout` were removed in
-    /// 2.1.
+    /// Writes a `defaults` section, so that the generated file does not depend on the defaults in `haproxy.cfg`. Uses
+    /// the `timeout` keyword, which every HAProxy since 1.4 supports. The older keywords `contimeout`, `clitimeout` and
+    /// `srvtimeout` were removed in 2.1.
     fn write_defaults(&mut self, mode: &str) {
         self.write_line(format_args!(
             "# Generated from Marathon's tasks by the mesos-iac bridge. Do not edit."
@@ -141,8 +141,8 @@ impl Writer<'_> {
             "\nfrontend http-in\n    bind {bind}\n    option forwardfor"
         ));
         self.rendered.ports.insert(port);
-        // A service port without a `HAPROXY_<n>_VHOST` label keeps its default host name, if it has one. Reserve these
-        // names, so that another app cannot claim them in its own label.
+        // Reserve the default host names, so that another app cannot claim them in a label. A default name applies only
+        // to a service port without a `HAPROXY_<n>_VHOST` label.
         let owners: BTreeMap<String, &ServicePort> = tasks
             .services
             .iter()

@@ -15,7 +15,8 @@ pub fn parse_labels(json: &str) -> Result<(HostNames, NotServed), String> {
     Ok(Apps::parse(json)?.host_names())
 }
 
-/// Returns whether the value of a label `HAPROXY_<n>_ENABLED` lets HAProxy serve the port.
+/// Returns whether `value` counts as true in a `HAPROXY_<n>_ENABLED` label. Any other value keeps HAProxy from serving
+/// the port.
 pub(crate) fn enables_port(value: &str) -> bool {
     let value = value.trim().to_ascii_lowercase();
     matches!(value.as_str(), "true" | "t" | "yes" | "y" | "1")

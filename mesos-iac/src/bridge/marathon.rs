@@ -1,4 +1,4 @@
-//! Queries to Marathon.
+//! Fetches the apps and their tasks from Marathon's HTTP API.
 
 use super::BridgeError;
 use super::apps::Apps;
@@ -85,8 +85,8 @@ fn query_marathon(
     }
     let mut tasks = match apps.tasks() {
         Some(tasks) => tasks,
-        // Fall back to the text endpoint for early versions of Marathon, which cannot embed tasks. Marathon 1.10
-        // removed this endpoint.
+        // Early versions of Marathon cannot embed tasks in the list of apps, so fall back to the plain-text task list.
+        // Marathon 1.10 removed the plain-text list.
         None => parse_tasks(&get("/v2/tasks", "text/plain")?),
     };
     if tasks.lines == 0 && !tasks.skipped.is_empty() {
@@ -120,7 +120,7 @@ fn login_hint(status: u16, login: Option<&Login>) -> String {
     }
 }
 
-/// Reads the credentials files that the configuration names.
+/// Reads the credentials file of each Marathon server listed in `config.credentials`.
 fn read_logins(config: &BridgeConfig) -> Result<BTreeMap<SocketAddr, Login>, BridgeError> {
     let read = |(address, file): (&SocketAddr, &AbsPath)| {
         let invalid = |reason: String| BridgeError::Credentials {

@@ -1,9 +1,9 @@
 //! The bridge from Marathon to HAProxy: generates an HAProxy configuration from the tasks that Marathon reports.
 //!
 //! A timer on each host runs `mesos-iac-agent haproxy-bridge --config FILE`. A run queries the Marathon servers in
-//! order ([`BridgeConfig::marathons`]), renders the first valid response ([`render`]), validates the result with
-//! HAProxy, replaces the configuration atomically and reloads HAProxy. If a step before the replacement fails, the
-//! previous configuration stays in place.
+//! order ([`BridgeConfig::marathons`]), and generates a configuration from the first valid response ([`render`]). The
+//! run then validates the new configuration with HAProxy, replaces the file atomically and reloads HAProxy. If a step
+//! before the replacement fails, the previous configuration stays in place.
 //!
 //! Clients select an app by the port they connect to ([`Routing::Ports`]) or by host name on a single port
 //! ([`Routing::HostNames`]).
@@ -11,9 +11,9 @@
 //! # Host names of apps
 //!
 //! With [`Routing::HostNames`], the first service port of an app gets a default host name: `www.<domain>` for the app
-//! `/www`, and `web.shop.<domain>` for `/shop/web`. The label `HAPROXY_0_VHOST` of the app overrides this name. The
-//! other service ports have no default name. `HAPROXY_1_VHOST` sets the host name of the second service port. Separate
-//! several names with commas. Names must match exactly: the app `www` never receives requests for `www2`.
+//! `/www`, and `web.shop.<domain>` for `/shop/web`. The app's label `HAPROXY_0_VHOST` overrides this name. Other
+//! service ports have no default name and need a label, such as `HAPROXY_1_VHOST` for the second port. A label can list
+//! several names, separated by commas. Names must match exactly: the app `www` never receives requests for `www2`.
 //!
 //! # Labels of marathon-lb
 //!
@@ -27,15 +27,15 @@
 //!
 //! # Apps that are not served
 //!
-//! The bridge skips and reports apps with invalid names, UDP ports, service ports below the minimum, and ports that are
-//! reserved on the host or used by another program. If several apps request the same service port or host name, it
-//! reports the conflict. All other apps are served.
+//! The bridge skips apps with invalid names. It also skips service ports that use UDP, are below the configured
+//! minimum, are reserved on the host or are used by another program. The bridge reports everything that it skips. It
+//! also reports a conflict if several apps request the same service port or host name. All other apps are served.
 //!
 //! # Passwords
 //!
-//! The bridge reads the name and password for a Marathon from a file, whose path is in [`BridgeConfig::credentials`].
-//! The credentials are sent only to that server. They never appear in the configuration, in arguments, in messages or
-//! in files that the bridge writes.
+//! The bridge reads the user name and password for each Marathon server from the file listed in
+//! [`BridgeConfig::credentials`]. The credentials are sent only to the server that they belong to. They never appear in
+//! the configuration, in arguments, in messages or in files that the bridge writes.
 //!
 //! # Empty responses
 //!

@@ -8,7 +8,7 @@ pub(super) const MAX_NAME_CHARS: usize = 200;
 /// invalid apps to fill the host's memory or its systemd journal.
 const MAX_ENTRIES: usize = 50;
 
-/// An app, port, task or label that is not served.
+/// An app, port, task or label that the bridge left out of HAProxy's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Skipped {
     /// Name of the app, port, task or label, with control characters escaped.

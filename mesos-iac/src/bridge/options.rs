@@ -46,7 +46,8 @@ pub(crate) struct Options {
     pub(crate) timeouts: BTreeMap<Timeout, HumanDuration>,
 }
 
-/// Minimum and maximum of a timeout. HAProxy stores timeouts as signed 32-bit numbers of milliseconds.
+/// Shortest and longest allowed timeout. The upper limit exists because HAProxy stores timeouts in milliseconds as
+/// signed 32-bit integers.
 const TIMEOUT_RANGE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_secs(24 * 24 * 3600));
 
 impl Options {

@@ -19,7 +19,8 @@ const MAX_OUTPUT_CHARS: usize = 600;
 /// Result of a successful run of the bridge.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Done {
-    /// `true` if the run changed the configuration, or reloaded HAProxy for an earlier change.
+    /// `true` if the run changed the configuration, or reloaded HAProxy to load a configuration that an earlier run had
+    /// installed.
     pub has_changed: bool,
     /// Address of the Marathon whose response was used.
     pub by: SocketAddr,
@@ -47,15 +48,16 @@ impl fmt::Display for Done {
     }
 }
 
-/// Runs the bridge once with the configuration file at the path `config`: queries Marathon, then renders, validates and
-/// installs HAProxy's configuration and reloads HAProxy. If the configuration is unchanged, nothing is written or
-/// reloaded.
+/// Runs the bridge once. `config` is the path of the bridge's own configuration file. The run queries Marathon,
+/// generates and validates a configuration for HAProxy, installs it and reloads HAProxy. If HAProxy's configuration is
+/// unchanged, nothing is written or reloaded.
 ///
 /// An interrupted run leaves either the old or the new configuration in place. The next run completes the remaining
 /// steps.
 ///
 /// # Errors
-/// See [`BridgeError`]. The old configuration stays, except after [`BridgeError::Reload`].
+/// See [`BridgeError`]. HAProxy's previous configuration file stays in place, unless the error is
+/// [`BridgeError::Reload`].
 pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let (config, options) = BridgeConfig::read_with_options(config)?;
     let _lock = Lock::take(&config.state)?;
@@ -63,8 +65,9 @@ pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let last = State::read(&config.state);
     let haproxy_ports = last.as_ref().map(|last| last.ports.clone()).unwrap_or_default();
     let foreign_ports = match last.is_none() && config.output.as_path().exists() {
-        // The configuration exists but the state file is missing, so the bridge cannot tell HAProxy's ports from those
-        // of other programs. Assume that no other program uses a port, so that no app is dropped for a false conflict.
+        // The generated file exists but the state file is missing, so the bridge cannot tell HAProxy's ports from those
+        // of other programs. Assume that no other program uses a port. Otherwise the bridge would skip apps whose ports
+        // HAProxy itself holds.
         true => BTreeSet::new(),
         false => &listening_ports() - &haproxy_ports,
     };
@@ -104,7 +107,7 @@ fn install(
             return Err(error);
         }
         // Record the new ports before replacing the file. HAProxy may load the new file even if this run is
-        // interrupted, and the next run must not mistake those ports for ports of another program.
+        // interrupted. The next run must then know that the ports belong to HAProxy, not to another program.
         let all_ports = haproxy_ports | &rendered.ports;
         State::new(digest.clone(), false, all_ports).write(&config.state)?;
         replace(&temporary, path)?;

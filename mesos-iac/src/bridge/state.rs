@@ -1,4 +1,4 @@
-//! State of the bridge between runs, its lock, and atomic file replacement.
+//! Saves the bridge's state between runs, locks out concurrent runs, and replaces files atomically.
 
 use super::BridgeError;
 use crate::words::AbsPath;
@@ -10,7 +10,7 @@ use std::io::Write as _;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-/// Format version that this release reads and writes, see [`State::format`].
+/// Version of the state file format that this release reads and writes. See [`State::format`].
 const STATE_FORMAT: u32 = 1;
 
 /// State that the bridge saves between runs: the installed HAProxy configuration and its ports.
@@ -46,7 +46,7 @@ impl State {
         (state.format == STATE_FORMAT).then_some(state)
     }
 
-    /// Replaces the state atomically.
+    /// Writes the state to `state.json` in `directory`, replacing the file atomically.
     pub(super) fn write(&self, directory: &AbsPath) -> Result<(), BridgeError> {
         let path = directory.as_path().join("state.json");
         let json = serde_json::to_string(self).map_err(|error| file_error("write", &path, &error.into()))?;
@@ -56,7 +56,7 @@ impl State {
     }
 }
 
-/// A lock that prevents other runs until it is dropped.
+/// A lock that keeps other runs of the bridge from starting. Dropping the value releases the lock.
 pub(super) struct Lock(#[expect(dead_code, reason = "it is held, and never read")] FileLock);
 
 impl Lock {
@@ -84,8 +84,9 @@ impl Lock {
     }
 }
 
-/// Returns the temporary path for the new content of `path`: `.NAME.new` in the same directory. HAProxy never reads
-/// this file, even if it loads the whole directory: it skips names that start with a dot or do not end with `.cfg`.
+/// Returns the temporary path for the new content of `path`: `.NAME.new` in the same directory. HAProxy never reads the
+/// temporary file. When HAProxy loads a whole directory, it reads only `.cfg` files whose names do not start with a
+/// dot.
 pub(super) fn temporary_path(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.new"))

@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 
-/// Maximum number of service ports: one for each TCP port.
+/// Maximum number of service ports, which equals the number of possible TCP ports.
 const MAX_SERVICES: usize = 65_536;
 
 /// The running tasks that Marathon reported.
@@ -44,7 +44,7 @@ pub struct Server {
 pub enum ServerHost {
     /// An IP address.
     Address(IpAddr),
-    /// A name of letters, digits, `-`, `_` and `.`.
+    /// A host name that consists of letters, digits, `-`, `_` and `.`.
     Name(String),
 }
 
@@ -59,12 +59,12 @@ impl fmt::Display for Server {
     }
 }
 
-/// Parses the response of Marathon 0.7 and later to `GET /v2/tasks` with `Accept: text/plain`. Each line describes one
-/// service port and contains the app name, the port number and the addresses of the tasks, separated by tabs.
+/// Parses the plain-text task list that Marathon 0.7 and later returns for `GET /v2/tasks`. Each line describes one
+/// service port. Its tab-separated fields are the app name, the port number and the addresses of the tasks.
 ///
-/// The line of an app without ports has a space in place of the port number. The parser ignores such lines and blank
-/// lines. A line with an invalid app or port is skipped. If a task is invalid, only this task is skipped.
-/// [`Tasks::skipped`] reports the skipped lines and tasks.
+/// If an app has no ports, its line has a space in place of the port number. The parser ignores such lines and blank
+/// lines. An invalid app name or port causes the whole line to be skipped. An invalid task address causes only that
+/// task to be skipped. [`Tasks::skipped`] reports the skipped lines and tasks.
 ///
 /// ```
 /// use mesos_iac::bridge::parse_tasks;
@@ -104,8 +104,8 @@ pub fn parse_tasks(text: &str) -> Tasks {
     tasks
 }
 
-/// Adds a service port with the addresses of its tasks. Skips the service port if the app or the port is invalid. If an
-/// address is invalid, only this address is skipped.
+/// Adds a service port to `tasks`, with the task addresses in `servers`. Skips the service port if the app name or port
+/// number is invalid. An invalid address is left out without affecting the other addresses.
 pub(super) fn add_service<'a>(
     tasks: &mut Tasks,
     app: &str,

@@ -42,7 +42,8 @@ impl fmt::Display for HaProxyVersion {
 impl FromStr for HaProxyVersion {
     type Err = String;
 
-    /// Parses a version such as `2.6`. Ignores a second dot and everything after it, so `2.6.12-1` is also read as 2.6.
+    /// Parses a version such as `2.6`. Ignores the patch level and any suffix after it, so `2.6.12-1` is also read as
+    /// 2.6.
     fn from_str(text: &str) -> Result<Self, String> {
         let parse_number = |part: &str| -> Option<u16> {
             // Check the digits first, because `parse` accepts a leading `+`.

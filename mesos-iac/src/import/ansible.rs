@@ -1,5 +1,5 @@
-//! Ansible inventories in the formats INI, YAML and JSON. [`read`] reads an inventory, and [`convert`] turns it into a
-//! program.
+//! Imports Ansible inventories in INI, YAML or JSON format. [`read`] reads an inventory, and [`convert`] turns it into
+//! a Rust program.
 
 pub use mesos_iac_core::import::ansible::*;
 
@@ -21,10 +21,10 @@ const CONNECTION_VARIABLES: [[&str; 2]; 4] = [
     ["ansible_connection", "ansible_connection"],
 ];
 
-/// Converts an inventory to a program.
+/// Converts an Ansible inventory to a Rust program that defines the same hosts.
 ///
 /// The most specific group of a host becomes its appliance. Other groups become boolean attributes, such as
-/// `group.web`. Each host gets the values that Ansible computes for it.
+/// `group.web`. Each host gets the same variable values as in Ansible.
 #[must_use]
 pub fn convert(inventory: &Inventory) -> Conversion {
     let mut importer = Importer {
@@ -229,8 +229,8 @@ impl<'a> Importer<'a> {
             .for_each(|(name, of_type)| self.site.declare(name, *of_type));
     }
 
-    /// Declares a boolean attribute for each group, and sets it on the group's hosts. Skips a non-empty group if all of
-    /// its hosts already have that group as their appliance.
+    /// Declares a boolean attribute for each group, and sets it on the group's hosts. Skips a non-empty group that is
+    /// already the appliance of all its hosts.
     fn add_groups(&mut self, members: &mut [ImportedHost<'a>]) {
         for group in self
             .inventory
@@ -261,7 +261,8 @@ impl<'a> Importer<'a> {
         }
     }
 
-    /// Removes the settings that all `members` share, and returns the arguments of `.set(…)` for each removed setting.
+    /// Removes the settings that all `members` share. For each removed setting, returns the key and value code for a
+    /// generated `.set(…)` call.
     fn take_common_settings(&mut self, members: &mut [&mut ImportedHost<'a>]) -> Vec<[String; 2]> {
         let mut common = members
             .first()

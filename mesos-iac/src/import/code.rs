@@ -1,7 +1,8 @@
 //! Pairs a value with the Rust source code that creates the value.
 //!
-//! The macros `built!` and `call!` execute a call and also record its source text. The compiler therefore checks every
-//! call that a generated program can contain, and the importers can validate the resulting values.
+//! The macros `built!` and `call!` execute a call and also record its source text. Because the call really runs, the
+//! compiler checks every call that a generated program can contain. The importers can also validate the resulting
+//! values.
 
 use crate::roles::Version;
 use std::fmt;

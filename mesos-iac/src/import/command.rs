@@ -1,4 +1,4 @@
-//! The command `import`.
+//! Implements the `import` command, which prints a Rust program converted from another tool's files.
 
 use super::stacki::Release;
 use super::{Conversion, ConvertError, SourceFile, ansible, bde, marathon, stacki};

@@ -234,8 +234,8 @@ impl Parser<'_> {
         Some(value)
     }
 
-    /// Parses the next JSON value. Replaces the value with a placeholder if its text or `label` suggests a secret.
-    /// `label` is the name that describes the value.
+    /// Parses the next JSON value, and replaces it with a placeholder if it looks like a secret. The check considers
+    /// the value's text and `label`, which is usually the name of the field.
     fn parse_value(&mut self, name: String, pointer: String, label: &str) -> Result<Node, ConvertError> {
         if pointer.matches('/').count() > MAX_DEPTH {
             return Err(self.error(&format!("expected at most {MAX_DEPTH} nested values")));

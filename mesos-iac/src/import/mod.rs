@@ -1,7 +1,7 @@
-//! Reads the files of other tools.
+//! Imports cluster definitions from the files of other tools.
 //!
-//! Each submodule has a function `convert`, which generates a Rust program from the files in a one-time migration. The
-//! command `import` calls these functions; see `docs/import.md`. Alternatively, [`ansible`] and [`stacki`] can read
+//! For a one-time migration, each submodule has a function `convert` that generates a Rust program from a tool's files.
+//! The command `import` calls these functions; see `docs/import.md`. Alternatively, [`ansible`] and [`stacki`] can read
 //! hosts and attributes from the original files on every run; see `docs/inventories.md`.
 
 pub mod ansible;
@@ -29,7 +29,8 @@ pub struct SourceFile {
 }
 
 impl SourceFile {
-    /// Creates a file from its name and text. Removes a byte-order mark and converts line endings to `\n`.
+    /// Creates a `SourceFile` from a file's name and text. Removes a leading byte-order mark and converts line endings
+    /// to `\n`.
     #[must_use]
     pub fn new(name: impl Into<String>, text: &str) -> Self {
         Self {
@@ -59,7 +60,8 @@ pub struct Conversion {
     pub items: Vec<SourceItem>,
     /// Placeholders and assumptions that the user must review.
     pub todos: Vec<String>,
-    /// Errors that the command `check` reports because the imported files are inconsistent, such as a dependency cycle.
+    /// Errors that the command `check` reports for the generated program. They come from inconsistencies in the
+    /// imported files, such as a dependency cycle.
     pub errors: Vec<String>,
 }
 
@@ -98,7 +100,7 @@ impl Conversion {
 pub struct SourceItem {
     /// Name of the file.
     pub file: String,
-    /// Line number, from 1.
+    /// Line number, starting at 1.
     pub line: usize,
     /// Text of the item, with passwords hidden. A JSON value has the form `POINTER = VALUE`.
     pub text: String,

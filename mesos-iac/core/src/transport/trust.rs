@@ -1,4 +1,4 @@
-//! Adds host keys to a known-hosts file after the user has compared their fingerprints.
+//! Adds host keys to a known-hosts file after the user has verified each key's fingerprint.
 
 use std::fs::{DirBuilder, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
@@ -13,8 +13,8 @@ use super::target::Target;
 /// Adds `key` for the address and port of `target` to a known-hosts file. Returns `false` without writing if the file
 /// already has the key for this target.
 ///
-/// Creates a missing file with mode 0600 and a missing directory with mode 0700. Never removes a line. If a host's key
-/// has changed, the user has to remove the old key.
+/// Creates the file with mode 0600 and its directory with mode 0700 if they are missing. Never removes a line. If a
+/// host's key has changed, the user has to remove the old key.
 ///
 /// # Errors
 /// [`TransportError::Target`] for an invalid address, and [`TransportError::KnownHosts`] if the file cannot be read or

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
 
-/// Longest path in bytes that Linux supports.
+/// Maximum length of a path on Linux, in bytes.
 pub(crate) const LONGEST: usize = 4095;
 
 /// An absolute path on a host: UTF-8, without `.`, `..`, empty components, control characters or a trailing slash.
@@ -97,7 +97,7 @@ impl AbsPath {
         }
     }
 
-    /// Returns all parent directories from the nearest to the root.
+    /// Returns all parent directories, starting with the direct parent and ending with the root.
     pub fn ancestors(&self) -> impl Iterator<Item = Self> + use<> {
         std::iter::successors(self.parent(), Self::parent)
     }
@@ -116,7 +116,7 @@ impl AbsPath {
         Self::new(format!("{}/{name}", self.0))
     }
 
-    /// Returns whether the path is `directory` or below it.
+    /// Returns whether this path equals `directory` or is inside `directory`.
     #[must_use]
     pub fn is_within(&self, directory: &Self) -> bool {
         self.as_path().starts_with(directory.as_path())

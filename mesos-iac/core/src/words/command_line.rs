@@ -8,7 +8,7 @@ pub struct CommandLine(Vec<String>);
 /// An invalid command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CommandLineError {
-    /// The list is empty.
+    /// The command is empty, so it names no program.
     Empty,
     /// The program's name is empty or starts with `-`.
     Program(String),
@@ -35,7 +35,7 @@ impl CommandLine {
     /// Creates a command from the program and its arguments.
     ///
     /// # Errors
-    /// The program is missing, its name starts with `-`, or a word contains a NUL byte.
+    /// The program name is missing or starts with `-`, or the name or an argument contains a NUL byte.
     pub fn new<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Result<Self, CommandLineError> {
         let words: Vec<String> = words.into_iter().map(Into::into).collect();
         let program = words.first().ok_or(CommandLineError::Empty)?;

@@ -23,7 +23,7 @@ pub fn visible(text: &str) -> String {
     line
 }
 
-/// Like [`visible`], but keeps newlines.
+/// Escapes control characters like [`visible`], but keeps newlines.
 #[cfg(feature = "controller")]
 pub(crate) fn visible_lines(text: &str) -> String {
     let lines: Vec<String> = text.split('\n').map(visible).collect();

@@ -1,8 +1,7 @@
 use super::HostName;
 use std::collections::BTreeMap;
 
-/// Key for grouping host names: the text before the last number, the text after it, and a flag that is set if the name
-/// has no number.
+/// Key for grouping host names by the text around their last number: `(prefix, suffix, has_no_number)`.
 type GroupKey = (String, String, bool);
 
 /// Compresses a list of host names into patterns, such as `backend-0-[0-4],zk1`. The patterns expand to exactly the

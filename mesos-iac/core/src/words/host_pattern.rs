@@ -43,7 +43,7 @@ enum PatternPart {
 struct NumberRange {
     first: u64,
     last: u64,
-    /// Width to which numbers are padded with zeros. 0 for no padding.
+    /// Width to which numbers are padded with zeros, or 0 if they are not padded.
     width: usize,
 }
 
@@ -66,8 +66,8 @@ impl HostPattern {
     /// Parses a pattern whose brackets contain numbers and ranges, such as `zk[1,3-5]`.
     ///
     /// # Errors
-    /// A bracket is not closed, is empty, or contains anything except numbers and ascending ranges; the bounds of a
-    /// range are padded to different widths; a character is not allowed in host names.
+    /// A bracket is unclosed or empty, or contains something other than numbers and ascending ranges. Parsing also
+    /// fails if the bounds of a range are padded to different widths, or if a character is not allowed in host names.
     pub fn new(pattern: &str) -> Result<Self, PatternError> {
         let parts = parse(pattern, parse_numbers).map_err(|reason| PatternError {
             pattern: pattern.to_owned(),
@@ -81,7 +81,8 @@ impl HostPattern {
     }
 
     /// Parses a shell-style (`fnmatch`) pattern, as used by the provisioning tool Stacki. Brackets contain a character
-    /// class, so `[1-12]` matches 1 or 2. Matching ignores case. Such a pattern can select hosts, but not declare them.
+    /// class: `[1-12]` means the range `1-1` plus the character `2`. Matching ignores case. Such a pattern can select
+    /// hosts, but not declare them.
     ///
     /// # Errors
     /// A bracket is not closed or is empty, or a character is not allowed in host names.
@@ -100,8 +101,8 @@ impl HostPattern {
     /// Returns the names that the pattern declares, in the order of their numbers.
     ///
     /// # Errors
-    /// The pattern contains `*`, `?` or a character class; it declares more than 65 536 hosts or one of them twice; a
-    /// name is not a valid host name.
+    /// The pattern contains `*`, `?` or a character class, or expands to more than 65,536 names. Expansion also fails
+    /// if a resulting name is a duplicate or is not a valid host name.
     pub fn expand(&self) -> Result<Vec<HostName>, PatternError> {
         let invalid = |reason: String| PatternError {
             pattern: self.text.clone(),
@@ -301,7 +302,8 @@ fn parse_class(inside: &str) -> Result<PatternPart, String> {
 /// Returns whether the parts match the whole text.
 ///
 /// Instead of backtracking, the function records every position in the text at which the current part can end. The
-/// running time is therefore bounded by the pattern length times the text length, regardless of the number of `*`.
+/// running time is therefore bounded by the pattern length times the text length, even if the pattern has many `*`
+/// wildcards.
 fn matches(parts: &[PatternPart], text: &str, ignore_case: bool) -> bool {
     // `ends[i]` is set if the parts so far can match `text[..i]`. Byte offsets are safe, because host names are ASCII.
     let mut ends = vec![false; text.len() + 1];

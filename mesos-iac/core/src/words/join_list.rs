@@ -1,6 +1,6 @@
 use std::fmt::Display;
 
-/// Maximum number of items that are listed.
+/// Maximum number of items that `join_list` shows. Further items are only counted.
 const MAX_ITEMS: usize = 5;
 
 /// Joins items for messages, and shortens long lists: `a, b, c, d, e and 2,995 more`. Do not use this function for

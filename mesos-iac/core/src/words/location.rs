@@ -13,7 +13,8 @@ pub struct Location {
 }
 
 impl Location {
-    /// Returns the location of the call to the current `#[track_caller]` function.
+    /// Returns the location of the caller. Inside a `#[track_caller]` function, this is the place where that function
+    /// was called.
     #[must_use]
     #[track_caller]
     pub fn caller() -> Self {

@@ -36,7 +36,7 @@ impl Mode {
     /// Creates a mode from its bits.
     ///
     /// # Errors
-    /// More than the twelve permission bits are set.
+    /// `bits` is greater than `0o7777`.
     pub fn new(bits: u32) -> Result<Self, ModeError> {
         if bits > 0o7777 {
             return Err(ModeError(format!("0o{bits:o}")));

@@ -89,9 +89,9 @@ impl HostName {
     /// Creates a host name.
     ///
     /// # Errors
-    /// The name is empty, is longer than 253 bytes, starts with `-` or `.`, or contains anything except ASCII letters,
-    /// digits, `-`, `_` and `.`. Host names are used as directory names and arguments, so other characters could be
-    /// dangerous.
+    /// The name is empty, is longer than 253 bytes, or starts with `-` or `.`. A name is also rejected if it contains
+    /// anything except ASCII letters, digits, `-`, `_` and `.`. Other characters could be dangerous, because host names
+    /// are used as directory names and command-line arguments.
     pub fn new(name: &str) -> Result<Self, NameError> {
         let refuse = |reason: &str| Err(NameError::new("host name", name, reason));
         if name.is_empty() {
@@ -126,7 +126,8 @@ impl KindName {
     /// Creates a kind name.
     ///
     /// # Errors
-    /// The name does not consist of at least two words of lower-case letters, digits, `-` or `_`, joined by dots.
+    /// The name is invalid. A valid name has at least two words joined by dots. Each word starts with a lower-case
+    /// letter, and contains only lower-case letters, digits, `-` and `_`.
     pub fn new(name: &str) -> Result<Self, NameError> {
         let is_word = |w: &str| {
             w.starts_with(|c: char| c.is_ascii_lowercase())
@@ -140,7 +141,7 @@ impl KindName {
         Ok(Self(name.to_owned()))
     }
 
-    /// Returns the short form of the name, without the `core.` of built-in kinds.
+    /// Returns the name without the `core.` prefix that built-in kinds have.
     #[must_use]
     pub fn short(&self) -> &str {
         self.0.strip_prefix("core.").unwrap_or(&self.0)
@@ -210,8 +211,8 @@ impl fmt::Debug for ResourceId {
 impl FromStr for ResourceId {
     type Err = NameError;
 
-    /// Parses `file[/etc/mesos/zk]` or `hdfs.dir[/data]`. A kind without a dot is built in, and gets the prefix
-    /// `core.`.
+    /// Parses an ID such as `file[/etc/mesos/zk]` or `hdfs.dir[/data]`. If the kind name has no dot, it refers to a
+    /// built-in kind and gets the prefix `core.`.
     fn from_str(text: &str) -> Result<Self, NameError> {
         let invalid = || {
             let reason = "expected `kind[key]`, such as `file[/etc/mesos/zk]`";

@@ -14,7 +14,7 @@ pub const SECRET_FIELD: &str = "mesos_iac.secret";
 /// The phrase that precedes the name of an observed value in error messages.
 pub(crate) const OBSERVED_VALUE: &str = "the observed value";
 
-/// The source of a secret. The value itself is never part of a definition.
+/// The source from which a secret is read. A cluster definition contains only this source, never the secret's value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 #[non_exhaustive]
@@ -44,7 +44,7 @@ impl SecretSource {
         self.observed().is_none_or(|value| value.is_secret)
     }
 
-    /// Returns the name for messages, such as `the secret env:TOKEN`.
+    /// Describes this source for use in messages, such as `the secret env:TOKEN`.
     pub(crate) fn describe(&self) -> String {
         match self {
             Self::Observed(value) => format!("{OBSERVED_VALUE}[{}]", value.name),
@@ -53,7 +53,7 @@ impl SecretSource {
     }
 }
 
-/// An invalid source of a secret.
+/// An error in the text or command that specifies the source of a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SecretSourceError {
     /// The text does not start with `env:`, `file:` or `command:`. The error message omits the text, which may be the
@@ -112,10 +112,10 @@ impl FromStr for SecretSource {
     }
 }
 
-/// A reference to a secret value, which is read only when a host needs it.
+/// A reference to a secret value. The value is read only when a host needs it.
 ///
-/// `Debug` and serialization show only the source. The value is read when a plan or a run needs it, and sent only to
-/// the hosts that use it. On a host, the value can be read only with `ReadSystem::reveal`.
+/// `Debug` output and serialized data contain only the secret's source. The value is read when a plan or a run needs
+/// it, and is sent only to the hosts that use it. Code on a host must call `ReadSystem::reveal` to get the value.
 ///
 /// ```
 /// use mesos_iac::Secret;
@@ -258,12 +258,12 @@ impl<'de, T> Deserialize<'de> for Secret<T> {
     }
 }
 
-/// The value of a secret. `Debug` hides it, and it cannot be serialized.
+/// The value of a secret. The value is hidden in `Debug` output and cannot be serialized.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretText(Vec<u8>);
 
 impl SecretText {
-    /// Wraps the value.
+    /// Wraps the bytes of a secret.
     #[must_use]
     pub const fn new(value: Vec<u8>) -> Self {
         Self(value)

@@ -12,8 +12,8 @@ pub(crate) const NOT_IN_LOGINS: &[char] = &[':', '%'];
 /// characters to reject.
 ///
 /// # Errors Returns the reason for the rejection if `value` is empty, is longer than 255 bytes, starts with `-`, or
-/// contains white space, control characters, characters outside ASCII, shell characters, brackets or forbidden
-/// characters.
+/// contains a rejected character: white space, a control or non-ASCII character, a shell metacharacter, a bracket, or a
+/// character in `forbidden`.
 pub(crate) fn check_command_line_word(value: &str, forbidden: &[char]) -> Result<(), &'static str> {
     Err(if value.is_empty() {
         "it is empty"

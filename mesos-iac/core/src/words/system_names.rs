@@ -62,8 +62,8 @@ pub(crate) fn check_package_name(name: &str) -> Result<(), NameError> {
     Err(NameError::new("package name", name, reason))
 }
 
-/// Checks the version of a Debian package. A version that ends in `-` has an empty revision, which dpkg rejects.
-/// apt-get would read the trailing `-` as a request to remove the package.
+/// Checks the version of a Debian package. A trailing `-` is invalid: dpkg rejects it as an empty revision, and apt-get
+/// reads it as a request to remove the package.
 ///
 /// # Errors
 /// The version is invalid. A valid version contains only letters, digits, `.`, `+`, `~`, `:` and `-`. It starts with a
@@ -149,7 +149,7 @@ fn has_only_alphanumerics_or(text: &str, others: &[u8]) -> bool {
         .all(|byte| byte.is_ascii_alphanumeric() || others.contains(&byte))
 }
 
-/// Checks the name of a systemd unit, with or without a suffix.
+/// Checks the name of a systemd unit. The type suffix, such as `.service`, is optional.
 ///
 /// # Errors
 /// The name is invalid. A valid name has at most 255 characters and starts with a letter, digit or `_`. It contains

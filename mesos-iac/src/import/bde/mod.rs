@@ -18,7 +18,7 @@ use std::path::Path;
 
 const MAX_INSTANCES: u32 = 10_000;
 
-/// Name, number of CPUs and memory in MiB of each instance type of Big Data Extensions.
+/// Instance types of Big Data Extensions, as `(name, number of CPUs, memory in MiB)`.
 const INSTANCE_TYPES: [(&str, u32, u32); 4] = [
     ("SMALL", 1, 3748),
     ("MEDIUM", 2, 7500),
@@ -26,7 +26,8 @@ const INSTANCE_TYPES: [(&str, u32, u32); 4] = [
     ("EXTRA_LARGE", 8, 30_000),
 ];
 
-/// Converts a cluster specification, with an optional `manifest`, `map` and yum `.repo` file.
+/// Converts a cluster specification to a Rust program. `files` may also include a `manifest` file, a `map` file and a
+/// yum `.repo` file.
 ///
 /// Each node group becomes an appliance with roles and machine sizes. The version of Mesos comes from the `manifest`
 /// file, and the cluster name comes from the `map` file. The `.repo` file supplies the repository for all packages.

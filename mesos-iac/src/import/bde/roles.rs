@@ -40,8 +40,8 @@ pub(super) struct Software<'a> {
     pub(super) roles: BTreeSet<String>,
 }
 
-/// Moves the code in `built` into a new function of the generated program. `name` is the name of that function. Returns
-/// the same value, with a call to the function as its code.
+/// Moves the code of `built` into a new function `name` in the generated program. Returns the same value, but replaces
+/// its code with a call to the new function.
 fn extract_function<T>(name: &str, type_name: &str, built: Built<T>, program: &mut Program) -> Built<T> {
     let function = format!("fn {name}() -> {type_name} {{\n{}\n}}", indent(&built.code.to_string()));
     if !program.declarations.contains(&function) {
@@ -86,7 +86,8 @@ impl Software<'_> {
             built!(MesosLayout::mesosphere()),
             source(self.build_package_source("mesos", program))
         );
-        // Like the Chef cookbook of Big Data Extensions, use the cluster name as the ZooKeeper path of Mesos.
+        // Use the cluster name as the ZooKeeper path of Mesos, because the Chef cookbook of Big Data Extensions does
+        // the same.
         let mesos = call!(
             built!(Mesos::new(version, layout)),
             path(format!("/{}", self.cluster_name))

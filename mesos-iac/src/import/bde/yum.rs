@@ -1,4 +1,4 @@
-//! Converts yum's `.repo` files.
+//! Converts yum `.repo` files to repository declarations in the generated program.
 
 use crate::import::code::{Built, built, call};
 use crate::import::passwords::{hide, is_secret};

@@ -18,7 +18,8 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use unchecked::ImportedApp;
 
-/// Converts JSON files. Each file contains an app, a group, a list of apps, or a response of the API.
+/// Converts Marathon's JSON files to a Rust program. Each file contains an app, a group, a list of apps, or a response
+/// from Marathon's API.
 ///
 /// If `version` is `None`, the version of Marathon is guessed from the fields that the files use.
 ///
@@ -64,7 +65,8 @@ struct Entry<'a> {
     node: &'a Node,
     /// Absolute ID of the app or group, such as `/shop/web`. Empty for the root group.
     id: String,
-    /// Dependencies with their absolute IDs, including those of the enclosing groups.
+    /// Dependencies of this app or group, including those inherited from enclosing groups. Each pair holds the JSON
+    /// node and the absolute ID of a dependency.
     dependencies: Vec<(&'a Node, String)>,
 }
 
@@ -139,7 +141,7 @@ fn find_apps<'a>(file: &'a SourceFile, root: &'a Node) -> Result<Vec<Entry<'a>>,
     }
 }
 
-/// Returns the absolute form of an ID that may be relative to a group.
+/// Converts `id` to an absolute ID. A relative `id` is resolved against `group`.
 fn resolve_id(group: &str, id: &str) -> String {
     let mut path = if id.starts_with('/') {
         String::new()

@@ -19,8 +19,9 @@ const CHECK_URL_HINT: &str = "check that Marathon runs at this URL and has a lea
 
 pub(super) const GROUP_SETTING_REASON: &str = "the settings of a running group stay in Marathon and are not managed";
 
-/// Converts the apps of the running Marathon at `url` (`http://HOST:PORT`) to a program. Deploying that program leaves
-/// the apps unchanged. Sends only read requests. `credentials` has the form `NAME:PASSWORD`.
+/// Reads the apps of the running Marathon at `url` (`http://HOST:PORT`) and converts them to a program. This function
+/// sends only read requests. Deploying the generated program leaves the apps unchanged. `credentials` has the form
+/// `NAME:PASSWORD`.
 ///
 /// # Errors
 /// The URL is invalid, the server does not respond like Marathon, or the server has no apps.
@@ -51,8 +52,8 @@ pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Con
     Ok(program.finish(DEFAULT_NAME, &check(cluster)))
 }
 
-/// Reports the settings of a group and its subgroups as not converted. These settings are read separately, because the
-/// response of `/v2/apps` does not include them.
+/// Reports the settings of a group and its subgroups as not converted. The caller fetches the groups from `/v2/groups`,
+/// because `/v2/apps` does not include group settings.
 fn report_group(group: &Node, file: &SourceFile, program: &mut Program) {
     let id = group.take::<String>("id").unwrap_or_default();
     for field in ["dependencies", "enforceRole"]

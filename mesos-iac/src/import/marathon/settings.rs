@@ -1,4 +1,4 @@
-//! Converts the fields of a Marathon app to calls of the methods of [`App`].
+//! Converts the fields of a Marathon app to builder calls on [`App`].
 
 use crate::import::Outcome;
 use crate::import::code::{Built, built, call};
@@ -40,8 +40,8 @@ struct AppReader<'a> {
 }
 
 impl AppReader<'_> {
-    /// Calls `change` to apply the JSON field `name` to the app. Discards the result if it is invalid. Returns whether
-    /// the field was applied.
+    /// Calls `change` to apply the JSON field `name` to the app. Keeps the app as it was if `change` fails or
+    /// introduces a new validation problem. Returns whether the field was applied.
     fn apply(&mut self, name: &str, change: impl FnOnce(Built<App>, &Node) -> Option<Built<App>>) -> bool {
         let Some(field) = self.node.get(name).filter(|field| !field.is_empty()) else {
             return false;
@@ -70,8 +70,8 @@ impl AppReader<'_> {
         true
     }
 
-    /// Adds each item of the JSON list `name` to the app. If any item is invalid, adds no item, because skipping an
-    /// item would shift the indices of later items.
+    /// Adds each item of the JSON list `name` to the app. If any item is invalid, the whole list is left out, because
+    /// skipping one item would shift the indices of later items.
     fn apply_items(&mut self, name: &str, add: impl Fn(Built<App>, &Node) -> Option<Built<App>>) -> bool {
         self.apply(name, |app, list| list.items()?.iter().try_fold(app, add))
     }
@@ -161,9 +161,8 @@ impl AppReader<'_> {
         });
     }
 
-    /// Marks a legacy list as converted if it only repeats one field of each item in a newer list. `old` and `new` are
-    /// the names of the two lists, and `part` is the name of the field. For example, `ports` usually repeats each
-    /// `port` of `portDefinitions`.
+    /// Marks the legacy list `old` as converted if it only duplicates the field `part` of each item in the list `new`.
+    /// For example, `ports` usually duplicates each `port` of `portDefinitions`.
     fn mark_legacy_list_converted(&self, old: &str, new: &str, part: &str) {
         let parts = self
             .node

@@ -8,8 +8,8 @@ use crate::roles::Version;
 use crate::workloads::marathon::{App, is_within};
 use serde_json::Value as Json;
 
-/// Valid Marathon fields for which `App` has no builder method, as paths without list indices. If a handwritten file
-/// has a field that is neither listed here nor supported by `App`, that field is probably a mistake.
+/// Valid Marathon fields for which `App` has no builder method, as paths without list indices. In a handwritten file,
+/// any other unsupported field is probably a mistake.
 const KNOWN_FIELDS: [&str; 33] = [
     "/backoffFactor",
     "/backoffSeconds",
@@ -62,7 +62,7 @@ pub(super) struct ImportedApp<'a> {
     pub(super) file: &'a str,
     pub(super) node: &'a Node,
     pub(super) version: Version,
-    /// `true` if the JSON comes from a running Marathon, which has therefore already accepted all its fields.
+    /// `true` if the JSON comes from a running Marathon. In that case, Marathon has already accepted every field.
     pub(super) is_from_server: bool,
 }
 
@@ -150,7 +150,7 @@ impl ImportedApp<'_> {
     }
 }
 
-/// Returns whether the parent object of `pointer` exists, but the field itself is missing or `null`.
+/// Returns whether the field at `pointer` is missing or `null`, even though its parent object exists.
 fn lacks_field(json: &Json, pointer: &str) -> bool {
     let parent = pointer.rsplit_once('/').and_then(|(parent, _)| json.pointer(parent));
     parent.is_some_and(Json::is_object) && json.pointer(pointer).is_none_or(Json::is_null)
