@@ -4,10 +4,10 @@ use super::root::Root;
 use crate::model::{PROXY_FILE, SystemError, parse_proxies};
 use crate::words::AbsPath;
 
-/// Returns the variables with proxy settings.
+/// Reads the proxy variables from `PROXY_FILE`, as pairs of name and value.
 ///
 /// # Errors
-/// The file can't be read.
+/// The proxy file can't be read.
 pub(super) fn proxies(root: &Root) -> Result<Vec<(String, String)>, SystemError> {
     let path = AbsPath::new(PROXY_FILE).map_err(|error| SystemError::Other(error.to_string()))?;
     let text = root.read(&path)?.unwrap_or_default();

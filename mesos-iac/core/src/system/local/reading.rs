@@ -1,4 +1,4 @@
-//! Reading files and directories below a [`Root`].
+//! Reads files and directories below a [`Root`].
 
 use super::errors::{kernel_error, path_error, reason};
 use super::root::{AtEnd, DirEntry, Lookup, Root};
@@ -98,7 +98,7 @@ pub(super) fn digest_of(mut file: File, path: &AbsPath) -> Result<Sha256Digest> 
     }
 }
 
-/// Opens a regular file, or returns `None` if it was removed in the meantime.
+/// Opens a regular file, or returns `None` if it was removed after `dir_entry` was looked up.
 fn open_regular(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option<File>> {
     let no_file = || path_error("read", path, "it isn't a regular file");
     // Check the file type first, because opening a pipe or device can have side effects.
@@ -118,7 +118,7 @@ fn open_regular(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option<File>
     Ok(Some(File::from(fd)))
 }
 
-/// Reads a regular file, or returns `None` if it was removed in the meantime.
+/// Reads a regular file, or returns `None` if it was removed after `dir_entry` was looked up.
 pub(super) fn read_at(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option<Vec<u8>>> {
     let Some(file) = open_regular(dir_entry, path)? else {
         return Ok(None);

@@ -1,5 +1,6 @@
-//! A cgroup for each run, created as a systemd scope. The cgroup contains all processes that the run starts, even those
-//! that leave their process group. The next run can therefore end the processes of an interrupted run.
+//! Puts each run in its own cgroup, created as a systemd scope. The cgroup contains all processes that the run starts,
+//! even those that leave their process group. If a run is interrupted, the next run can therefore terminate its
+//! processes.
 
 use super::bus_message::{Argument, MethodCall, Property};
 use super::convert::command;
@@ -16,15 +17,15 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Time limit for systemd to move this process into the new scope.
 const MOVE_TIME_OUT: Duration = Duration::from_secs(5);
 
-/// Time between the signals TERM and KILL, in microseconds.
+/// Time to wait after `SIGTERM` before sending `SIGKILL`, in microseconds.
 const KILL_DELAY_MICROS: u64 = 5_000_000;
 
 /// Time limit for ending the processes of a run.
 const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 
 /// Mount points of cgroup hierarchies: cgroup v2 alone, v2 on a hybrid host, and systemd's v1 hierarchy. The v2 paths
-/// come first. On a hybrid host, systemd moves a process first to its v2 cgroup and then to its v1 cgroup. A child that
-/// starts between the two moves is missing from the v1 cgroup.
+/// come first, because the v1 cgroup can be incomplete. On a hybrid host, systemd moves a process to its v2 cgroup
+/// before its v1 cgroup, and a child that starts in between is missing from the v1 cgroup.
 pub(super) const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 
 /// Moves this process to a new scope. Returns `false` if systemd isn't running.
@@ -42,7 +43,8 @@ pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
     // If the call fails, retry without the last property, `CollectMode`, which needs systemd 236.
     let [for_old_systemd @ .., _] = &properties;
     create(systemd, &name, &properties).or_else(|error| create(systemd, &name, for_old_systemd).map_err(|_| error))?;
-    // Wait until this process is in the scope. The reply of systemd confirms only that the job has started.
+    // Wait until this process is in the scope. systemd's reply confirms only that the job to create the scope has
+    // started.
     let deadline = Instant::now() + MOVE_TIME_OUT;
     while !is_in_scope(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), &name) {
         if Instant::now() > deadline {
@@ -74,7 +76,7 @@ fn create(systemd: &Systemd, name: &str, properties: &[(&str, Property<'_>)]) ->
     Ok(())
 }
 
-/// Ends the processes that an interrupted run left behind. Returns each process as `name (ID)`.
+/// Terminates the processes that an interrupted run left behind. Returns each process as `name (PID)`.
 pub(super) fn end_processes(run: &str) -> Result<Vec<String>> {
     if !Path::new("/run/systemd/system").is_dir() {
         return Ok(Vec::new());
@@ -114,7 +116,7 @@ fn is_in_scope(cgroups: &str, name: &str) -> bool {
     cgroups.lines().any(|line| line.rsplit('/').next() == Some(name))
 }
 
-/// Returns the processes of a scope as `name (ID)`.
+/// Returns the processes of a scope, each as `name (PID)`.
 fn processes_of(name: &str) -> Vec<String> {
     let lists = HIERARCHIES.map(|root| format!("{root}/system.slice/{name}/cgroup.procs"));
     let ids = lists

@@ -1,4 +1,4 @@
-//! SELinux labels of new files, directories and links.
+//! Sets the SELinux labels of new files, directories and links.
 //!
 //! The kernel derives the label of a new path from its directory and its name. That label can be wrong, for example because
 //! files are created under temporary names. `matchpathcon` returns the label that the policy defines for the final path.
@@ -42,7 +42,7 @@ static IS_ENABLED: LazyLock<bool> = LazyLock::new(|| Path::new("/sys/fs/selinux/
 pub(super) struct Label {
     text: String,
     kind: FileType,
-    /// The final path, for messages.
+    /// The final (not temporary) path of the file, for error messages.
     path: AbsPath,
 }
 
@@ -61,7 +61,7 @@ impl Label {
 
     /// Labels an open file, directory or link.
     pub(super) fn set(&self, file: impl AsFd) -> Result<()> {
-        // Set the label through `/proc`, because `fsetxattr` rejects the descriptors of links.
+        // Set the label through `/proc`, because `fsetxattr` rejects a descriptor that refers to a symbolic link.
         let opened = format!("/proc/self/fd/{}", file.as_fd().as_raw_fd());
         set_attribute(&opened, format!("{}\0", self.text).as_bytes())
             .map_err(|error| kernel_error(&format!("set the SELinux label {} of", self.text), &self.path, error))
@@ -70,7 +70,7 @@ impl Label {
 
 fn set_attribute(path: &str, label: &[u8]) -> std::result::Result<(), Errno> {
     match rustix::fs::setxattr(path, ATTRIBUTE, label, XattrFlags::empty()) {
-        // Ignore a file system that has no per-file labels, such as FAT, where all files share one label.
+        // Ignore the error: some file systems, such as FAT, have one label for all their files.
         Err(Errno::NOTSUP) => Ok(()),
         result => result,
     }
@@ -94,7 +94,8 @@ impl Files {
         }))
     }
 
-    /// Labels the directory `temp` and its content. Each entry gets the label of its final path below `destination`.
+    /// Labels the directory `temp` and everything in it. Each entry gets the label for the path that it will have below
+    /// `destination`.
     pub(super) fn label_tree(&self, temp: &AbsPath, destination: &AbsPath) -> Result<()> {
         if !self.can_label(destination) {
             return Ok(());

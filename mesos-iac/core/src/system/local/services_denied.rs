@@ -1,13 +1,13 @@
 //! Prevents package installations from starting services.
 //!
 //! Maintainer scripts start, stop and restart services with `invoke-rc.d` and `deb-systemd-invoke`. Both call
-//! `/usr/sbin/policy-rc.d` if it exists, and do nothing if it exits with status 101. Therefore, a script with this exit
-//! status is installed there during the transaction.
+//! `/usr/sbin/policy-rc.d` if it exists, and do nothing if it exits with status 101. This module installs such a script
+//! for the duration of a transaction.
 //!
-//! The script denies services only while a lock is held. If a run is killed, the script that it leaves behind has no
-//! effect, and the next run removes the script.
+//! The script denies service actions only while a lock is held. If a run is killed, the script that it leaves behind
+//! has no effect, and the next run removes the script.
 //!
-//! `apt-get` inherits the lock. If the run is killed but `apt-get` continues, services stay denied until the
+//! `apt-get` inherits the lock. If the run is killed but `apt-get` continues, service actions stay denied until the
 //! transaction ends. apt closes the inherited descriptor before it starts dpkg, so maintainer scripts and daemons can't
 //! hold the lock.
 //!
@@ -48,14 +48,15 @@ const LOCK: &str = "/run/mesos-iac.no-services";
 /// Time limit for running the host's own `policy-rc.d`, and for `unshare`.
 const SCRIPT_TIME_OUT: Duration = Duration::from_secs(30);
 
-/// Maximum time to wait until the package transaction of an interrupted run ends. apt-get waits just as long for other
-/// programs.
+/// Maximum time to wait for another package transaction, such as that of an interrupted run. `apt-get` uses the same
+/// limit when it waits for other programs.
 const TRANSACTION_TIME_OUT: Duration = Duration::from_secs(600);
 
-/// The actions on services that maintainer scripts may not perform.
+/// The service actions that maintainer scripts are not allowed to perform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Denied {
-    /// All actions are denied. If only starting were denied, an upgrade would leave the service stopped.
+    /// All actions are denied. If stopping were allowed, an upgrade would stop the service and be unable to start it
+    /// again.
     Everything,
     /// All actions except stopping are denied, because the service of a removed package must stop.
     AllButStop,
@@ -106,8 +107,8 @@ impl<'a> ServicesDenied<'a> {
     /// Prevents maintainer scripts from controlling services until the returned value is dropped.
     ///
     /// # Errors
-    /// The transaction of an interrupted run doesn't end, the script can't be written, or the host has its own script
-    /// and does not support mount namespaces.
+    /// The transaction of an interrupted run doesn't end, or the script can't be written. Also fails if the host has
+    /// its own `policy-rc.d` that allows service actions, and mount namespaces are unavailable.
     pub(super) fn begin(files: &'a Files, denied: Denied) -> Result<Self> {
         wait_for_other_transaction(files)?;
         let lock = take_lock(files, denied)?;
@@ -132,12 +133,12 @@ impl<'a> ServicesDenied<'a> {
         Ok(denied)
     }
 
-    /// Returns the lock, which the process of the transaction must inherit.
+    /// Returns the lock's descriptor. The process that runs the transaction must inherit it.
     pub(super) fn lock(&self) -> BorrowedFd<'_> {
         self.lock.file().as_fd()
     }
 
-    /// Returns the files of the host.
+    /// Returns the handle for reading and writing the host's files.
     pub(super) const fn files(&self) -> &Files {
         self.files
     }

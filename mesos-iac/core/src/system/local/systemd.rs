@@ -1,4 +1,4 @@
-//! systemd units. They are read over D-Bus and changed with `systemctl`.
+//! Reads the state of systemd units over D-Bus, and changes it with `systemctl`.
 
 use super::accounts::missing;
 use super::bus::Connection;
@@ -21,7 +21,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 type Result<T> = std::result::Result<T, SystemError>;
 type Replies = Vec<std::result::Result<Value, (String, String)>>;
 
-/// Time limit for a response. systemd doesn't respond while it reloads its units.
+/// Time limit for a response from systemd. It is long, because systemd doesn't respond while it reloads its units.
 const RESPONSE_TIME_OUT: Duration = Duration::from_secs(60);
 
 /// Time limit for starting or stopping a unit. The unit's own timeout, 90 seconds by default, usually expires first.
@@ -30,8 +30,8 @@ const CONTROL_TIME_OUT: Duration = Duration::from_secs(900);
 /// Number of journal lines in an error.
 const JOURNAL_LINES: u8 = 10;
 
-/// Time to watch a newly started service for failures. The watch ends early if the service becomes idle. For most
-/// services, systemd reports a successful start even if the program exits at once.
+/// Time to watch a newly started service for failures, unless it becomes idle sooner. Watching is needed because
+/// systemd reports a successful start for most services even if the program exits at once.
 const WATCH_TIME: Duration = Duration::from_millis(500);
 
 /// Time to watch a service after starting it, if the service had failed before.
@@ -113,8 +113,8 @@ impl Systemd {
         })
     }
 
-    /// Performs an action on a unit and waits for it to finish. After a start or restart, the service is watched for
-    /// failures. The argument `watch`, if set, overrides how long the service is watched.
+    /// Performs an action on a unit and waits for it to finish. After a start or restart, watches the service for
+    /// failures. `watch` overrides the default watch time.
     pub(super) fn control(&self, root: &Root, name: &str, action: UnitAction, watch: Option<Duration>) -> Result<()> {
         let state = self.unit(root, name)?;
         if !state.exists && action != UnitAction::Mask {
@@ -163,8 +163,8 @@ impl Systemd {
             }
             return Ok(());
         }
-        // Append the unit's own log lines to the output of `systemctl`. They come last, because the one-line form of
-        // this error shows only the last line.
+        // Append the unit's log lines to the output of `systemctl`. The log lines come last, because the one-line form
+        // of this error shows only the last line.
         let stderr = String::from_utf8_lossy(&output.stderr);
         let is_reference = |line: &&str| SEE_LOGS_PREFIXES.iter().any(|reference| line.starts_with(reference));
         let lines: Vec<&str> = stderr.trim().lines().filter(|line| !is_reference(line)).collect();
@@ -367,7 +367,7 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
         let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
         format!("--since=@{}.{:06}", since.as_secs(), since.subsec_micros())
     });
-    // Sync the journal first, so that it contains the last lines of the program.
+    // Sync the journal first, so that it contains the program's latest output.
     run_diagnostic(["journalctl", "--sync"]);
     // Pass only one of `--since` and `--lines`. With both, some versions of `journalctl` print the first lines instead
     // of the last.
@@ -393,8 +393,8 @@ fn status_output(name: &str) -> Option<String> {
     ])
 }
 
-/// Returns the output of a diagnostic command, if any. Ignores errors and the exit status, because the output only adds
-/// details to another error.
+/// Runs a diagnostic command and returns its output, or `None` if it prints nothing. Ignores errors and the exit
+/// status, because the output only adds details to another error.
 fn run_diagnostic<'w>(words: impl IntoIterator<Item = &'w str>) -> Option<String> {
     let Output { stdout, .. } = Call::new(&command(words).ok()?, RESPONSE_TIME_OUT).run().ok()?;
     let text = String::from_utf8_lossy(&stdout).trim_end().to_owned();

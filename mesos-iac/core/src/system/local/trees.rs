@@ -1,6 +1,7 @@
-//! Counts, changes and removes whole trees, and reads and sets the flags of `chattr`.
+//! Counts, changes and removes whole directory trees. Also reads and sets `chattr` flags.
 //!
-//! Each entry is reached through the descriptor of its directory, so no link is followed and any file name is valid.
+//! Each entry is accessed through the descriptor of its parent directory. As a result, links are never followed, and
+//! any file name works.
 
 use super::errors::{kernel_error, path_error};
 use super::files::{Files, open_inert};
@@ -14,7 +15,7 @@ use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Maximum depth of a tree. Each level keeps a descriptor open.
+/// Maximum depth of a directory tree. The limit is needed because each level keeps a descriptor open.
 const MAX_DEPTH: usize = 256;
 
 /// An entry that a walk visits.
@@ -22,7 +23,7 @@ struct Visited<'a> {
     directory: BorrowedFd<'a>,
     directory_stat: &'a Stat,
     file_name: &'a CStr,
-    /// The relative path, for patterns and messages.
+    /// Path relative to the top of the tree, for matching patterns and for messages.
     name: &'a str,
     stat: &'a Stat,
 }
@@ -130,8 +131,8 @@ fn mount_points_below(table: &str, directory: &AbsPath) -> Vec<String> {
 type AttributeChanges = (Option<u32>, Option<u32>, Option<u32>);
 
 impl Files {
-    /// Walks a tree, and returns the first mount point that the walk finds in it. Does nothing if the path doesn't
-    /// exist.
+    /// Calls `visit` for each entry in the tree at `top`, except excluded entries and mount points. Returns the first
+    /// mount point found. Does nothing if `top` doesn't exist.
     fn walk_tree(
         &self,
         action: &str,

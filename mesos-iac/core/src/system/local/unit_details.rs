@@ -16,7 +16,7 @@ const SOCKET: &str = "org.freedesktop.systemd1.Socket";
 /// `systemctl enable` creates.
 const OWN_UNITS: &str = "/etc/systemd/system";
 
-/// Directories in which packages link units to targets.
+/// Unit directories of packages. They also hold the links with which packages add units to targets.
 const PACKAGED_UNITS: [&str; 2] = ["/usr/lib/systemd/system", "/lib/systemd/system"];
 
 impl Systemd {
@@ -96,8 +96,8 @@ impl Systemd {
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
             can_reload: can_reload != Value::Flag(false),
-            // For a unit that is unloaded from memory, systemd reports a failed condition even if the unit has no
-            // condition. So also check that the unit file declares a condition.
+            // If a unit is not loaded in memory, systemd reports a failed condition even when the unit has no
+            // conditions. So also check that the unit file declares a condition.
             fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
             triggers: into_texts(triggers),
             dependents: [wanted, required, bound, upheld]
@@ -142,7 +142,7 @@ fn into_texts(value: Value) -> Vec<String> {
     }
 }
 
-/// Reads a unit file and its drop-ins. Units without files have no settings.
+/// Reads a unit file and its drop-ins. The result is empty if the unit has no files.
 fn read_unit_text(fragment: &str, drop_ins: &[String]) -> UnitText {
     let mut unit = UnitText::default();
     for path in std::iter::once(fragment).chain(drop_ins.iter().map(String::as_str)) {

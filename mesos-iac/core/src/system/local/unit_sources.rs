@@ -1,9 +1,8 @@
 //! Detects unit files that systemd has not read yet.
 //!
-//! systemd's own property `NeedDaemonReload` does not notice when a unit gets its first drop-in, or when a new unit
-//! file overrides the file of a package. The property also covers only one unit. But starting a unit can start other
-//! units, such as its requirements or the service of a timer. This module therefore stores a digest of all unit files
-//! at each reload.
+//! This module stores a digest of all unit files at each reload, because systemd's property `NeedDaemonReload` is not
+//! enough. That property misses a unit's first drop-in, and a new unit file that overrides a packaged one. It also
+//! covers only one unit, although starting a unit can start others, such as its requirements or a timer's service.
 
 use super::cache::identity;
 use crate::model::hex;

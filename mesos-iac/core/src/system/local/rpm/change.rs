@@ -1,4 +1,4 @@
-//! The package changes in a transaction, and checks that reject unwanted ones.
+//! Represents the package changes in a transaction and rejects unwanted changes.
 
 use super::database::{Package, is_named};
 use super::output::{Action, Item};
@@ -7,7 +7,7 @@ use super::{Result, version};
 use crate::model::{PackageChange, PackageRequest, SystemError};
 use serde::{Deserialize, Serialize};
 
-/// The change of one package. The journal stores this type.
+/// A change to one package. Changes are stored in the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Change {
     pub(super) name: String,
@@ -15,13 +15,13 @@ pub(super) struct Change {
     pub(super) from: Option<String>,
     pub(super) to: Option<String>,
     pub(super) repository: String,
-    /// The name under which the definition requests this package. `None` for dependencies and providers.
+    /// The name under which the definition requests this package. `None` if the package is a dependency, or only
+    /// provides a requested capability.
     pub(super) requested_as: Option<String>,
 }
 
 impl Change {
-    /// Creates the changes for the packages that a dry run lists. Looks up the old version of each replaced package in
-    /// `installed`.
+    /// Converts the items of a dry run to changes. The old version of each replaced package comes from `installed`.
     pub(super) fn from_dry_run(items: &[Item], installed: &[Package], requests: &[PackageRequest]) -> Vec<Self> {
         // Skip the old version of an upgraded package, which dnf 5 lists as a removal.
         let is_old_version = |old: &Item| {
@@ -90,13 +90,13 @@ fn is_same_package(left: &Package, right: &Package) -> bool {
     left.name == right.name && (left.arch == right.arch || left.arch == "noarch" || right.arch == "noarch")
 }
 
-/// Rejects a transaction that removes or downgrades packages that the definition did not ask for.
+/// Rejects a transaction that contains a removal or downgrade that the definition does not request.
 pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) -> Result<()> {
     let is_allowed = |change: &&Change| match (operation.verb, &change.to) {
         (Verb::Remove, to) => to.is_none() && change.requested_as.is_some(),
         (_, None) => false,
         // A subpackage, such as `httpd-core`, must always have the same version as its main package. So allow a
-        // downgrade if a requested package changes between the same two versions.
+        // downgrade if it has the same old and new versions as a requested package.
         _ if change.is_downgrade() => changes
             .iter()
             .any(|main| main.requested_as.is_some() && (&main.from, &main.to) == (&change.from, &change.to)),

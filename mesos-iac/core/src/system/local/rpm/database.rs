@@ -1,4 +1,4 @@
-//! rpm's database of installed packages.
+//! Queries rpm's database of installed packages.
 
 use super::sqlite::{Row, Sqlite, big_endian};
 use super::{Result, version};
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 const DIRECTORIES: [&str; 3] = ["/usr/lib/sysimage/rpm", "/var/lib/rpm", "/usr/share/rpm"];
 
-/// The main file of each format: `SQLite`, ndb and Berkeley DB.
+/// The name of the main database file in each format: `SQLite`, ndb and Berkeley DB.
 const FILES: [&str; 3] = [SQLITE, "Packages.db", "Packages"];
 const SQLITE: &str = "rpmdb.sqlite";
 
@@ -59,7 +59,8 @@ impl Database {
         self.packages.get(&self.root, &database_and_log_paths(&self.file), read)
     }
 
-    /// Returns the installed versions of `NAME` or `NAME.ARCH`, the newest last. Kernels have several versions.
+    /// Returns the installed versions of a package, oldest first. `name` is `NAME` or `NAME.ARCH`. Kernel packages can
+    /// have several versions installed.
     pub(super) fn versions(&self, name: &str) -> Result<Vec<String>> {
         let packages = self.packages()?;
         let named = packages
@@ -215,7 +216,7 @@ impl Package {
     }
 }
 
-/// Returns whether `requested` is `NAME` or `NAME.ARCH`.
+/// Returns whether `requested` equals `name`, or `name` and `arch` joined by a dot.
 pub(super) fn is_named(name: &str, arch: &str, requested: &str) -> bool {
     requested == name || requested.rsplit_once('.') == Some((name, arch))
 }
@@ -231,7 +232,7 @@ pub(super) fn open_sqlite(root: &Root, file: &str) -> Option<Sqlite> {
     Sqlite::new(root.open_file(&path(file).ok()?).ok()??, log)
 }
 
-/// Parses a package header: two counts, an index with 16 bytes per tag, and the values.
+/// Parses a package header, which consists of two 4-byte counts, an index with 16 bytes per tag, and the tags' values.
 fn parse_header(row: &Row) -> Option<Package> {
     const NAME: usize = 1000;
     const VERSION: usize = 1001;

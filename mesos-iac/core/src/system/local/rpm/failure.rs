@@ -5,7 +5,7 @@ use crate::model::PackageFailure;
 /// Maximum number of output lines to include in an error.
 const MAX_LINES: usize = 8;
 
-/// zypper's message for a file whose digest differs from the index.
+/// zypper's message for a file whose digest does not match the repository's index.
 const WRONG_DIGEST: &str = "digest verification failed";
 
 /// Lower-case phrases that identify each cause, across all package managers. The first match wins.
@@ -138,8 +138,8 @@ pub(super) fn details(messages: &[String], cause: Option<PackageFailure>) -> Str
             let mut is_relevant = false;
             let is_match = |index: usize| messages.get(index).is_some_and(|line| contains_any(line, phrases));
             for (index, line) in messages.iter().enumerate() {
-                // An indented line continues the previous message. The exceptions are zypper's proposed solutions, and
-                // lines with ` : `, which only show the progress of a transaction.
+                // An indented line continues the previous message, unless it is a solution that zypper proposes or a
+                // progress line. Progress lines contain ` : `.
                 let is_continuation = line.starts_with(' ') && !line.contains(" : ") && !line.starts_with(" Solution");
                 let is_script_output =
                     cause == Some(PackageFailure::Script) && is_match(index + 1) && !line.starts_with(' ');

@@ -56,7 +56,7 @@ impl Rpm {
         Ok(forecast)
     }
 
-    /// Predicts an operation as if the packages in `removed` were gone.
+    /// Predicts the package changes of an operation, assuming that the packages in `removed` are already gone.
     fn predict_operation(&self, operation: Operation<'_>, removed: &[String]) -> Result<Vec<PackageChange>> {
         let changes = match self.retry(|| self.simulate(operation, Mode::DryRun, removed)) {
             Err(error) if !removed.is_empty() && PackageFailure::of(&error) == Some(PackageFailure::Conflict) => self
@@ -67,8 +67,8 @@ impl Rpm {
         Ok(changes.iter().map(Change::to_planned).collect())
     }
 
-    /// Returns the changes that an operation would make. Fails if the definition does not allow one of these changes.
-    /// The result omits the removal of any package that is listed in `removed`.
+    /// Returns the changes that an operation would make, except removals of the packages in `removed`. Fails if the
+    /// definition does not allow one of the changes.
     pub(super) fn simulate(&self, operation: Operation<'_>, mode: Mode, removed: &[String]) -> Result<Vec<Change>> {
         let mut changes = self.dry_run(operation, mode)?;
         changes.retain(|change| change.to.is_some() || !removed.iter().any(|name| change.is_named(name)));
@@ -92,8 +92,8 @@ impl Rpm {
         let output = self.run(self.change_command(operation, mode)?, None)?;
         let messages = output::messages(tool, &output);
         let was_declined = output::was_declined(&messages);
-        // yum and tdnf may skip a package that they cannot find, and still succeed. So look for missing packages after
-        // a success too.
+        // yum and tdnf may skip a package that they cannot find, and still succeed. So check for a "not found" message
+        // even after a success.
         let is_partial =
             matches!(tool, Tool::Yum | Tool::Tdnf) && failure::classify(&messages) == Some(PackageFailure::NotFound);
         if is_partial || !was_declined && !tool.has_succeeded(&output) {
@@ -112,8 +112,8 @@ impl Rpm {
         }
     }
 
-    /// Returns the requests that are not satisfied yet. Passing a satisfied request to the tool would upgrade its
-    /// package.
+    /// Returns the requests that are not satisfied yet. Given a satisfied request, the package manager would upgrade
+    /// the package.
     pub(super) fn filter_missing(&self, requests: &[PackageRequest]) -> Result<Vec<PackageRequest>> {
         let mut missing = Vec::new();
         for request in requests {
@@ -139,7 +139,7 @@ impl Rpm {
         Ok(installed)
     }
 
-    /// Groups packages by the subcommand that installs them. Only yum needs more than one group.
+    /// Groups packages by the subcommand that installs them. Only yum needs a second group, for downgrades.
     pub(super) fn group_by_verb(&self, requests: &[PackageRequest]) -> Result<Vec<(Verb, Vec<PackageRequest>)>> {
         let (mut downgrades, mut others) = (Vec::new(), Vec::new());
         for request in requests {

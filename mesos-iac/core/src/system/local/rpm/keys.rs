@@ -1,4 +1,4 @@
-//! Signing keys in rpm's database.
+//! Imports, checks and removes the signing keys in rpm's database.
 
 use super::runner::retry_while_locked;
 use super::sqlite::big_endian;
@@ -16,7 +16,7 @@ impl Rpm {
         self.database.versions(KEY_PACKAGE)
     }
 
-    /// Returns whether rpm has imported the keys in a file.
+    /// Returns whether rpm has imported the keys that `file` contains.
     pub(super) fn has_imported_keys(&self, file: &str) -> Result<bool> {
         let imported = self.imported_keys()?;
         let ids = imported.iter().filter_map(|version| version.split('-').next());
@@ -28,8 +28,8 @@ impl Rpm {
     pub(super) fn import_keys(&self, location: &str) -> Result<()> {
         let is_remote = location.contains("://") && !location.starts_with("file://");
         match retry_while_locked(|| self.database.rpm(&["--import", location])) {
-            // Name both possible causes in the hint, because rpm prints the same message if the download fails and if
-            // curl is not installed.
+            // rpm prints the same message whether the download failed or curl is not installed. So the hint names both
+            // causes.
             Err(error) if is_remote && error.to_string().contains("import read failed") => {
                 Err(SystemError::Other(format!(
                     "{error}; rpm downloads keys with curl: check the URL, and order `package(\"curl\")` before the \
@@ -48,7 +48,7 @@ impl Rpm {
     }
 }
 
-/// Returns the fingerprint of the first key in each ASCII-armored block. Only version 4 keys are supported.
+/// Returns the fingerprint of the first key in each ASCII-armored block. Only OpenPGP version 4 keys are supported.
 fn fingerprints(text: &str) -> Vec<String> {
     let blocks = text.split("-----BEGIN PGP PUBLIC KEY BLOCK-----").skip(1);
     let fingerprints = blocks.filter_map(|block| {
@@ -65,7 +65,8 @@ fn fingerprints(text: &str) -> Vec<String> {
     fingerprints.collect()
 }
 
-/// Returns the content of the first packet, if it is a public key. RFC 4880, section 4.2, defines the lengths.
+/// Returns the body of the first OpenPGP packet, if that packet is a public key. RFC 4880, section 4.2, defines how
+/// packet lengths are encoded.
 fn parse_first_key(packets: &[u8]) -> Option<&[u8]> {
     let (start, length) = match packets {
         [0x98, ..] | [0xc6, 0..192, ..] => (2, big_endian(packets, 1, 1)?),

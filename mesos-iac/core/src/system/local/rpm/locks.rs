@@ -1,4 +1,4 @@
-//! Locks that protect packages from upgrades: the plugin `versionlock` of dnf, and the locks of zypper.
+//! Locks packages against upgrades, using dnf's `versionlock` plugin or zypper's locks.
 
 use super::tool::Tool;
 use super::{Result, Rpm};
@@ -36,7 +36,7 @@ impl Rpm {
         }
     }
 
-    /// Returns the locked packages in `names`, but only those whose lock (hold) is managed by the definition.
+    /// Returns each package in `names` that is currently locked and whose lock (hold) the definition manages.
     pub(super) fn managed_locks<'n>(
         &self,
         names: impl IntoIterator<Item = &'n String>,

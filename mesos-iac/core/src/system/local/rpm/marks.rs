@@ -13,7 +13,7 @@ const DNF4_HISTORY: &str = "/var/lib/dnf/history.sqlite";
 const DNF5_PACKAGES: &str = "/usr/lib/sysimage/libdnf5/packages.toml";
 const ZYPPER_AUTOMATIC: &str = "/var/lib/zypp/AutoInstalled";
 
-/// The packages that are marked as dependencies, each as `NAME.ARCH`, or as `NAME` for zypper.
+/// The packages that are marked as dependencies. Each entry is `NAME.ARCH`, or just `NAME` with zypper.
 pub(super) type Dependencies = BTreeSet<String>;
 
 impl Rpm {
@@ -65,7 +65,8 @@ impl Rpm {
     }
 }
 
-/// Reads the history of dnf 4. The last successful transaction of a package determines its mark.
+/// Returns the packages that dnf 4's history marks as dependencies. For each package, the last successful transaction
+/// decides.
 fn read_dnf4(history: &Sqlite) -> Option<Dependencies> {
     const SUCCEEDED: usize = 1;
     const REMOVED: usize = 8;
@@ -95,7 +96,8 @@ fn read_dnf4(history: &Sqlite) -> Option<Dependencies> {
     Some(dependencies)
 }
 
-/// Parses `"NAME.ARCH" = {reason = "Dependency"}`, or the same data with a TOML table for each package.
+/// Returns the packages that dnf 5 marks as dependencies. Accepts both inline entries, such as
+/// `"NAME.ARCH" = {reason = "Dependency"}`, and a separate TOML table for each package.
 fn parse_dnf5(text: &str) -> Dependencies {
     let strings = text.split('"').skip(1).step_by(2);
     let pairs = strings.clone().zip(strings.skip(1));

@@ -36,7 +36,7 @@ use tool::{Operation, Tool, Verb};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// rpm's database and the package manager of a host.
+/// A host's rpm database together with its package manager.
 #[derive(Debug)]
 pub(super) struct Rpm {
     files: Files,

@@ -89,7 +89,7 @@ pub(super) fn first_search_result(xml: &str) -> Option<String> {
         .find_map(|(tag, _)| xml_attribute(tag, "name"))
 }
 
-/// Splits the package table that a dry run prints into rows, and each row into words.
+/// Splits the package table of a dry run into rows. Returns the action and the words of each row.
 fn table_rows(text: &str) -> Vec<(Action, Vec<&str>)> {
     let mut rows: Vec<(Action, Vec<&str>)> = Vec::new();
     let mut section = None;
@@ -102,7 +102,7 @@ fn table_rows(text: &str) -> Vec<(Action, Vec<&str>)> {
         let Some(action) = section else { continue };
         match (line.starts_with("  "), words.as_slice(), rows.last_mut()) {
             (true, ["replacing", replaced @ ..], _) => rows.push((Action::Remove, replaced.to_vec())),
-            // Append this line to the previous row: the tool wraps a row of its table after a long value.
+            // This line continues the previous row, because the package manager wraps a row after a long value.
             (true, _, Some((_, row))) => row.extend(words),
             _ => rows.push((action, words)),
         }

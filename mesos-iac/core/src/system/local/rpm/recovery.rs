@@ -14,21 +14,21 @@ use crate::model::{PackageFailure, PackageRequest, SystemError};
 use crate::system::local::convert::{join, path};
 use std::collections::BTreeSet;
 
-/// The state of a change in rpm's database.
+/// The progress of one package change, according to rpm's database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Progress {
     NotInstalled,
     /// The new version is in the database, but its scripts may not have run. Any old version is still installed.
     HalfInstalled,
-    /// The old version is gone. The scripts at the end of the transaction may not have run.
+    /// The new version has replaced the old one, but the scripts at the end of the transaction may not have run.
     Replaced,
     NotRemoved,
-    /// The package is removed, or a later transaction changed it.
+    /// No work remains: the package was removed, or a later transaction changed it.
     Done,
 }
 
 impl Rpm {
-    /// Returns the changes of an interrupted transaction that still need work.
+    /// Returns the unfinished changes of an interrupted transaction.
     pub(super) fn interrupted_changes(&self) -> Result<Vec<Change>> {
         match Journal::read(&self.files)? {
             Some(journal) if !Journal::has_succeeded(&self.files) => {

@@ -1,4 +1,4 @@
-//! The repositories that are configured in `.repo` files.
+//! Reads the repositories from `.repo` files, imports their keys and downloads their metadata.
 
 use super::change::Change;
 use super::runner::retry_while_locked;
@@ -131,8 +131,8 @@ impl Rpm {
         result
     }
 
-    /// Returns the repository that the file of `source` configures, or `None` if the repository is missing or disabled.
-    /// Fails if the package manager would ignore the file.
+    /// Returns the repository configured in `source.file`, or `None` if the repository is missing or disabled. Fails if
+    /// the package manager would ignore that file, or if another file has a repository with the same name.
     fn enabled_repository(&self, source: &PackageSource) -> Result<Option<Repository>> {
         let (Some(tool), Some(id)) = (self.tool, repository_id(&source.file)) else {
             return Ok(None);

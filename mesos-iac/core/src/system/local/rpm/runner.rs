@@ -13,10 +13,11 @@ use std::time::{Duration, Instant};
 /// installed.
 const TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 
-/// Timeout for all other calls, including the time that tdnf and dnf 5 spend waiting for their own locks.
+/// Time limit for package manager calls other than transactions. It includes the time that tdnf and dnf 5 spend waiting
+/// for their own locks.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(900);
 
-/// Time to wait for other package managers.
+/// Maximum time to wait for another package manager to release its lock.
 pub(super) const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
 const MIN_PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSE: Duration = Duration::from_secs(10);
@@ -112,8 +113,8 @@ impl Rpm {
             result.as_ref().err().and_then(PackageFailure::of),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
-        // A missing key for the metadata's signature is another reason to download the metadata again. The download
-        // imports that key, which a dry run never does.
+        // Also download the metadata again if the key that verifies its signature is missing. The download imports that
+        // key, but a dry run never does.
         let lacks_metadata_key = result
             .as_ref()
             .is_err_and(|error| error.to_string().contains("repomd.xml") && error.to_string().contains("signature"));
@@ -154,8 +155,8 @@ impl Rpm {
         error
     }
 
-    /// Creates an error with the cause, the relevant output and a hint. The error quotes `arguments`, which should omit
-    /// the options that are common to all calls.
+    /// Creates the error for a failed command, with the cause, the relevant output and a hint. The error quotes
+    /// `arguments`, so leave out the options that every call has.
     pub(super) fn error(&self, tool: Tool, arguments: &[String], output: &Output) -> SystemError {
         let mut messages = output::messages(tool, output);
         // Some causes, such as a lock held by `rpm`, appear only in the log of dnf 5. So read that log too.

@@ -21,7 +21,7 @@ pub(super) struct Sqlite {
     /// Page size, minus the reserved space at the end of each page.
     usable_bytes: usize,
     log: Vec<u8>,
-    /// Offsets of the pages in the log, by page number. These pages override those of the file.
+    /// Offsets of the pages in the log, by page number. A page in the log overrides the same page in the database file.
     logged_pages: HashMap<usize, usize>,
 }
 
@@ -81,7 +81,7 @@ impl Sqlite {
         Some(rows)
     }
 
-    /// Reads a row that starts in a cell and may continue on overflow pages.
+    /// Reads a row that starts in the B-tree cell `cell` and may continue on overflow pages.
     fn read_row(&self, mut cell: &[u8], max_bytes: usize, visited: &mut HashSet<usize>) -> Option<Row> {
         let (length, id) = (take_varint(&mut cell)?, take_varint(&mut cell)?);
         let local = self.bytes_in_cell(length);
@@ -96,7 +96,8 @@ impl Sqlite {
         Some(Row { id, record })
     }
 
-    /// Returns how much of a row is stored in its cell. The file format defines this formula.
+    /// Returns how many of a row's `length` bytes are stored in its B-tree cell rather than on overflow pages. The file
+    /// format defines this formula.
     fn bytes_in_cell(&self, length: usize) -> usize {
         let (min, max) = ((self.usable_bytes - 12) * 32 / 255 - 23, self.usable_bytes - 35);
         if length <= max {
@@ -139,7 +140,7 @@ impl Row {
         self.value(column).map(|(_, bytes)| bytes)
     }
 
-    /// Returns the serial type and the bytes of a value.
+    /// Returns the serial type (`SQLite`'s code for type and size) and the bytes of the value in `column`.
     fn value(&self, column: usize) -> Option<(usize, &[u8])> {
         let length_of = |serial_type: usize| match serial_type {
             0..=4 => serial_type,
@@ -196,7 +197,7 @@ fn checksum([mut first, mut second]: [u32; 2], bytes: &[u8], is_big_endian: bool
     [first, second]
 }
 
-/// Reads an unsigned number of `length` bytes.
+/// Reads an unsigned big-endian number of `length` bytes at `offset`.
 pub(super) fn big_endian(bytes: &[u8], offset: usize, length: usize) -> Option<usize> {
     let bytes = bytes.get(offset..)?.get(..length)?;
     Some(bytes.iter().fold(0, |number, byte| number << 8 | usize::from(*byte)))
@@ -218,8 +219,8 @@ mod tests {
     use super::*;
     use std::io::Write as _;
 
-    /// A database written by `SQLite` with 512-byte pages. Row N of `numbers` contains N and a string of `7 * N` bytes.
-    /// Rows 1 to 80 are in the file. Two transactions in the log add rows 81 and 82.
+    /// A database written by `SQLite` with 512-byte pages. Row N of the table `numbers` contains N and a string of
+    /// `7 * N` bytes. Rows 1 to 80 are in this file. Two transactions in the write-ahead log add rows 81 and 82.
     const FILE: &[u8] = include_bytes!("samples/numbers.sqlite");
     const LOG: &[u8] = include_bytes!("samples/numbers.wal");
 

@@ -1,4 +1,4 @@
-//! The command lines of the package managers that use rpm.
+//! Builds the command lines for the package managers that use rpm.
 
 use super::version::without_epoch;
 use crate::model::{Ended, Output, PackageOptions, PackageRequest};
@@ -35,14 +35,14 @@ pub(super) enum Verb {
     Remove,
     /// Upgrades the given packages.
     Upgrade,
-    /// Upgrades all packages except the given ones. zypper cannot exclude packages, so the exceptions are not passed to
-    /// zypper.
+    /// Upgrades all packages except the given ones. With zypper, which cannot exclude packages, the given packages are
+    /// left off the command line.
     UpgradeAll,
     /// Lists the unused dependencies in a dry run. Not used for zypper.
     Autoremove,
 }
 
-/// One call of a package manager that changes packages.
+/// A single package manager call that changes packages.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Operation<'a> {
     pub(super) verb: Verb,
@@ -190,7 +190,7 @@ impl Tool {
         format!("{answer} {} {options}", verb.word())
     }
 
-    /// Returns the command that downloads the metadata of one repository, or of all.
+    /// Returns the command that downloads the metadata of `repository`, or of all repositories if it is `None`.
     pub(super) fn refresh_command(self, repository: Option<&str>) -> Vec<String> {
         let selection = match (self, repository) {
             (_, None) => String::new(),

@@ -13,14 +13,15 @@ use crate::system::local::root::AtEnd;
 use std::collections::BTreeMap;
 use std::os::fd::AsFd as _;
 
-/// Command prefix that makes `systemctl` ignore requests to start, stop or restart a service. Presets still apply. The
-/// second variable keeps SUSE's package scripts from restarting services.
+/// Command prefix that makes `systemctl` ignore requests to start, stop or restart a service. systemd presets still
+/// apply. `DISABLE_RESTART_ON_UPDATE` keeps SUSE's package scripts from restarting services.
 const OFFLINE_PREFIX: [&str; 3] = ["env", "SYSTEMD_OFFLINE=1", "DISABLE_RESTART_ON_UPDATE=yes"];
 
-/// Oldest systemd version that supports `SYSTEMD_OFFLINE`, among the supported distributions.
+/// Oldest systemd version in any supported distribution that honors `SYSTEMD_OFFLINE`.
 const MIN_SYSTEMD_FOR_OFFLINE: &str = "239";
 
-/// Command prefix for older systemd versions. It uses a mount namespace to hide systemd, but keeps the DNS settings.
+/// Command prefix for systemd versions without `SYSTEMD_OFFLINE`. It runs the command in a mount namespace that hides
+/// systemd but keeps the DNS settings.
 const HIDE_SYSTEMD_PREFIX: [&str; 6] = [
     "unshare",
     "--mount",
@@ -32,7 +33,8 @@ const HIDE_SYSTEMD_PREFIX: [&str; 6] = [
     "sh",
 ];
 
-/// A prefix that records the success of a command, even if this process is killed in the meantime.
+/// Command prefix that writes `succeeded` to the lock file if the command succeeds. This works even if mesos-iac is
+/// killed first.
 const RECORD_SUCCESS_PREFIX: [&str; 4] = ["sh", "-c", r#""$@" && echo succeeded >"$0""#, journal::LOCK];
 
 impl Rpm {
@@ -96,7 +98,7 @@ impl Rpm {
         Ok(())
     }
 
-    /// Returns the command prefix that keeps the scripts of packages from starting services.
+    /// Returns the command prefix that keeps package scripts from starting services.
     fn no_service_start_prefix(&self, verb: Verb) -> Result<&'static [&'static str]> {
         let is_old = |systemd: String| version::compare_to_request(&systemd, MIN_SYSTEMD_FOR_OFFLINE).is_lt();
         Ok(match verb {

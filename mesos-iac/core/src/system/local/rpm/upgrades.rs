@@ -1,4 +1,4 @@
-//! Newer versions of installed packages, upgrades of the whole host, and the removal of unused packages.
+//! Finds newer versions of installed packages, upgrades the whole host, and removes unused packages.
 
 use super::change::Change;
 use super::tool::{Mode, Operation, Tool, Verb};

@@ -1,4 +1,4 @@
-//! Versions of rpm packages: `[EPOCH:]VERSION[-RELEASE]`.
+//! Compares rpm package versions, which have the form `[EPOCH:]VERSION[-RELEASE]`.
 
 use std::cmp::Ordering;
 
@@ -23,7 +23,7 @@ pub(super) fn compare(left: &str, right: &str) -> Ordering {
     compare_part(epoch(left), epoch(right)).then_with(|| compare_to_request(left, right))
 }
 
-/// Removes the epoch 0, which only some tools print.
+/// Removes a leading `0:`, because only some tools print an epoch of 0.
 pub(super) fn normalize(version: &str) -> String {
     version.strip_prefix("0:").unwrap_or(version).to_owned()
 }
@@ -47,7 +47,8 @@ enum Segment<'a> {
     End,
     Caret,
     Letters(&'a [u8]),
-    /// A number without leading zeros. Its length comes first, so that longer numbers sort higher.
+    /// A number, as its digit count and its digits without leading zeros. The count comes first, so that longer numbers
+    /// sort higher.
     Number(usize, &'a [u8]),
 }
 
