@@ -1,4 +1,4 @@
-//! Selects the Java package of a role.
+//! Selects the Java package that a role installs.
 
 use super::common::os_release;
 use crate::model::{ByFamily, Error, Family, HostView, Result};

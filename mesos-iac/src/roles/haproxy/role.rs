@@ -39,15 +39,15 @@ const HEALTH_PORT: u16 = 9089;
 /// Port of HAProxy's statistics page. HAProxy binds this port only on the loopback address.
 const STATS_PORT: u16 = 9090;
 
-/// Shortest and longest interval between two runs of the bridge.
+/// Shortest and longest allowed interval between two runs of the bridge.
 const INTERVAL_RANGE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(3600));
 
 /// Role that runs HAProxy as the load balancer for Marathon's apps. A systemd timer runs the bridge
 /// ([`crate::bridge`]), which generates HAProxy's configuration from the current apps.
 ///
-/// By default, HAProxy listens on each app's service ports, except for ports below 1024. The bridge queries the
-/// cluster's Marathon instances (the endpoints [`MarathonApi`](crate::roles::marathon::MarathonApi)) in the order of
-/// their hosts. Give this role to the hosts that clients connect to: the masters, or all hosts. The health check
+/// By default, HAProxy listens on each app's service ports, except for ports below 1024. The bridge finds the cluster's
+/// Marathon instances through their [`MarathonApi`](crate::roles::marathon::MarathonApi) endpoints, and queries them in
+/// host order. Give this role to the hosts that clients connect to, such as the masters or all hosts. The health check
 /// `http://127.0.0.1:9089/` returns 200 while HAProxy is running.
 ///
 /// The role does not configure a firewall or DNS. [`by_host_name`](Self::by_host_name) requires a wildcard DNS record
@@ -105,7 +105,7 @@ impl HaProxy {
         self
     }
 
-    /// Sets the port for [`by_host_name`](Self::by_host_name). Defaults to 80.
+    /// Sets the HTTP port on which [`by_host_name`](Self::by_host_name) serves all apps. Defaults to 80.
     #[must_use]
     pub const fn http_port(mut self, port: u16) -> Self {
         self.http_port = port;
@@ -120,8 +120,8 @@ impl HaProxy {
         self
     }
 
-    /// Reserves ports of the host, so that HAProxy does not use them for apps. Port 22, HAProxy's own ports and ports
-    /// on which other programs listen are always reserved.
+    /// Reserves ports on the host, so that HAProxy does not use them for apps. Some ports are always reserved: port 22,
+    /// HAProxy's own ports, and any port on which another program listens.
     #[must_use]
     pub fn keep_free(mut self, ports: impl IntoIterator<Item = u16>) -> Self {
         self.reserved_ports.extend(ports);
@@ -143,8 +143,8 @@ impl HaProxy {
         self
     }
 
-    /// Sets fallback credentials, as `name:password`. The bridge sends them to every Marathon whose role sets no
-    /// credentials. Use this method for external Marathons listed in [`marathons`](Self::marathons).
+    /// Sets fallback credentials, as `name:password`. The bridge uses them for each Marathon instance that has no
+    /// credentials from its own role. Use this method for external instances listed in [`marathons`](Self::marathons).
     #[must_use]
     pub fn credentials(mut self, credentials: Secret<String>) -> Self {
         self.credentials = Some(credentials);
@@ -174,8 +174,8 @@ impl HaProxy {
         self
     }
 
-    /// Sets the source of the software, to pin its version or add a repository. The source must provide
-    /// `/usr/sbin/haproxy` and the unit `haproxy`. Defaults to the package `haproxy` of the distribution.
+    /// Sets where HAProxy is installed from, for example to pin a version or add a repository. The source must provide
+    /// `/usr/sbin/haproxy` and the unit `haproxy`. Defaults to the distribution's `haproxy` package.
     #[must_use]
     pub fn source(mut self, source: Source) -> Self {
         self.source = Some(source);
@@ -189,7 +189,7 @@ impl HaProxy {
         self
     }
 
-    /// Sets a timeout for connections to apps. WebSocket needs a long [`Timeout::Tunnel`].
+    /// Sets a timeout for connections to apps. WebSocket connections need a long [`Timeout::Tunnel`].
     #[must_use]
     pub fn timeout(mut self, timeout: Timeout, time: Duration) -> Self {
         self.options.timeouts.insert(timeout, HumanDuration(time));

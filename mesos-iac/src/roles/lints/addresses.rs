@@ -73,8 +73,8 @@ fn check_duplicate_addresses(cx: &LintCx<'_>) {
     }
     for (address, hosts) in owners {
         if hosts.len() > 1 && !is_loopback(address) {
-            // Abbreviate the host names into ranges, because the list can be long. For example, every host may have
-            // been given the address of a shared gateway.
+            // Abbreviate the host names into ranges, because there can be many. For example, the definition may give
+            // every host the address of a shared gateway.
             let names = fold_names(hosts.iter().map(|host| host.name()));
             let message = format!("{names} have the same address {address}");
             let finding = ADDRESS_TWICE.finding(message).hint(

@@ -100,9 +100,9 @@ fn check_work_dir(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
 fn check_undeclared_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon) {
     let other = daemon.other();
     let is_installed = host.get::<Package>("mesos").is_some_and(Package::is_present);
-    // Mesos packages normally contain units for both the master and the agent. Photon's own package has no units and no
-    // start script, so it starts no daemon. If a Photon host uses the start script, assume that it has a normal
-    // package.
+    // Most Mesos packages contain units for both the master and the agent. Photon's package starts no daemon, because
+    // it has no units and no start script. A Photon host that uses the start script must have a different package, so
+    // assume that it has the units.
     let has_units = host.view().family() != Some(Family::Photon)
         || read_mesos(host, daemon).is_some_and(|mesos| mesos.uses_start_script);
     if is_installed && has_units && read_mesos(host, other).is_none() && other.declared_state(host).is_none() {
@@ -126,7 +126,7 @@ fn check_control_groups(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>)
     let (Some(release), Some(os)) = (agent.release, host.view().os()) else {
         return;
     };
-    // Find the first release of this operating system that boots without cgroup v1 by default.
+    // Find the first release of this operating system in which cgroup v1 is disabled by default.
     let first = match os.id.as_str() {
         "debian" => (11, 0),
         "ubuntu" => (21, 10),

@@ -1,4 +1,4 @@
-//! Lints for the bridge from Marathon to HAProxy.
+//! Lints for the bridge that generates HAProxy's configuration from Marathon's apps.
 
 use super::finding;
 use super::read::commands::{CommandRunner, commands};
@@ -106,7 +106,8 @@ struct App<'c> {
     workload: &'c DeployedWorkload,
     /// Path of the app with `_` instead of `/`. The bridge identifies apps by this form of the path.
     joined_path: String,
-    /// Service ports. An item is `None` if Marathon chooses the port, or if HAProxy does not serve it.
+    /// Service ports of the app. An item is `None` if Marathon chooses the port number, or if HAProxy does not serve
+    /// the port.
     ports: Vec<Option<u16>>,
 }
 
@@ -126,7 +127,7 @@ impl<'c> App<'c> {
     }
 }
 
-/// Returns whether the labels of an app let HAProxy serve the service port with this index.
+/// Returns whether the app's labels allow HAProxy to serve the service port at `index`.
 fn is_port_enabled(app: &Value, index: usize) -> bool {
     let label = &app["labels"][format!("HAPROXY_{index}_ENABLED")];
     label.as_str().is_none_or(enables_port)
@@ -152,7 +153,7 @@ fn service_ports(app: &Value) -> Vec<Option<u16>> {
     }
     match list("/ports") {
         Some(ports) => ports.iter().map(|port| number(Some(port))).collect(),
-        // An app that declares no ports gets one port, whose number Marathon chooses.
+        // If an app declares no ports, Marathon gives it one port and chooses the number.
         None => vec![None],
     }
 }
@@ -231,7 +232,7 @@ fn check_host_names(cx: &LintCx<'_>, apps: &[App<'_>], labels: &HostNames, domai
     }
 }
 
-/// Adds the source locations of the apps' declarations to a finding.
+/// Adds to a finding the source location at which each app is declared.
 fn add_app_locations(finding: Finding, apps: &[&App<'_>]) -> Finding {
     let locations: BTreeSet<_> = apps.iter().map(|app| &app.workload.at).collect();
     locations

@@ -55,19 +55,21 @@ fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>
 
 /// The Mesos agents that a master accepts, as determined by its `--credentials` flag.
 enum AcceptedAgents<'c> {
-    /// Only agents without a credential, because the master has no `--credentials`.
+    /// The master has no `--credentials` flag, so it accepts only agents without a credential.
     Anonymous,
-    /// Only agents with one of these principals. The second field is the `--credentials` flag that lists the principals.
+    /// The master accepts only agents with one of these principals. The second field is the master's `--credentials`
+    /// flag.
     Principals(Vec<String>, Setting<'c>),
 }
 
-/// Reports each agent that a master would reject because the agent's credential is missing or unknown to that master.
+/// Reports each agent that a master would reject, either because the agent has no credential or because the master does
+/// not know it.
 pub(super) fn check_agent_credentials(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
     for (host, agent) in &group.agents {
         let credential = agent.get("credential");
         let rejection = group.masters.iter().find_map(|(master_host, master)| {
-            // The rules of a custom authentication module are unknown, so skip this master if it or the agent uses a
-            // custom module.
+            // Skip this master if it or the agent uses a custom authentication module, because the rules of such a
+            // module are unknown.
             if master.get("authenticators").is_some() || agent.get("authenticatee").is_some() {
                 return None;
             }
@@ -132,8 +134,8 @@ fn explain_missing_credential(host: &LintHost<'_>, master: &Mesos<'_>) -> Option
     })
 }
 
-/// Determines from a master's `--credentials` file which agents it accepts. Returns `None` if the content of the file
-/// is unknown or invalid.
+/// Reads a master's `--credentials` file to determine which agents the master accepts. Returns `None` if the content of
+/// the file is unknown or invalid.
 fn accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<AcceptedAgents<'c>> {
     let Some(setting) = master.get("credentials") else {
         return Some(AcceptedAgents::Anonymous);
@@ -150,8 +152,8 @@ fn accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<Accept
     Some(AcceptedAgents::Principals(principals, setting.clone()))
 }
 
-/// Reads the principal from the file that an agent's `--credential` flag names. Returns `None` if the content of the
-/// file is unknown or invalid.
+/// Reads an agent's principal from its `--credential` file. Returns `None` if the content of the file is unknown or
+/// invalid.
 fn read_principal(host: &LintHost<'_>, credential: &Setting<'_>) -> Option<String> {
     let text = file_content(host, credential)?;
     match text.trim_start().starts_with('{') {
@@ -160,8 +162,8 @@ fn read_principal(host: &LintHost<'_>, credential: &Setting<'_>) -> Option<Strin
     }
 }
 
-/// Returns the content of the file whose path is the value of a flag. Returns `None` if the definition does not contain
-/// the file, or if the file is secret.
+/// Returns the content of the file that `setting` points to. Returns `None` if the definition does not contain the
+/// file, or if the file is secret.
 fn file_content<'a>(host: &'a LintHost<'_>, setting: &Setting<'_>) -> Option<&'a str> {
     let path = setting.value.trim();
     let file = host.file(path.strip_prefix("file://").unwrap_or(path))?;

@@ -22,7 +22,7 @@ lint_rule!(check_ensembles => [
     &ZOOKEEPER_ID_MISSING, &ZOOKEEPER_SERVER_LINE, &OBSERVERS_ONLY
 ]);
 
-/// A ZooKeeper server and its host.
+/// A host and the configuration of the ZooKeeper server that runs on it.
 type EnsembleMember<'a, 'c> = (&'a LintHost<'c>, ZooCfg<'a, 'c>);
 
 fn check_ensembles(cx: &LintCx<'_>) {
@@ -146,8 +146,8 @@ fn check_my_id(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
             );
         }
         None if config.servers.len() > 1 => {
-            // The definition has no `myid` file with readable text. Report the file as missing, unless it is declared
-            // with other content (such as binary data) or a command may create it.
+            // The definition has no `myid` file with readable text. The file may still be declared with other content,
+            // such as binary data, or a command may create it. Report the file as missing only if neither is the case.
             let data = config.get("dataDir").map_or("", |(data, _)| data);
             let is_declared = host.get::<File>(&format!("{data}/myid")).is_some();
             if !is_declared
@@ -189,8 +189,8 @@ fn check_own_server_entry(
             format_servers(&config.servers)
         ),
         Some(server) => match members_by_address.get(server.address) {
-            // The ID is wrong if its `server` line points to another host. If this host has the same address, the lint
-            // `address-twice` reports the problem instead.
+            // The ID is wrong if its `server` line has the address of another host. Skip the case where both hosts
+            // share that address, because the lint `address-twice` reports it.
             Some(other) if *other != index && host.view().addr().ok() != Some(server.address) => {
                 format!(
                     "the server on {} has the ID {id}, which belongs to {} in {}",

@@ -55,7 +55,8 @@ fn check_firewalls(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns whether the host gets a firewall from a resource other than a service: an nftables table or an enabled ufw.
+/// Returns whether the host declares an nftables table or enables ufw. Both resources set up a firewall without a
+/// service resource.
 fn has_firewall_resource(host: &LintHost<'_>) -> bool {
     host.catalog().resources().any(|entry| {
         let resource: &dyn Any = &*entry.resource;
@@ -75,8 +76,8 @@ fn flushes_rules(words: &[String]) -> bool {
     let [program, arguments @ ..] = words else { return false };
     let has = |word: &str| arguments.iter().any(|argument| argument == word);
     match shell::program_name(program) {
-        // Count `-F` only if it is the last argument, because it then flushes all chains. Ignore `-F CHAIN`, because
-        // scripts often flush a single chain just to replace its rules.
+        // `-F` flushes all chains only if no chain name follows it. Ignore `-F CHAIN`, because scripts often flush a
+        // single chain just to replace its rules.
         "iptables" | "ip6tables" => {
             arguments.last().is_some_and(|last| last == "-F" || last == "--flush") && !has("-t")
         }

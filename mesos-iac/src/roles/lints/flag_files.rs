@@ -41,8 +41,8 @@ fn check_flag_files(cx: &LintCx<'_>) {
     }
 }
 
-/// Reports trailing comments in the host lists that `mesos-start-cluster.sh` and similar scripts read. The scripts
-/// treat the words of a trailing comment as host names.
+/// Reports trailing comments in the host lists of `mesos-start-cluster.sh` and similar scripts. These scripts treat the
+/// words of a trailing comment as host names.
 fn check_host_lists(cx: &LintCx<'_>, host: &LintHost<'_>) {
     /// Directories that may contain the host lists. The first three are configuration directories of Mesos 0.21 and
     /// later. The others are state directories of older releases.
@@ -211,9 +211,9 @@ fn check_unread_files(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
     }
 }
 
-/// Returns the name of the agent attribute or resource that the file at `path` sets, such as `rack` for
-/// `/etc/mesos-slave/attributes/rack`. Returns `None` unless the file is in the subdirectory `attributes` or
-/// `resources` of a Mesos flag directory.
+/// Returns the name of the agent attribute or resource that a file sets. For example,
+/// `/etc/mesos-slave/attributes/rack` sets `rack`. Returns `None` if `path` is outside the `attributes` and `resources`
+/// subdirectories of the Mesos flag directories.
 fn attribute_or_resource_name(path: &str) -> Option<&str> {
     FLAG_DIRECTORIES.iter().find_map(|directory| {
         let rest = path.strip_prefix(directory)?;
@@ -223,8 +223,8 @@ fn attribute_or_resource_name(path: &str) -> Option<&str> {
     })
 }
 
-/// Reports subdirectories of `attributes` and `resources`, which prevent the Mesos agent from starting. Declared files
-/// count too: a file at a nested path implies that its subdirectory exists.
+/// Reports directories inside `attributes` and `resources`, because they prevent the Mesos agent from starting. A file
+/// that is declared inside such a directory is also reported.
 fn check_subdirectories(cx: &LintCx<'_>, host: &LintHost<'_>) {
     for entry in host.catalog().resources() {
         let resource: &dyn Any = &*entry.resource;

@@ -191,8 +191,8 @@ impl ConfigChecker<'_, '_> {
         }
     }
 
-    /// Reports the first section that lacks a required timeout. Later sections are not reported, because their findings
-    /// would usually have the same cause: the timeout is missing from `defaults`.
+    /// Reports only the first section that lacks a required timeout. Findings for later sections would usually have the
+    /// same cause: the timeout is missing from `defaults`.
     fn check_timeouts(&self) {
         let mut defaults: Vec<&str> = Vec::new();
         let timeouts_in = |section: &Section| -> Vec<&str> {

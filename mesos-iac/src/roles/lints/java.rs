@@ -52,8 +52,8 @@ fn check_java(cx: &LintCx<'_>) {
             .catalog()
             .all::<Package>()
             .any(|(name, package)| package.is_present() && contains_java(name));
-        // Java may also be installed without a package. Assume that Java is present if the path of a resource suggests
-        // Java, or if a file sets `JAVA_HOME`.
+        // Java may also be installed without a package. Assume that Java is present if a resource's path contains a
+        // word such as `java` or `jdk`, or if a file sets `JAVA_HOME`.
         let has_files = host.catalog().resources().any(|entry| {
             let key = &entry.id.key;
             ["/jvm/", "/jdk", "/jre", "java"].iter().any(|part| key.contains(part))
@@ -71,8 +71,9 @@ fn check_java(cx: &LintCx<'_>) {
     }
 }
 
-/// Reports hosts that install an unsuitable version of Java for Marathon or Chronos. The last releases of both programs
-/// were built for Java 8. Older versions of Java are accepted for Chronos and for Marathon before 0.11.
+/// Reports hosts that install an unsuitable version of Java for Marathon or Chronos. The final releases of both
+/// programs were built for Java 8. Marathon 0.11 and later requires exactly that version. For Chronos and earlier
+/// Marathon releases, older Java versions also pass.
 fn check_java_versions(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let installed = host

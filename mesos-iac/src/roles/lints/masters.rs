@@ -52,8 +52,8 @@ fn check_clusters(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns a key that identifies a daemon's Mesos cluster by its ZooKeeper servers and path. For a loopback address,
-/// the key also contains the host name, because each host then uses its own ZooKeeper.
+/// Returns a key that identifies a daemon's Mesos cluster by its ZooKeeper servers and path. If the servers are
+/// loopback addresses, each host uses its own ZooKeeper, so the key also contains the host name.
 fn cluster_key(host: &LintHost<'_>, zk: &str) -> String {
     match zk_url::parse(zk) {
         Some(Ok(url)) if url.is_loopback() => format!("{} {zk}", host.name()),

@@ -1,12 +1,11 @@
 //! Lints for ZooKeeper, Mesos, Marathon, HAProxy and Docker.
 //!
-//! Lints check the files and resources that are declared for each host, regardless of the declaring role. Lints ignore
-//! values that are only known on the host, such as variables and the output of commands. Lints collect the flags of a
-//! daemon from its flag files, `/etc/default`, its unit and the defaults of its package. Lints that depend on a release
-//! use the version that the package is pinned to (`package("mesos").version("1.11.0-…")`), or else the version of the
-//! role.
+//! The lints check the files and resources of each host, no matter which role declares them. They ignore values that
+//! are only known on the host, such as variables and command output. They collect a daemon's flags from its flag files,
+//! `/etc/default`, its unit and its package defaults. Some lints depend on the daemon's release. These use the pinned
+//! package version (`package("mesos").version("1.11.0-…")`), or the role's version for an unpinned package.
 //!
-//! To suppress a lint whose finding is acceptable, allow the lint and give a reason:
+//! If a finding is acceptable, suppress its lint with `allow` and give a reason:
 //!
 //! ```
 //! use mesos_iac::prelude::*;
@@ -15,7 +14,7 @@
 //! let lab = Cluster::new("lab").allow(&lints::TWO_MASTERS, "downtime is acceptable in this lab");
 //! ```
 //!
-//! `docs/lints.md` and the command `lints` describe all lints.
+//! All lints are described in `docs/lints.md` and by the `lints` command.
 
 /// Defines a `static` for each lint from its level, name and summary. The lint's help page is read from `pages/NAME.md`.
 macro_rules! lints {
@@ -96,7 +95,8 @@ fn finding(lint: &'static Lint, host: &LintHost<'_>, id: Option<&ResourceId>, me
     }
 }
 
-/// Adds the source locations of the hosts' declarations to a finding that concerns several hosts.
+/// Adds to a finding the source location at which each host is declared. Use this for findings that concern several
+/// hosts.
 fn add_host_locations<'a, 'c: 'a>(finding: Finding, hosts: impl IntoIterator<Item = &'a LintHost<'c>>) -> Finding {
     let locations: BTreeSet<&Location> = hosts.into_iter().map(|host| host.view().declared_at()).collect();
     locations.into_iter().fold(finding, |finding, location| {

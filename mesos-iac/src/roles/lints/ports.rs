@@ -43,10 +43,10 @@ fn check_ports(cx: &LintCx<'_>) {
 
 /// Reports daemons on a host that listen on the same port.
 ///
-/// To avoid comparing all pairs, the function sorts the listeners by the start of their port range. Among the earlier
-/// listeners on an address, only the one whose range ends last needs to be compared. A listener on a specific address
-/// is checked against that address and the wildcard address. A listener on the wildcard address is checked against all
-/// addresses.
+/// To avoid comparing all pairs, the function visits the listeners in the order of their first port. For each address,
+/// it remembers only the listener whose port range ends highest so far. A listener on a specific address can conflict
+/// with one on the same address or on the wildcard address. A listener on the wildcard address can conflict with any
+/// other.
 fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
     let mut listeners: Vec<&Listener<'_>> = listeners.iter().collect();
     listeners.sort_by_key(|listener| *listener.ports.start());
@@ -102,7 +102,7 @@ fn format_ports(ports: &RangeInclusive<u16>) -> String {
     }
 }
 
-/// Returns the ports that the agent of a host offers to tasks.
+/// Returns the ports that the host's Mesos agent offers to tasks.
 fn task_ports(host: &LintHost<'_>) -> Vec<RangeInclusive<u16>> {
     let Some(agent) = read_mesos(host, Daemon::Agent) else {
         return Vec::new();
@@ -110,8 +110,8 @@ fn task_ports(host: &LintHost<'_>) -> Vec<RangeInclusive<u16>> {
     let Some(setting) = agent.get("resources") else {
         return vec![DEFAULT_TASK_PORTS];
     };
-    // Return no ports if the value cannot be parsed. The value then refers to a file on the host, or it is invalid. The
-    // lint `resource-grammar` reports invalid values.
+    // A value that cannot be parsed either refers to a file on the host or is invalid. Return no ports in both cases.
+    // The lint `resource-grammar` reports invalid values.
     let Ok(resources) = setting.value.parse::<Resources>() else {
         return Vec::new();
     };

@@ -44,8 +44,8 @@ fn scheduler_names(host: &LintHost<'_>) -> Vec<&'static str> {
     marathon.into_iter().chain(has_chronos.then_some("Chronos")).collect()
 }
 
-/// Searches all declared files of the host, such as `/etc/default/marathon`, for the variable `name`. Returns its first
-/// value.
+/// Returns the first value that any of the host's declared files assigns to the variable `name`. A typical file is
+/// `/etc/default/marathon`.
 fn find_variable(host: &LintHost<'_>, name: &str) -> Option<String> {
     let files = host.files().iter().filter(|file| file.text.contains(name));
     files

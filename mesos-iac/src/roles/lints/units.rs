@@ -28,7 +28,7 @@ fn check_units(cx: &LintCx<'_>) {
     }
 }
 
-/// Reports systemd units and Upstart jobs on hosts that use another init system.
+/// Reports systemd units on hosts without systemd, and Upstart jobs on hosts with systemd.
 fn check_init_system(cx: &LintCx<'_>, host: &LintHost<'_>) {
     let Some(os) = host.view().os() else { return };
     // Find the first release of this operating system that uses systemd.

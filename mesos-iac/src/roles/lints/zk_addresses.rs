@@ -27,7 +27,7 @@ lint_rule!(check_zookeeper_addresses => [
 /// A daemon that uses ZooKeeper, with the ZooKeeper address in its configuration.
 struct ZooKeeperClient<'a, 'c> {
     host: &'a LintHost<'c>,
-    /// Name of the daemon for messages.
+    /// Name of the daemon as shown in lint messages.
     name: &'static str,
     is_master: bool,
     setting: Setting<'c>,
@@ -185,8 +185,8 @@ fn check_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
         let Some(paths) = paths_by_server.next() else { continue };
         let path = client.url.path.as_str();
         let expected = match client.is_master {
-            // Report a master only if its path differs from another master's path just by a trailing slash. Any other
-            // difference may mean that the masters belong to different clusters.
+            // Report a master only if its path is another master's path plus a trailing slash. Any other difference may
+            // mean that the masters belong to different clusters.
             true => paths
                 .iter()
                 .find(|other| differs_by_slash(path, other) && path.ends_with('/')),
@@ -206,7 +206,7 @@ fn check_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     }
 }
 
-/// Reports daemons whose list of ZooKeeper servers differs from the list that most daemons of their cluster use.
+/// Reports daemons whose ZooKeeper server list differs from the most common list in their cluster.
 fn check_server_lists(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     // Group the clients by ZooKeeper server and path. Within each group, count how often each server list occurs.
     let mut lists: BTreeMap<(&str, &str), BTreeMap<&BTreeSet<String>, usize>> = BTreeMap::new();

@@ -34,7 +34,7 @@ struct SessionLimits<'a> {
     host: &'a str,
 }
 
-/// Session limits by server address, as `host:port`.
+/// Session timeout limits of each ZooKeeper server, keyed by `host:port`.
 type LimitsByServer<'a> = HashMap<String, SessionLimits<'a>>;
 
 fn check_zookeeper(cx: &LintCx<'_>) {
@@ -195,7 +195,7 @@ fn check_admin_server(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, 
         || config
             .get("admin.enableServer")
             .is_some_and(|(value, _)| value == "false");
-    // Skip Debian's packages. They lack the libraries of ZooKeeper's AdminServer, so the AdminServer uses no port.
+    // Skip Debian's packages. They lack the libraries that ZooKeeper's AdminServer needs, so it never opens a port.
     let is_debian = !uses_rpm(&host.view()) && release::find_package(host, &["zookeeperd", "zookeeper"]).is_some();
     let has_no_admin_server = release::pinned_release(host, &["mesosphere-zookeeper", "zookeeper-server"])
         .is_some_and(|release| !release.is_at_least(3, 5));

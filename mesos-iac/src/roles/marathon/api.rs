@@ -57,7 +57,7 @@ pub struct MarathonElsewhere {
 }
 
 impl MarathonElsewhere {
-    /// Creates the role for a Marathon at an address that the host can reach.
+    /// Creates the role for the Marathon server at `addr`. The host with this role must be able to reach that address.
     pub fn at(addr: impl Into<SocketAddr>, version: Version) -> Self {
         Self {
             api: MarathonApi::at(addr.into(), version),

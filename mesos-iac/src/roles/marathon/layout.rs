@@ -29,8 +29,8 @@ impl MarathonLayout {
         }
     }
 
-    /// Creates the layout of a Marathon that is installed in the directory `prefix`, for example from an archive. The
-    /// role writes a systemd unit, and passes the flags as environment variables.
+    /// Creates the layout for Marathon installed under `prefix`, for example from an archive. The role writes a systemd
+    /// unit, and passes the flags as environment variables.
     pub fn archive(prefix: impl Into<String>) -> Self {
         Self {
             placement: Placement::archive(prefix.into()),

@@ -1,4 +1,4 @@
-//! The role for Marathon, and the endpoint through which other roles find its API.
+//! Provides the Marathon role, and the endpoint that other roles use to find Marathon's API.
 
 mod api;
 mod layout;

@@ -14,7 +14,7 @@ use crate::words::Secret;
 use mesos_iac_macros::Role;
 use std::net::IpAddr;
 
-/// User account under which the packages of version 1.5 and later run Marathon.
+/// User account that Marathon runs as in packages of version 1.5 and later.
 const SERVICE_USER: &str = "marathon";
 
 /// Role that runs Marathon with high availability. The instances elect a leader and forward requests to that leader.
@@ -47,7 +47,7 @@ pub struct Marathon {
 }
 
 impl Marathon {
-    /// Creates the role for a version of Marathon that runs on `mesos`.
+    /// Creates the role for the given Marathon version. `mesos` is the Mesos cluster that Marathon connects to.
     pub fn new(version: Version, layout: MarathonLayout, mesos: &Mesos) -> Self {
         Self {
             version,
@@ -87,7 +87,8 @@ impl Marathon {
         self
     }
 
-    /// Sets the URL for uploaded artifacts of apps, such as `hdfs://…` or `file:///srv/artifacts`. Not supported since 1.5.
+    /// Sets the URL at which Marathon stores uploaded app artifacts, such as `hdfs://…` or `file:///srv/artifacts`.
+    /// Marathon 1.5 and later do not support this setting.
     #[track_caller]
     pub fn artifact_store(self, url: impl Into<String>) -> Self {
         self.flag(marathon::ARTIFACT_STORE, url.into())
@@ -160,8 +161,8 @@ impl Marathon {
 impl Declares for Marathon {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         cx.expose(HasJava);
-        // Expose the endpoint only if the host has an IP address. For a host with a DNS name, the user must pass the
-        // address to `HaProxy`.
+        // Expose the endpoint only if the host's address is an IP address. If it is a DNS name, the user must pass
+        // Marathon's address to `HaProxy` explicitly.
         if let Ok(address) = cx.addr()?.parse::<IpAddr>() {
             let mut api = MarathonApi::at((address, self.port).into(), self.version);
             if let Some(credentials) = &self.credentials {

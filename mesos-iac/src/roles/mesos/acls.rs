@@ -2,7 +2,7 @@ use crate::model::Content;
 use crate::roles::Version;
 use serde_json::{Map, Value as Json, json};
 
-/// Access control lists: the rules of the local authorizer, for `--acls`.
+/// Access control lists for the `--acls` flag. Mesos' local authorizer enforces these rules.
 ///
 /// Mesos applies the first rule that matches the action, the principal and the object. If no rule matches,
 /// [`permissive`](Self::permissive) determines whether the action is allowed.
@@ -40,10 +40,11 @@ pub enum AclAction {
     RegisterFrameworks,
     /// Run tasks as the given users of the host.
     RunTasks,
-    /// Tear down frameworks of the given principals. Before 0.23 the action was called `shutdown_frameworks`.
+    /// Tear down frameworks that belong to the given principals. Before Mesos 0.23, the action was called
+    /// `shutdown_frameworks`.
     TeardownFrameworks,
-    /// Any other action. For example, the action `reserve_resources` lists its objects in the field `roles`. **The
-    /// names are not validated.**
+    /// Any other action, identified by its name and by the field that lists its objects. For example,
+    /// `reserve_resources` uses the field `roles`. **Neither name is validated.**
     Other {
         /// Name of the action.
         action: String,
@@ -83,7 +84,7 @@ impl Entities {
         Self::Some(names.into_iter().map(Into::into).collect())
     }
 
-    /// Creates an empty list of names. Use it as the objects of a rule to deny the action.
+    /// Creates an empty list of names. A rule that has this list as its objects denies the action.
     #[must_use]
     pub const fn none() -> Self {
         Self::Some(Vec::new())

@@ -9,8 +9,8 @@ const START_SCRIPTS: [&str; 2] = ["/usr/bin/chronos", "/usr/local/bin/chronos"];
 
 /// Returns the flags of Chronos on a host.
 ///
-/// Chronos reads flags only from its command line. The start script of the packages takes the flags from
-/// `/etc/chronos/conf`, from variables that begin with `CHRONOS_`, and from `/etc/mesos/zk`.
+/// Chronos reads flags only from its command line. The package's start script builds that command line from
+/// `/etc/chronos/conf`, `/etc/mesos/zk` and variables that begin with `CHRONOS_`.
 pub(crate) fn read_chronos<'c>(host: &LintHost<'c>) -> Vec<Setting<'c>> {
     let mut settings = Vec::new();
     let defaults = host.file("/etc/default/chronos");

@@ -6,9 +6,9 @@ use crate::words::ResourceId;
 /// A command that runs on a host.
 #[derive(Debug)]
 pub(crate) struct HostCommand<'c> {
-    /// Resource that contains the command, such as a file.
+    /// ID of the resource in which the command appears, such as a script file.
     pub(crate) id: &'c ResourceId,
-    /// Location for messages, such as `line 3 of /etc/cron.d/x`.
+    /// Location of the command as shown in lint messages, such as `line 3 of /etc/cron.d/x`.
     pub(crate) location: String,
     pub(crate) words: Vec<String>,
     pub(crate) runner: CommandRunner,
@@ -31,7 +31,7 @@ impl HostCommand<'_> {
     }
 }
 
-/// Returns the commands in cron jobs, units, Upstart jobs, scripts and command resources of a host.
+/// Returns all commands that a host runs from cron jobs, units, Upstart jobs, scripts and `Command` resources.
 pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
     let mut result = Vec::new();
     let mut add = |id: &'c ResourceId, location: &str, commands: Vec<Vec<String>>, runner: CommandRunner| {

@@ -9,8 +9,8 @@ use std::ops::RangeInclusive;
 /// A firewall that drops incoming connections, except for certain ports.
 #[derive(Debug)]
 pub(crate) struct Firewall<'c> {
-    /// Resource to which lint findings refer. For `iptables` and `ufw`, this resource contains the rule that drops
-    /// connections by default. For firewalld, it is the first rule that opens a port.
+    /// Resource that lint findings point to. For `iptables` and `ufw`, this is the resource that makes the firewall
+    /// drop connections by default. For firewalld, it is the first rule that opens a port.
     pub(crate) id: &'c ResourceId,
     open: Vec<RangeInclusive<u16>>,
 }
@@ -35,8 +35,8 @@ enum RuleEffect {
 }
 
 impl<'c> Firewall<'c> {
-    /// Reads the rules of `iptables` and `ufw`. Returns `None` if the definition contains no rule that drops
-    /// connections, or if it contains a rule that this parser does not understand.
+    /// Reads the host's `iptables` and `ufw` rules. Returns `None` if no rule drops connections by default, or if this
+    /// parser does not understand one of the rules.
     pub(crate) fn read(host: &LintHost<'c>, commands: &[HostCommand<'c>]) -> Option<Self> {
         let mut rules: Vec<(&ResourceId, RuleEffect)> = Vec::new();
         for command in commands {
@@ -105,8 +105,8 @@ impl<'c> Firewall<'c> {
                 id = id.or(Some(&entry.id)).filter(|_| !open.is_empty());
             }
             let is_open_zone = |zone: &FirewalldZone| zone.target() == Some("ACCEPT");
-            // The open ports are unknown if the default zone is not `public` and the definition declares no target for
-            // that zone. Built-in zones such as `trusted` accept more connections than `public` does.
+            // Built-in zones such as `trusted` accept more connections than `public` does. The open ports are therefore
+            // unknown if the default zone is not `public`, unless the definition sets that zone's target.
             let is_unknown_zone = |default: &FirewalldDefaultZone| {
                 let target = host.get(default.name()).and_then(FirewalldZone::target);
                 default.name() != "public" && target.is_none()
@@ -204,7 +204,8 @@ fn read_ufw(arguments: &[String]) -> RuleEffect {
                 Some(ports) if protocol == "tcp" => RuleEffect::Opens(ports),
                 Some(_) => RuleEffect::Nothing,
                 None if ["ssh", "OpenSSH"].contains(&port) => RuleEffect::Opens(vec![22..=22]),
-                // For any other service name or application profile, the ports are unknown, because the host defines them.
+                // Any other word is a service name or an application profile. Its ports are defined on the host, so
+                // they are unknown here.
                 None => RuleEffect::Unknown,
             }
         }

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 pub(crate) struct Section {
     /// Keyword of the section, such as `global`, `defaults` or `frontend`.
     pub(crate) kind: String,
-    /// Name, or an empty string for sections without a name.
+    /// Name of the section, or an empty string if it has none.
     pub(crate) name: String,
     /// Line number of the section's header in the file.
     pub(crate) line: usize,

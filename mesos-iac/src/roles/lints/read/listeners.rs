@@ -10,13 +10,14 @@ pub(crate) struct Listener<'c> {
     pub(crate) ports: RangeInclusive<u16>,
     /// Address on which the daemon listens, or `None` for all addresses.
     pub(crate) address: Option<String>,
-    /// Text that names the daemon and the origin of its port in lint messages, such as `Marathon (default port)`.
+    /// Description for lint messages, such as `Marathon (default port)`. It names the daemon and where its port is set.
     pub(crate) description: String,
     /// Resource that sets the port, or `None` for a default port.
     pub(crate) id: Option<&'c ResourceId>,
 }
 
-/// Returns the daemons of a host that listen on TCP ports, according to their configuration or their default ports.
+/// Returns the daemons that listen on TCP ports on a host. Each port is the configured one, or else the daemon's
+/// default.
 pub(crate) fn listeners<'c>(host: &LintHost<'c>) -> Vec<Listener<'c>> {
     let mut listeners = Vec::new();
     for daemon in Daemon::BOTH {

@@ -10,8 +10,8 @@ pub(crate) struct Marathon<'c> {
     pub(crate) settings: Vec<Setting<'c>>,
     /// Marathon release on the host: the pinned package version, or otherwise the version of the role.
     pub(crate) release: Option<Release>,
-    /// `true` if the package's start script starts Marathon. `false` if a unit directly starts the executable from an
-    /// archive.
+    /// `true` if the package's start script launches Marathon. `false` if Marathon is installed from an archive and a
+    /// unit runs it directly.
     uses_start_script: bool,
 }
 
@@ -95,8 +95,8 @@ fn start_script_reads_files(release: Option<Release>) -> bool {
     release.is_none_or(|release| !release.is_at_least(1, 5))
 }
 
-/// Returns whether the start script passes the values from flag files to Marathon as environment variables instead of
-/// command-line arguments.
+/// Returns whether the start script passes flag file values to Marathon as environment variables. Older scripts pass
+/// them as command-line arguments.
 fn passes_files_as_variables(release: Release) -> bool {
     release.is_at_least(1, 4)
 }

@@ -15,14 +15,14 @@ pub(crate) struct Mesos<'c> {
     pub(crate) daemon: Daemon,
     /// Flags in the order in which the daemon reads them, including the defaults of the package.
     pub(crate) settings: Vec<Setting<'c>>,
-    /// Environment variables that don't set flags.
+    /// Environment variables whose names do not begin with `MESOS_`.
     pub(crate) variables: Vec<Setting<'c>>,
     /// Mesos release on the host: the pinned package version, or otherwise the version of the role.
     pub(crate) release: Option<Release>,
     /// `true` if the daemon is started by `mesos-init-wrapper`, the start script of the Mesos packages. The script
     /// reads flags from `/etc/mesos-…` and `/etc/default`.
     pub(crate) uses_start_script: bool,
-    /// Argument with which the start script starts this daemon: `master`, `slave` or `agent`. The same word appears in
+    /// Argument that tells the start script which daemon to run: `master`, `slave` or `agent`. The same word appears in
     /// the daemon's configuration paths, such as `/etc/mesos-slave`.
     role: &'static str,
 }
@@ -30,11 +30,12 @@ pub(crate) struct Mesos<'c> {
 /// A flag or variable with its value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Setting<'c> {
-    /// Name of the flag in lower case, or name of the variable. A flag's old name is not replaced with its new name.
+    /// Name of the variable, or lowercase name of the flag. If the flag was renamed, this is whichever name the
+    /// configuration uses.
     pub(crate) name: String,
     pub(crate) value: String,
-    /// Place that sets the value, as shown in lint messages, such as `/etc/mesos-master/quorum` or
-    /// `` `IP` in /etc/default/mesos ``.
+    /// Origin of the value, for lint messages. Examples are `/etc/mesos-master/quorum` and `` `IP` in
+    /// /etc/default/mesos ``.
     pub(crate) source: String,
     /// Resource that contains the setting, or `None` for a default of the package.
     pub(crate) id: Option<&'c ResourceId>,
@@ -55,7 +56,7 @@ pub(crate) enum FlagChannel {
 #[derive(Debug)]
 pub(crate) struct StartedProgram<'c> {
     pub(crate) id: &'c ResourceId,
-    /// Location for messages, such as `` `ExecStart` in mesos-slave.service ``.
+    /// Location of the command as shown in lint messages, such as `` `ExecStart` in mesos-slave.service ``.
     pub(crate) source: String,
     /// Program and arguments.
     pub(crate) words: Vec<String>,
@@ -63,7 +64,7 @@ pub(crate) struct StartedProgram<'c> {
     unit: Option<&'c str>,
 }
 
-/// Content that the Mesos packages install in `/etc/mesos/zk`.
+/// Default content of `/etc/mesos/zk`, as installed by the Mesos packages.
 const DEFAULT_ZK_URL: &str = "zk://localhost:2181/mesos";
 
 impl Daemon {
@@ -84,7 +85,7 @@ impl Daemon {
         }
     }
 
-    /// Returns the arguments with which the start script can start this daemon.
+    /// Returns the start script arguments that select this daemon, such as `slave` or `agent`.
     pub(crate) const fn script_arguments(self) -> &'static [&'static str] {
         match self {
             Self::Master => &["master"],
@@ -114,7 +115,7 @@ impl Daemon {
         self.units().iter().any(is_disabled_in_upstart).then_some(false)
     }
 
-    /// Finds a flag by any of its names.
+    /// Finds a flag by its current or former name.
     fn find_flag(self, name: &str) -> Option<&'static Facts> {
         let has_name = |facts: &&Facts| has_name(facts, name);
         match self {
@@ -222,7 +223,8 @@ fn starts_automatically(job: &str) -> bool {
     job.lines().any(|line| line.trim_start().starts_with("start on "))
 }
 
-/// Returns the programs that are started by systemd units, or by Upstart jobs that start automatically.
+/// Returns the programs that the host's systemd units and Upstart jobs start. Upstart jobs count only if they start
+/// automatically.
 pub(crate) fn started_programs<'c>(host: &LintHost<'c>) -> Vec<StartedProgram<'c>> {
     let mut services = Vec::new();
     for unit in unit::units(host) {
@@ -298,7 +300,7 @@ impl<'c> Mesos<'c> {
         setting.is_some_and(|setting| setting.value.split(',').any(|other| other.trim() == name))
     }
 
-    /// Returns the directory of the flag files.
+    /// Returns the directory that contains the daemon's flag files, such as `/etc/mesos-master`.
     pub(crate) fn directory(&self) -> String {
         format!("/etc/mesos-{}", self.role)
     }

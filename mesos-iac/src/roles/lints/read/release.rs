@@ -15,7 +15,8 @@ use std::fmt;
 pub(crate) struct Release(pub(crate) [u32; 3]);
 
 impl Release {
-    /// Parses a package version. Returns `None` if it doesn't begin with at least two numbers after the epoch.
+    /// Parses a package version, ignoring any epoch. Returns `None` unless the version begins with at least two
+    /// numbers.
     pub(crate) fn parse(version: &str) -> Option<Self> {
         match leading_numbers(version)[..] {
             [major, minor] => Some(Self([major, minor, 0])),
@@ -55,7 +56,7 @@ pub(crate) fn find_package<'c>(host: &LintHost<'c>, names: &[&str]) -> Option<&'
         .find_map(|name| host.get::<Package>(name).filter(|package| package.is_present()))
 }
 
-/// Finds the first package in `names` that the host installs, and returns the release to which it is pinned.
+/// Returns the release to which a package is pinned. Uses the first package in `names` that the host installs.
 pub(crate) fn pinned_release(host: &LintHost<'_>, names: &[&str]) -> Option<Release> {
     Release::parse(find_package(host, names)?.version()?)
 }

@@ -174,8 +174,8 @@ pub(crate) struct Variable {
     pub(crate) value: String,
 }
 
-/// Returns the variables that a shell script or a systemd environment file assigns. Reads lines such as `NAME=value`
-/// and `export NAME=value`.
+/// Returns the variables assigned in a shell script or a systemd environment file. Recognizes lines such as
+/// `NAME=value` and `export NAME=value`.
 pub(crate) fn variables(text: &str) -> impl Iterator<Item = Variable> {
     text.lines().filter_map(|line| {
         let line = line.trim();

@@ -20,7 +20,7 @@ pub(crate) struct UnitLine {
     /// Name of the section, such as `Service`.
     pub(crate) section: String,
     pub(crate) key: String,
-    /// Value, with continued lines joined.
+    /// Value of the setting. Continuation lines are joined into one line.
     pub(crate) value: String,
 }
 

@@ -4,16 +4,16 @@ use crate::lint::{LintHost, RenderedFile};
 #[derive(Debug)]
 pub(crate) struct ZooCfg<'a, 'c> {
     pub(crate) file: &'a RenderedFile<'c>,
-    /// Settings in the order of the file: name, value and line number.
+    /// Name, value and line number of each setting, in file order.
     settings: Vec<(&'a str, &'a str, usize)>,
     pub(crate) servers: Vec<Server<'a>>,
-    /// Invalid `server` lines: line number, text and error.
+    /// Line number, text and error message of each invalid `server` line.
     pub(crate) invalid_servers: Vec<(usize, &'a str, String)>,
     /// The `myid` file, which contains the server's ID. `None` if the definition does not write that file.
     pub(crate) my_id: Option<&'a RenderedFile<'c>>,
 }
 
-/// A server of an ensemble: `server.1=a:2888:3888`.
+/// One server of an ensemble, parsed from a line such as `server.1=a:2888:3888`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Server<'a> {
     pub(crate) id: u64,
@@ -86,7 +86,7 @@ impl<'a, 'c> ZooCfg<'a, 'c> {
         self.my_id?.text.trim().parse().ok()
     }
 
-    /// Returns the number of servers with a vote.
+    /// Returns the number of voting servers, which excludes observers.
     pub(crate) fn voter_count(&self) -> usize {
         self.servers.iter().filter(|server| !server.is_observer).count()
     }
