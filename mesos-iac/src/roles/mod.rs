@@ -2,8 +2,8 @@
 //!
 //! A [`mesos::Mesos`] value holds the settings that masters and agents share, and creates their roles. A layout type,
 //! such as [`mesos::MesosLayout`], describes the paths that a package uses. A [`Source`] installs the software from
-//! packages or an archive. No repository is added by default. Flags are typed, and are validated against the version of
-//! the program ([`flags`]). `apply` updates running daemons in a [`RollingUpdate`](crate::RollingUpdate). The module
+//! packages or an archive. Roles add no package repository by default. The typed [`flags`] are validated against the
+//! version of the program. `apply` updates running daemons in a [`RollingUpdate`](crate::RollingUpdate). The module
 //! [`lints`] finds common mistakes in Mesos clusters.
 
 pub mod chronos;

@@ -1,5 +1,5 @@
-//! Lints that compare the software version that a role expects with the pinned version of its packages. The roles
-//! report these lints themselves, because only a role knows both versions.
+//! Lints that compare a role's expected software version with the pinned version of its packages. The roles report
+//! these lints themselves, because only a role knows both versions.
 
 use super::version::{Version, leading_numbers};
 use crate::lint_rule;
@@ -31,8 +31,8 @@ pub static PIN_WITHOUT_PACKAGES: Lint = Lint {
 
 lint_rule!([&UNPINNED_VERSION, &PIN_WITHOUT_PACKAGES, &VERSION_DIFFERS]);
 
-/// Returns a lint finding if the packages listed in `names` are not pinned to `version`, or if `pin` is set but `names`
-/// is empty.
+/// Returns a lint finding if the packages in `names` are not pinned to `version`. A pin without any packages also
+/// produces a finding.
 pub(super) fn check_pin(names: &[String], pin: Option<&str>, software: &str, version: Version) -> Option<Finding> {
     if names.is_empty() {
         let message = format!(

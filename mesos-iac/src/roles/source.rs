@@ -4,7 +4,7 @@ use crate::model::{ByFamily, Cx, Declare as _, Dependencies, Dependency, Family,
 use crate::roles::common::uses_rpm;
 use crate::roles::{Version, pins};
 
-/// The source of a role's software: packages, an archive, or nothing if the host already has it.
+/// Source of a role's software: packages, an archive, or an existing installation on the host.
 ///
 /// The type has no default value, because the public package repositories of Mesos and Marathon no longer exist.
 ///
@@ -41,7 +41,7 @@ enum Origin {
     },
 }
 
-/// A package repository that a role adds to the host, together with its signing key if it has one.
+/// A package repository that a role adds to the host. The role also adds the repository's signing key, if there is one.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Repository {
@@ -129,8 +129,7 @@ impl Source {
         self
     }
 
-    /// Returns the source to use on `host`. Any overrides for the host's Linux family are already applied to the
-    /// result.
+    /// Returns the source to use on `host`, after applying any overrides for the host's Linux family.
     pub(super) fn for_host(&self, host: &HostView<'_>) -> Result<Self> {
         let mut source = match self.alternatives.get(host)? {
             Some(alternative) => alternative.for_host(host)?,
@@ -164,7 +163,7 @@ impl Source {
         self
     }
 
-    /// Returns the pinned package version that [`version`](Self::version) set. Ignores versions that are set for
+    /// Returns the package version that was pinned with [`version`](Self::version). Ignores versions that are set for
     /// particular Linux families.
     #[must_use]
     pub fn pin(&self) -> Option<&str> {
@@ -195,8 +194,8 @@ impl Source {
         }
     }
 
-    /// Declares the repository and the packages, or the archive. The callback `provides` records which units, paths and
-    /// users each package creates.
+    /// Declares the resources that install the software: either the repository and packages, or the archive. The
+    /// callback `provides` records which units, paths and users each package creates.
     pub fn declare(&self, cx: &mut Cx<'_>, provides: impl Fn(PackageBuilder) -> PackageBuilder) -> Installed {
         let source = self.for_host(cx).unwrap_or_else(|error| {
             cx.record_error(error);

@@ -1,5 +1,5 @@
-//! Builds the rolling updates of ZooKeeper, Mesos, Marathon and Chronos. The module also supports user-defined roles
-//! that use the health checks ([`Gate`]s) of these daemons.
+//! Builds the rolling updates of ZooKeeper, Mesos, Marathon and Chronos. User-defined roles can reuse the ZooKeeper and
+//! Mesos health checks through a [`Gate`].
 
 use super::flags::{Flags, Program};
 use super::mesos::{Mesos, MesosAgent, MesosMaster};
@@ -8,7 +8,7 @@ use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
 use crate::kinds::daemon_check::{DaemonCheck, Expected};
 use crate::model::{Cx, Gate, GateRegistration, MaxUnavailable, Result, RollingUpdate, Rollout, RolloutOrder};
 
-/// Address at which health checks reach a daemon that listens on all interfaces.
+/// Address that health checks connect to if a daemon listens on all interfaces.
 pub(super) const LOOPBACK: &str = "127.0.0.1";
 
 /// Default of `--https_port` in Marathon and Chronos.

@@ -11,19 +11,19 @@ use std::ops::RangeInclusive;
 /// same way as in Marathon and Chronos: numbers are rounded to three decimals, and ranges are sorted and merged.
 ///
 /// The role [`MesosAgent`](crate::roles::mesos::MesosAgent) provides this information automatically. A custom role that
-/// runs Mesos agents should expose an `AgentView` as an endpoint, so that `check` can find workloads that no declared
-/// agent can run.
+/// runs Mesos agents should expose an `AgentView` as an endpoint. `check` uses these views to report workloads that
+/// cannot run on any declared agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentView {
-    /// Name of the host in the definition, for messages.
+    /// Name of the agent's host in the definition. Used in messages.
     pub host: String,
-    /// Name that the agent publishes, as set by `--hostname`.
+    /// Host name that the agent publishes, as set by `--hostname`.
     pub hostname: String,
     attributes: Vec<(String, String)>,
     region: Option<String>,
     zone: Option<String>,
     ports: Option<Vec<RangeInclusive<u16>>>,
-    /// Amount of each resource in thousandths, the precision of Mesos.
+    /// Amount of each resource, in thousandths. Mesos uses the same precision.
     amounts: BTreeMap<String, u64>,
 }
 
@@ -48,7 +48,7 @@ impl AgentView {
         }
     }
 
-    /// Sets the name that the agent publishes.
+    /// Sets the host name that the agent publishes.
     #[must_use]
     pub fn hostname(mut self, name: impl Into<String>) -> Self {
         self.hostname = name.into();
@@ -102,9 +102,8 @@ impl AgentView {
         self.ports.as_deref()
     }
 
-    /// Returns the agent's value for `field`. Constraints are evaluated against this value. The field is the name of an
-    /// attribute, `hostname`, `@hostname`, `@region` or `@zone`. If several attributes have the same name, the first
-    /// one is used.
+    /// Returns the agent's value for the `field` of a constraint. The field is `hostname`, `@hostname`, `@region`,
+    /// `@zone` or the name of an attribute. If several attributes have the same name, the first one is used.
     #[must_use]
     pub fn field(&self, field: &str) -> Option<&str> {
         match field {

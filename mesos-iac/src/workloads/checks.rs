@@ -15,8 +15,9 @@ pub(super) fn is_variable_name(name: &str) -> bool {
     !name.is_empty() && !name.contains(|c: char| c == '=' || c.is_control())
 }
 
-/// Returns the path of the first field in a workload's JSON that contains a NUL byte, such as `env.MODE`. A Mesos agent
-/// could not start such a workload, because arguments, environment variables and paths cannot contain NUL bytes.
+/// Searches a workload's JSON for a NUL byte, and returns the path of the first affected field, such as `env.MODE`. A
+/// Mesos agent could not start such a workload, because arguments, environment variables and paths cannot contain NUL
+/// bytes.
 pub(super) fn find_nul(json: &Json) -> Option<String> {
     let find_in = |name: &str, json: &Json| {
         find_nul(json).map(|rest| format!("{name}{}{rest}", if rest.is_empty() { "" } else { "." }))

@@ -58,8 +58,8 @@ pub(super) fn resolve_dependencies(
     dependencies
 }
 
-/// Returns the indices of the items, sorted so that each item follows its dependencies. Ties keep the order of
-/// declaration. Adds a problem if the dependencies form a cycle.
+/// Returns the indices of the items, sorted so that each item follows its dependencies. Items otherwise stay in the
+/// order of declaration. Adds a problem if the dependencies form a cycle.
 pub(super) fn sort_by_dependencies(
     label: &str,
     items: &[Item<'_>],

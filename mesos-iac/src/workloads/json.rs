@@ -51,7 +51,7 @@ pub(super) fn number(value: f64) -> Json {
     serde_json::Number::from_f64(value).map_or(Json::Null, Json::Number)
 }
 
-/// Converts pairs of strings to an object.
+/// Converts pairs of names and string values to a JSON object.
 pub(super) fn string_map<'a>(pairs: impl IntoIterator<Item = (&'a String, &'a String)>) -> Json {
     let fields = pairs
         .into_iter()

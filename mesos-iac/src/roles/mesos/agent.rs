@@ -28,8 +28,8 @@ const LONGEST_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24
 
 /// Role that runs a Mesos agent. Before Mesos 1.0, agents were called slaves. [`Mesos::agent`] creates the role.
 ///
-/// Frameworks select agents by their Mesos attributes. The value of a Mesos attribute can come from one of the host's
-/// mesos-iac attributes:
+/// Frameworks select agents by their Mesos attributes. A Mesos attribute can take its value from a host attribute in
+/// the definition:
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -53,10 +53,10 @@ const LONGEST_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24
 ///
 /// # Changes of attributes and resources
 ///
-/// An agent refuses to start after certain changes of its attributes, resources, host name or port. Removing
-/// `meta/slaves/latest` lets the agent start, but kills its tasks. The role therefore compares the new values with the
-/// values that it last approved on the host, and applies only changes that the agent will accept. Any other change
-/// fails before a file is modified, unless [`tasks_may_be_lost`](Self::tasks_may_be_lost) allows the change.
+/// An agent refuses to start after certain changes to its attributes, resources, host name or port. Removing
+/// `meta/slaves/latest` lets the agent start, but kills its tasks. The role therefore compares the new values with
+/// those that it last approved on the host. If the agent would reject a change, the run fails before any file is
+/// modified, unless [`tasks_may_be_lost`](Self::tasks_may_be_lost) allows the change.
 ///
 /// # Rolling updates
 ///
@@ -141,7 +141,8 @@ impl MesosAgent {
         self
     }
 
-    /// Sets the resources. If `cpus`, `mem`, `disk` or `ports` are not set, the agent detects them.
+    /// Sets the resources that the agent offers. The agent detects `cpus`, `mem`, `disk` and `ports` itself unless they
+    /// are set here.
     pub fn resources(mut self, resources: impl Into<Resources>) -> Self {
         self.resources = resources.into();
         self
@@ -207,7 +208,7 @@ impl MesosAgent {
         self
     }
 
-    /// Sets the maximum time that tasks have to shut down while their agent is drained. Defaults to two minutes.
+    /// Sets how long tasks may take to shut down when their agent is drained. Defaults to two minutes.
     pub const fn drain_grace_period(mut self, period: Duration) -> Self {
         self.grace_period = period;
         self
@@ -436,8 +437,8 @@ impl Declares for MesosAgent {
         self.check_drain_settings()?;
         let mut api = self.mesos.local_api(cx, &self.flags, self.port)?;
         if let AgentAddress::OfInterface(pattern) = &self.address {
-            // Give the health check the content of the address script instead of its path, because the script file may
-            // not exist until this host has been updated.
+            // Give the health check the text of the address script. A path would not work, because the file may not
+            // exist until this host has been updated.
             api.addresses = vec![DaemonAddress::PrintedBy(render_address_script(pattern)?)];
         }
         let mut update = DaemonChecks::mesos_agent()
@@ -465,7 +466,7 @@ impl Declares for MesosAgent {
     }
 }
 
-/// Script that prints the address for [`AgentAddress::OfInterface`].
+/// Path of the script that prints the agent's address for [`AgentAddress::OfInterface`].
 const ADDRESS_SCRIPT: &str = "/usr/local/lib/mesos-address";
 
 /// Renders the script that prints the first global IPv4 address of the interfaces that match `pattern`.

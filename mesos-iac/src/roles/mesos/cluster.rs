@@ -7,8 +7,8 @@ use crate::roles::flags::{EnvironmentLine, Flags, Program};
 use crate::roles::zookeeper::{ZooKeeper, ZooKeeperServer};
 use crate::words::Secret;
 
-/// The settings that all masters and agents of a cluster share: version, layout and ZooKeeper. This type is not a role.
-/// Instead, its methods create the master and agent roles, so that these settings are the same on all hosts.
+/// Settings that all masters and agents of a cluster share: version, layout and ZooKeeper. This type is not a role
+/// itself. Its methods create the master and agent roles, which ensures that all hosts use the same settings.
 ///
 /// ```standalone_crate
 /// use mesos_iac::prelude::*;
@@ -70,8 +70,8 @@ pub struct MesosMasterAt {
 impl Endpoint for MesosMasterAt {}
 
 impl Mesos {
-    /// Creates the settings for a version of Mesos. By default, Mesos uses the ZooKeeper path `/mesos`. Its ZooKeeper
-    /// servers are the hosts with the role [`ZooKeeper`](crate::roles::zookeeper::ZooKeeper).
+    /// Creates the settings for a version of Mesos. By default, Mesos connects to the hosts with the role
+    /// [`ZooKeeper`](crate::roles::zookeeper::ZooKeeper) and uses the ZooKeeper path `/mesos`.
     pub fn new(version: Version, layout: MesosLayout) -> Self {
         Self {
             version,
@@ -93,7 +93,8 @@ impl Mesos {
         self
     }
 
-    /// Uses a ZooKeeper that is not part of this definition. The masters elect their leader under the path of the URL.
+    /// Uses a ZooKeeper that is not part of this definition. The masters use the path in `url` for their leader
+    /// election.
     pub fn zookeeper(mut self, url: ZkUrl) -> Self {
         url.path().clone_into(&mut self.path);
         self.zookeeper = ZooKeeperLocation::Url(url);
@@ -126,7 +127,7 @@ impl Mesos {
         self
     }
 
-    /// Sets the maximum number of open files of a daemon. Defaults to 16384.
+    /// Sets how many files a daemon may have open. Defaults to 16384.
     pub fn open_files(mut self, number: u32) -> Self {
         self.ulimit = format!("-n {number}");
         self
@@ -136,9 +137,9 @@ impl Mesos {
     /// of these programs get the same TLS environment variables, and restart when the variables change.
     ///
     /// The certificates and the key must exist on the hosts. Declare them as files
-    /// (`file(…).content(Secret::from_file(…))`) or include them in the image. The lint `missing-directory` reports a
-    /// declared file if no resource creates its parent directory. The users that run the daemons must be able to read
-    /// the files. The daemons run as root, except that Marathon's packages since 1.5 use the user `marathon`.
+    /// (`file(…).content(Secret::from_file(…))`) or include them in the image. If no resource creates the parent
+    /// directory of a declared file, the lint `missing-directory` reports it. The daemons must be able to read the
+    /// files. They run as root, except for Marathon 1.5 and later, whose packages use the user `marathon`.
     ///
     /// Rolling updates call the daemons' APIs over plain HTTP, which requires [`Tls::support_downgrade`]. Without that
     /// setting, an update only waits until each daemon's port is open, and cannot find the leader or drain agents. The
@@ -160,7 +161,7 @@ impl Mesos {
         MesosMaster::new(self.clone())
     }
 
-    /// Creates the role of an agent, called slave before 1.0.
+    /// Creates the role of an agent. Before Mesos 1.0, agents were called slaves.
     pub fn agent(&self) -> MesosAgent {
         MesosAgent::new(self.clone())
     }
@@ -176,7 +177,7 @@ impl Mesos {
         self.version
     }
 
-    /// Returns the URL under which the masters elect their leader.
+    /// Returns the ZooKeeper URL that the masters use for their leader election.
     pub(in crate::roles) fn zk_url(&self, cx: &Cx<'_>) -> Result<ZkUrl> {
         let url = match &self.zookeeper {
             ZooKeeperLocation::Url(url) => url.with_path(&self.path),
@@ -266,8 +267,8 @@ impl Mesos {
         (requires_login && self.http_login.is_none()).then_some(ApiObstacle::MissingLogin)
     }
 
-    /// Returns the TLS environment variables that every program using the Mesos library needs. The list is empty if TLS
-    /// is disabled.
+    /// Returns the TLS environment variables for programs that use the Mesos library. The list is empty if TLS is
+    /// disabled.
     pub(in crate::roles) fn environment(&self) -> Result<Vec<EnvironmentLine>> {
         match &self.tls {
             Some(tls) => Ok(tls.environment(self.version).map_err(invalid_value)?),

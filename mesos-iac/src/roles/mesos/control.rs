@@ -6,8 +6,8 @@ use mesos_iac_macros::Role;
 
 /// Role of a host from which administrators start and stop the whole cluster. [`Mesos::control`] creates the role.
 ///
-/// The role writes the lists of masters and agents for Mesos' own scripts, such as `mesos-start-cluster.sh`, which log in to each
-/// host over SSH.
+/// The role writes the lists of masters and agents that Mesos' own scripts read, such as `mesos-start-cluster.sh`.
+/// These scripts log in to each host over SSH.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "mesos-control")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]

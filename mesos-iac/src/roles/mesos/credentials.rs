@@ -3,7 +3,7 @@ use crate::model::{Content, SecretForm};
 use crate::roles::Version;
 use crate::words::Secret;
 
-/// A principal and its secret, for an agent's `--credential` or as an entry of a master's [`Credentials`].
+/// A principal and its secret. Use it for an agent's `--credential`, or add it to a master's [`Credentials`].
 ///
 /// Plans and other output show the source of the secret, never its value. Write credential files with mode 0400.
 ///
@@ -49,7 +49,8 @@ impl Credential {
         &self.principal
     }
 
-    /// Renders the file for an agent's `--credential`: JSON since 1.0, plain text before.
+    /// Renders the file for an agent's `--credential`. The file is JSON since Mesos 1.0, and plain text for older
+    /// versions.
     #[must_use]
     pub fn content(&self, version: Version) -> Content {
         let entry = if uses_json(version) {

@@ -1,4 +1,4 @@
-//! Declares the resources of a Mesos daemon. The layout determines which files contain its flags.
+//! Declares the resources of a Mesos daemon. The layout determines which files contain the daemon's flags.
 
 use super::layout::{FlagStorage, Init, MesosLayout};
 use super::lints::IGNORED_UNIT_SETTING;
@@ -27,7 +27,7 @@ impl Daemon {
         }
     }
 
-    /// Returns the argument of `mesos-init-wrapper` for this daemon.
+    /// Returns the argument that makes `mesos-init-wrapper` start this daemon.
     const fn wrapper_argument(self, layout: &MesosLayout) -> &'static str {
         match (self, layout.flags) {
             (Self::Master, _) => "master",
@@ -51,14 +51,14 @@ pub(super) struct DaemonSetup<'a> {
     pub(super) environment: Vec<EnvironmentLine>,
     /// Additional settings for the systemd unit: section, key and value.
     pub(super) unit: Vec<(String, String, String)>,
-    /// Program that prints the agent's address, for versions without `--ip_discovery_command`.
+    /// Program that prints the agent's address. Only used for Mesos versions without `--ip_discovery_command`.
     pub(super) address_program: Option<&'static str>,
     /// Resources that must be applied before the files of the daemon change.
     pub(super) gate: Vec<Dependency>,
 }
 
 impl DaemonSetup<'_> {
-    /// Declares the packages, files, unit and service.
+    /// Declares the daemon's packages, files, unit and service.
     pub(super) fn declare(self, cx: &mut Cx<'_>) -> Result<()> {
         let Mesos { layout, version, .. } = self.mesos;
         self.check()?;
@@ -91,7 +91,7 @@ impl DaemonSetup<'_> {
         }
     }
 
-    /// Checks the port, paths, limits and init system.
+    /// Validates the daemon's init system, port, paths and `ulimit` options.
     fn check(&self) -> Result<()> {
         let layout = &self.mesos.layout;
         let generates_unit = matches!(layout.flags, FlagStorage::EnvironmentFile | FlagStorage::CommandLine);
@@ -137,7 +137,7 @@ impl DaemonSetup<'_> {
         self.mesos.layout.config_name(self.daemon, self.mesos.version)
     }
 
-    /// Returns the name of the flag that contains the ZooKeeper URL. The packages read the URL from `/etc/mesos/zk`.
+    /// Returns the name of the flag that contains the ZooKeeper URL. Mesos packages read this URL from `/etc/mesos/zk`.
     const fn zk_flag(&self) -> &'static str {
         match self.daemon {
             Daemon::Master => "zk",
@@ -193,7 +193,7 @@ impl DaemonSetup<'_> {
         self.declare_common_variables(cx, &mut changes);
         self.declare_wrapper_variables(cx, &mut changes);
         let zk = self.zk_flag();
-        // Do not write flag files for the flags that `mesos-init-wrapper` already sets from variables, because the
+        // `mesos-init-wrapper` sets some flags from variables. Do not also write files for those flags, because the
         // daemons reject a flag that is passed twice.
         let is_variable = |flag: &&CheckedFlag| match flag.name() {
             "log_dir" => true,
@@ -204,8 +204,8 @@ impl DaemonSetup<'_> {
         declare_flag_directory(cx, &directory_path, in_files, &self.gate, &mut changes)?;
         if let Some(flag) = self.flag(zk) {
             let content = match flag.value() {
-                // Omit the trailing newline if the URL contains a password. The daemon reads this file directly, and
-                // would treat the newline as part of the URL.
+                // The daemon reads a URL with a password directly from `/etc/mesos/zk`. Omit the trailing newline,
+                // which the daemon would treat as part of the URL.
                 FlagText::Secret(url) => Some(url.clone()),
                 _ => flag.file().map_err(Problems::from)?.map(|flag_file| flag_file.content),
             };

@@ -31,12 +31,12 @@ pub struct MesosLayout {
 pub(super) enum FlagStorage {
     /// A directory with one file per flag. The script `mesos-init-wrapper` converts the files to arguments.
     Wrapper,
-    /// A directory with one file per flag, read by the `mesos-init-wrapper` of Apache's own RPM. Unlike `Wrapper`, this
-    /// script reads the agent's flags from `/etc/mesos-agent`, not `/etc/mesos-slave`.
+    /// Like `Wrapper`, but for Apache's own RPM. Its `mesos-init-wrapper` reads the agent's flags from
+    /// `/etc/mesos-agent` instead of `/etc/mesos-slave`.
     ApacheWrapper,
     /// Environment variables in `/etc/default`, which `mesos-init-wrapper` exports.
     DefaultFiles,
-    /// An environment file that the role's generated systemd unit loads.
+    /// An environment file. The role generates a systemd unit that loads this file.
     EnvironmentFile,
     /// Command-line arguments in the role's generated systemd unit.
     CommandLine,
@@ -48,8 +48,8 @@ pub(super) enum FlagStorage {
 pub enum Init {
     /// The host uses systemd units.
     Systemd,
-    /// Upstart, as in Ubuntu up to 14.04 and Enterprise Linux 6. Roles write the jobs, and start and stop them with
-    /// `initctl`. A daemon's job starts automatically only on hosts that have the daemon's role.
+    /// The host uses Upstart, like Ubuntu up to 14.04 and Enterprise Linux 6. Roles write the Upstart jobs and control
+    /// them with `initctl`. A daemon's job starts automatically only on hosts that have the daemon's role.
     Upstart,
     /// The host uses System V init scripts.
     SysV,
@@ -77,8 +77,8 @@ impl MesosLayout {
         Self::new(FlagStorage::ApacheWrapper, Source::packages(["mesos"]))
     }
 
-    /// Uses Mesosphere's packages with all flags as environment variables in `/etc/default`. Flag files are removed, because they
-    /// would override the variables.
+    /// Uses Mesosphere's packages, and sets all flags as environment variables in `/etc/default`. Flag files are
+    /// removed, because they would override the variables.
     pub fn default_files() -> Self {
         Self::new(FlagStorage::DefaultFiles, Source::packages(["mesos"]))
     }
@@ -103,8 +103,9 @@ impl MesosLayout {
         self
     }
 
-    /// Pins the source's packages to a version in the package manager's format, so that hosts don't install whatever the
-    /// repository currently offers. The lint `pin-without-packages` reports a source without packages.
+    /// Pins the source's packages to `version`, so that hosts don't install whatever the repository currently offers.
+    /// Write the version in the package manager's format. If the source has no packages, the lint
+    /// `pin-without-packages` reports the pin.
     pub fn pinned(mut self, version: impl Into<String>) -> Self {
         self.source = self.source.version(version);
         self

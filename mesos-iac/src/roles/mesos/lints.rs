@@ -1,5 +1,5 @@
-//! Lints for settings of the Mesos agent role that cannot take effect. Ordinary lints inspect the host's resources, but
-//! these settings do not appear in any resource. The role therefore reports these lints itself.
+//! Lints for Mesos agent settings that cannot take effect. The agent role reports these lints itself. Ordinary lints
+//! inspect only a host's resources, and these settings appear in no resource.
 
 use crate::lint_rule;
 use crate::model::{Finding, Level, Lint};

@@ -17,10 +17,10 @@ pub(super) struct Change {
 
 /// Rejects a change during which the masters could form two separate majorities, or no majority at all.
 ///
-/// When a cluster grows, the old masters first restart one by one with the new quorum, and then the new masters start.
-/// The old masters alone must reach the new quorum until the new masters have copied the replicated log. When a cluster
-/// shrinks, the surplus masters stop first, and then the remaining masters restart with the smaller quorum. Before that
-/// restart, the remaining masters alone must reach the old quorum.
+/// When a cluster grows, the old masters restart one by one with the new quorum. The new masters start afterwards.
+/// Until they have copied the replicated log, the old masters must reach the new quorum on their own. When a cluster
+/// shrinks, the surplus masters stop first. The remaining masters must reach the old quorum on their own until they
+/// restart with the smaller quorum.
 pub(super) fn check(change: &Change, masters: usize) -> Result<(), Problems> {
     let (from, to) = (change.from, masters);
     let reject = |message: String, hint: String| {
@@ -79,7 +79,8 @@ const fn max_masters_after_one_step(from: usize) -> usize {
     while quorum(to + 1) <= from {
         to += 1;
     }
-    // Round down to an odd number, because four masters, for example, tolerate no more failures than three.
+    // Round down to an odd number. An even number adds no fault tolerance: four masters tolerate no more failures than
+    // three.
     if to.is_multiple_of(2) { to - 1 } else { to }
 }
 

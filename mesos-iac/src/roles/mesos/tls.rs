@@ -162,7 +162,7 @@ impl Tls {
         self
     }
 
-    /// Sets the method of comparing host names with certificates. Requires Mesos 1.10.
+    /// Sets how the name in a certificate is compared with the peer's host name. Requires Mesos 1.10.
     #[must_use]
     pub const fn hostname_validation(mut self, scheme: HostnameValidation) -> Self {
         self.hostname_validation = Some(scheme);

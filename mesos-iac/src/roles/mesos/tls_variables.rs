@@ -8,17 +8,17 @@ use crate::roles::Version;
 pub(in crate::roles) enum TlsVariableSupport {
     /// The release reads the variable.
     Reads,
-    /// The release still reads the variable, but its name is deprecated. The field contains the current name.
+    /// The release still reads the variable, but under a deprecated name. Contains the name to use instead.
     Deprecated(String),
     /// The release ignores the variable. Contains the name to use instead, if any.
     Ignored(Option<String>),
 }
 
-/// First release with TLS.
+/// First Mesos release that supports TLS.
 pub(super) const FIRST_VERSION_WITH_TLS: Version = Version::new(0, 23, 0);
 
-/// Names of the TLS variables as they were spelled before Mesos 1.10, without their prefix. It is unknown when each
-/// variable was added, so every release with TLS is assumed to support all of them.
+/// Names of the TLS variables before Mesos 1.10, without their prefix. The release that added each variable is unknown,
+/// so all of them count as supported in every release with TLS.
 const VARIABLE_NAMES: [&str; 18] = [
     "ENABLED",
     "SUPPORT_DOWNGRADE",
@@ -71,8 +71,8 @@ pub(in crate::roles) fn tls_variable_support(variable_name: &str, version: Versi
     let is_newer = RENAMED_VARIABLES.iter().any(|(_, newer)| *newer == name);
     let is_known =
         is_newer || VARIABLE_NAMES.contains(&name) || (name == "ENABLE_SSL_V2" && version < Version::new(1, 0, 0));
-    // A variable with the short prefix `SSL_` may be meant for another program. This is possible if Mesos does not know
-    // the variable, or if it is `SSL_CERT_FILE`, which OpenSSL also reads.
+    // A variable with the short prefix `SSL_` may belong to another program. This applies to names that Mesos does not
+    // know, and to `SSL_CERT_FILE`, which OpenSSL also reads.
     let is_foreign = !is_known || name == "CERT_FILE";
     let is_old_prefix = long.is_none() && version >= Version::new(1, 0, 0);
     if long.is_none() && is_foreign && (is_old_prefix || !is_known || version < FIRST_VERSION_WITH_TLS) {

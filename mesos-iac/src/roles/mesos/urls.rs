@@ -7,8 +7,8 @@ use std::str::FromStr;
 
 /// A ZooKeeper URL with its servers and path: `zk://user:password@host:port,host:port/path`.
 ///
-/// The password is a [`Secret`]. Only [`content`](Self::content) contains the password. All other output shows the
-/// source of the secret, such as `env:ZK_PASSWORD`.
+/// The password is a [`Secret`], and appears only in [`content`](Self::content). All other output shows the source of
+/// the secret, such as `env:ZK_PASSWORD`.
 ///
 /// ```
 /// use mesos_iac::Secret;
@@ -183,7 +183,7 @@ impl FromStr for ZkUrl {
     /// Parses a URL without credentials. The path defaults to `/`.
     fn from_str(text: &str) -> Result<Self, GrammarError> {
         let Some(rest) = text.strip_prefix("zk://") else {
-            // Do not quote the text in the error if it contains `@`, because it may then contain a password.
+            // A URL with `@` may contain a password, so do not quote such a URL in the error.
             let shown = match text.contains('@') {
                 true => "with a password".to_owned(),
                 false => format!("`{text}`"),
@@ -234,7 +234,7 @@ impl FlagValue for ZkUrl {
     }
 }
 
-/// Address of the masters, for agents and frameworks.
+/// Address at which agents and frameworks find the masters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum MasterUrl {
@@ -244,7 +244,7 @@ pub enum MasterUrl {
     Address(String, u16),
     /// The URL of a single master, in the form that Marathon accepts: `http://host:port` or `https://host:port`.
     Http(String),
-    /// A file on the host that contains the address.
+    /// A file on the host. The file contains the address of the masters.
     File(AbsPath),
 }
 

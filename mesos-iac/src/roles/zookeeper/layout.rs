@@ -9,7 +9,7 @@ pub struct ZooKeeperLayout {
     pub config: String,
     /// File with the server's ID.
     pub id_file: String,
-    /// Directory of the snapshots, and by default of the transaction logs.
+    /// Directory for snapshots. By default, it also contains the transaction logs.
     pub data: String,
     /// Name of the service.
     pub service: String,
@@ -22,13 +22,14 @@ pub struct ZooKeeperLayout {
     pub init: Option<(Vec<String>, String)>,
 }
 
-/// File from which a package reads options for the Java VM.
+/// File from which a ZooKeeper package reads its Java VM options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum HeapIn {
-    /// `/etc/default/zookeeper`, as `JAVA_OPTS`.
+    /// The variable `JAVA_OPTS` in `/etc/default/zookeeper`.
     DefaultFile,
-    /// `java.env` in the configuration directory, as `JVMFLAGS`. ZooKeeper's own start script reads it.
+    /// The variable `JVMFLAGS` in `java.env` in the configuration directory. ZooKeeper's own start script reads this
+    /// file.
     JavaEnv,
 }
 

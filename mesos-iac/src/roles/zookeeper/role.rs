@@ -17,8 +17,8 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq, Attributes)]
 #[attributes(prefix = "zookeeper")]
 pub struct ZooKeeperHost {
-    /// ID of the server in the ensemble, from 1 to 255. It must be set explicitly. With automatic IDs, a new host could
-    /// change the IDs of other hosts.
+    /// ID of the server in the ensemble, from 1 to 255. IDs are not assigned automatically, because adding a host could
+    /// then change the IDs of other hosts.
     pub id: u8,
     /// Makes the server an observer, which has no vote.
     #[attr(default = false)]
@@ -49,7 +49,7 @@ impl Endpoint for ZooKeeperServer {}
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AdminServer {
-    /// Disables the server.
+    /// Disables the admin server.
     Off,
     /// Enables the admin server on this port. The admin server does not work with Debian's package, which lacks the
     /// servlet API.
@@ -240,8 +240,8 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the size of the Java heap in MB. Defaults to 512. The heap must fit into memory, because a server that
-    /// swaps loses sessions.
+    /// Sets the size of the Java heap in MB. Defaults to 512. The heap must fit into memory, because swapping makes the
+    /// server lose client sessions.
     pub const fn heap_megabytes(mut self, megabytes: u32) -> Self {
         self.heap_megabytes = megabytes;
         self
@@ -303,7 +303,7 @@ impl ZooKeeper {
         })
     }
 
-    /// Returns the servers of the ensemble with their hosts, sorted by ID.
+    /// Validates the servers of the ensemble and returns them with their hosts, sorted by ID.
     fn servers<'w>(&self, cx: &Cx<'w>) -> Result<Vec<(HostView<'w>, ZooKeeperServer)>> {
         let mut servers: Vec<_> = cx
             .endpoints::<ZooKeeperServer>()
@@ -391,7 +391,7 @@ impl ZooKeeper {
         }
     }
 
-    /// Checks the settings. Returns the first problem.
+    /// Validates the role's settings, and returns an error for the first invalid one.
     fn check(&self, layout: &ZooKeeperLayout) -> Result<()> {
         let reject = |message: String| Err(Error::message(message));
         if self.snapshots_kept < 3 {
@@ -559,7 +559,7 @@ impl Declares for ZooKeeper {
                 _ => package.provides_user(user).provides_group(group),
             }
         });
-        // Also create the default data directory on rpm hosts, because some rpm packages don't contain it.
+        // On rpm hosts, create even the default data directory, because some rpm packages don't contain it.
         let default_data = (is_rpm && layout.init.is_none()).then_some(&*layout.data);
         let directories: Vec<_> = [self.data.as_deref().or(default_data), self.data_log.as_deref()]
             .into_iter()
@@ -585,8 +585,8 @@ impl Declares for ZooKeeper {
         let init = layout
             .init
             .as_ref()
-            // The init command creates the path `created`, and is skipped if that path exists. The layout assumes the
-            // default data directory, so replace that part of the path with the configured data directory.
+            // The init command is skipped if the path `created` exists. That path is under the layout's default data
+            // directory, so adjust it to the configured data directory.
             .map(|(words, created)| {
                 let created = created.replacen(&layout.data, self.data_directory(layout), 1);
                 cx.add(

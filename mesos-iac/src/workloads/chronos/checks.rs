@@ -1,4 +1,4 @@
-//! Offline checks for jobs that Chronos would reject.
+//! Checks offline whether Chronos would reject a job.
 
 use super::job::Job;
 use super::schedule::{Schedule, is_period};

@@ -2,7 +2,7 @@ use crate::workloads::marathon::{Constraint, ConstraintError, Field};
 use serde_json::{Value as Json, json};
 use std::fmt;
 
-/// Constraint on the agents that run a job. It compares an attribute of the agent with a value.
+/// Constraint that restricts which agents may run a job. It compares an attribute of the agent with a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JobConstraint {
     operator: &'static str,
@@ -29,8 +29,8 @@ impl JobConstraint {
         }
     }
 
-    /// Excludes agents whose entire value for `attribute` matches the regular expression. `check` assumes that Chronos
-    /// allows agents without the attribute.
+    /// Excludes agents whose entire value for `attribute` matches the regular expression. If an agent lacks the
+    /// attribute, `mesos-iac check` assumes that Chronos allows the agent.
     #[must_use]
     pub fn unlike(attribute: impl Into<Field>, pattern: impl Into<String>) -> Self {
         Self {

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 /// A Chronos job: a command that runs on a schedule or after other jobs.
 ///
-/// A deployment replaces these settings of an existing job completely: schedule, time zone, dependencies, command,
-/// container, environment, constraints and files to fetch. Values that the definition does not contain are removed. All
-/// other settings keep their values unless the definition sets them.
+/// Deploying an existing job completely replaces its schedule, time zone, dependencies, command, container,
+/// environment, constraints and files to fetch. For these settings, values that are missing from the definition are
+/// removed. All other settings keep their values unless the definition sets them.
 #[derive(Debug, Clone)]
 #[must_use = "a job has no effect until it is added to a cluster with `.workload(…)`"]
 pub struct Job {
@@ -36,7 +36,7 @@ pub struct Job {
     pub(super) constraints: Vec<JobConstraint>,
 }
 
-/// Docker container for the command of a job.
+/// Docker container in which a job's command runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JobContainer {
     pub(super) image: String,
@@ -259,7 +259,7 @@ impl Job {
         self
     }
 
-    /// Adds a constraint on the agents. All constraints must be satisfied.
+    /// Adds a constraint that restricts which agents may run the job. An agent must satisfy all constraints.
     pub fn constraint(mut self, constraint: JobConstraint) -> Self {
         self.constraints.push(constraint);
         self
@@ -271,7 +271,7 @@ impl Job {
         &self.name
     }
 
-    /// Returns the location of the declaration.
+    /// Returns the source location where the job is declared.
     #[must_use]
     pub const fn declared_at(&self) -> &Location {
         &self.location

@@ -8,13 +8,13 @@ use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A Marathon app: a program, and the number of its instances that Marathon keeps running.
+/// A Marathon app: a program of which Marathon keeps a number of instances running.
 ///
-/// A deployment replaces these settings of an existing app completely: command, arguments, container, network,
-/// environment, labels, constraints, checks, dependencies and files to fetch. Values that the definition does not
-/// contain are removed. If [`port`](App::port) is used, the ports with their names and labels are also replaced
-/// completely. All other settings keep their values unless the definition sets them. The preserved settings include
-/// service ports, the timings and limits of checks, and the options of files to fetch.
+/// Deploying an existing app completely replaces its command, arguments, container, network, environment, labels,
+/// constraints, checks, dependencies and files to fetch. For these settings, values that are missing from the
+/// definition are removed. If [`port`](App::port) is used, the ports are also replaced, including their names and
+/// labels. All other settings keep their values unless the definition sets them. Examples are service ports, the
+/// timings and limits of checks, and the options of files to fetch.
 ///
 /// Marathon replaces the running tasks of an app after every change, unless only the number of instances changes. The
 /// plan shows when tasks will be replaced.
@@ -151,7 +151,7 @@ impl App {
         self
     }
 
-    /// Returns the ports that must be free on an agent before it can run an instance.
+    /// Returns the ports that must be free on an agent for an instance to run there.
     pub(super) fn fixed_ports(&self) -> Vec<u16> {
         let required = self
             .ports
@@ -228,7 +228,7 @@ impl App {
         self
     }
 
-    /// Adds a constraint on the agents. All constraints must be satisfied.
+    /// Adds a constraint that restricts which agents may run the app. All constraints must be satisfied.
     pub fn constraint(mut self, constraint: Constraint) -> Self {
         self.constraints.push(constraint);
         self
@@ -282,7 +282,7 @@ impl App {
         self
     }
 
-    /// Sets the time limit for an instance to stop before it is killed. Requires Marathon 1.2 or later.
+    /// Sets how long an instance may take to stop before it is killed. Requires Marathon 1.2 or later.
     pub const fn kill_grace_seconds(mut self, seconds: u32) -> Self {
         self.kill_grace = Some(seconds);
         self
@@ -294,7 +294,7 @@ impl App {
         self
     }
 
-    /// Deploys the app after another app or group of the same cluster, given by its absolute ID.
+    /// Deploys this app after the app or group with the absolute ID `id`. Both must belong to the same cluster.
     pub fn depends_on(mut self, id: impl Into<String>) -> Self {
         self.dependencies.push(id.into());
         self
@@ -344,7 +344,7 @@ impl App {
         &self.id
     }
 
-    /// Returns the location of the declaration.
+    /// Returns the source location where the app is declared.
     #[must_use]
     pub const fn declared_at(&self) -> &Location {
         &self.location

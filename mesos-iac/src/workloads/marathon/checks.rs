@@ -1,4 +1,4 @@
-//! Offline checks for apps that Marathon would reject.
+//! Checks offline whether Marathon would reject an app.
 
 use super::app::App;
 use super::container::{Container, Network, Runtime, Source, Volume};
@@ -25,7 +25,7 @@ const RESERVED_LABEL_PREFIX: &str = "mesos-iac.";
 /// Longest time limit that [`App::deploy_within`] accepts.
 const MAX_DEPLOY_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// App that is being checked, with the problems found so far.
+/// Validates an app for one Marathon version and collects the problems.
 struct Checker<'a> {
     app: &'a App,
     version: Version,
@@ -95,8 +95,8 @@ impl Checker<'_> {
             .push(problem.at("declared", self.app.location.clone()).hint(hint));
     }
 
-    /// Reports a problem if the app uses a feature that the declared Marathon version is known to lack. `is_used`
-    /// indicates whether the app uses `feature`.
+    /// Reports a problem if `is_used` is true and the declared Marathon version is known to lack `feature`. `label`
+    /// describes the feature in the message.
     fn require_feature(&mut self, feature: Feature, is_used: bool, label: &str) {
         if is_used && self.version.lacks(feature) {
             self.report(

@@ -5,7 +5,7 @@ use crate::workloads::pattern::{Pattern, PatternError};
 use serde_json::{Value as Json, json};
 use std::fmt;
 
-/// Constraint on the agents that run the instances of an app: a field, an operator and a value.
+/// Constraint that restricts which agents may run an app's instances. It consists of a field, an operator and a value.
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -51,7 +51,8 @@ impl<T> From<Key<T>> for Field {
     }
 }
 
-/// Operator of a constraint. All operators except [`Operator::Unlike`] exclude agents without the field.
+/// Operator of a constraint. If an agent does not have the constraint's field, every operator except
+/// [`Operator::Unlike`] excludes that agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Operator {
     /// At most one instance for each value of the field.
@@ -61,13 +62,13 @@ pub enum Operator {
     Cluster,
     /// Instances are spread evenly over the values of the field.
     GroupBy,
-    /// The whole value matches a regular expression.
+    /// The field's entire value must match a regular expression.
     Like,
     /// The opposite of `Like`: the value does not match a regular expression, or the agent does not have the field.
     Unlike,
     /// Limited number of instances for each value of the field. Requires Marathon 1.2 or later.
     MaxPer,
-    /// Exact value. Requires Marathon 1.6 or later.
+    /// The field must have exactly the given value. Requires Marathon 1.6 or later.
     Is,
 }
 
@@ -77,7 +78,7 @@ pub enum ConstraintError {
     /// The constraint does not have two or three parts.
     #[error("invalid constraint: expected 2 or 3 parts (field, operator and an optional value), found {0}")]
     Parts(usize),
-    /// Empty field.
+    /// The field name is empty.
     #[error("missing field")]
     NoField,
     /// Unknown operator.
@@ -91,16 +92,16 @@ pub enum ConstraintError {
     /// A value was given for `UNIQUE`, which takes no value.
     #[error("unexpected value {0:?} for UNIQUE: write `[\"{1}\", \"UNIQUE\"]`")]
     Value(String, String),
-    /// Missing value.
+    /// The operator requires a value, but none was given.
     #[error("missing value for {0}")]
     NoValue(Operator),
-    /// Value that is not a positive whole number.
+    /// The value is not a positive whole number.
     #[error("invalid value {1:?} for {0}: expected a whole number of at least 1")]
     Number(Operator, String),
     /// The value contains characters that the operator `IS` does not accept.
     #[error("invalid value {0:?} for IS: expected letters, digits, `_`, `/`, `.` and `-`")]
     Characters(String),
-    /// Value that is not a regular expression.
+    /// The value is not a valid regular expression.
     #[error("invalid value for {0}: {1}")]
     Pattern(Operator, PatternError),
 }
@@ -236,7 +237,7 @@ impl Constraint {
         Ok(constraint)
     }
 
-    /// Checks the rules for constraints that apply in every version of Marathon.
+    /// Validates the constraint against the rules that all versions of Marathon share.
     ///
     /// # Errors
     /// All versions of Marathon reject the constraint.
@@ -265,8 +266,8 @@ impl Constraint {
         }
     }
 
-    /// Checks whether this Marathon version supports the constraint's operator and field. If one of them is
-    /// unsupported, returns its description and the Marathon feature that it requires.
+    /// Describes the constraint's operator or field if this Marathon version does not support it. Also returns the
+    /// missing Marathon feature. Returns `None` if both parts are supported.
     pub(super) fn unsupported_part(&self, version: Version) -> Option<(String, Feature)> {
         let operator = self.operator.required_feature();
         let operator = operator.map(|feature| (format!("the operator {}", self.operator), feature));

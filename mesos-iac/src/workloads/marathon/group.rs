@@ -56,7 +56,7 @@ impl AppGroup {
         self
     }
 
-    /// Deploys the group after another app or group of the same cluster, given by its absolute ID.
+    /// Deploys this group after the app or group with the absolute ID `id`. Both must belong to the same cluster.
     pub fn depends_on(mut self, id: impl Into<String>) -> Self {
         self.dependencies.push(id.into());
         self
@@ -68,7 +68,7 @@ impl AppGroup {
         &self.id
     }
 
-    /// Returns the location of the declaration.
+    /// Returns the source location where the group is declared.
     #[must_use]
     pub const fn declared_at(&self) -> &Location {
         &self.location
@@ -93,8 +93,8 @@ impl AppGroup {
             app.dependencies = dependencies
                 .iter()
                 .chain(&app.dependencies)
-                // Drop a dependency on a group that contains the app. Keep a dependency of the app on itself, so that
-                // validation reports the mistake.
+                // Drop dependencies on groups that contain the app. If the app depends on itself, keep that dependency
+                // so that validation reports the mistake.
                 .filter(|dependency| !is_within(&app.id, dependency) || **dependency == app.id)
                 .filter(|dependency| seen.insert(*dependency))
                 .cloned()
@@ -158,7 +158,7 @@ impl AppGroup {
     /// Returns the JSON of the whole group for this version of Marathon.
     ///
     /// # Errors
-    /// The version would reject the group. See [`AppGroup::problems`].
+    /// This version of Marathon would reject the group. See [`AppGroup::problems`].
     pub fn render(&self, version: Version) -> Result<Json, Problems> {
         self.problems(version).into_result(())?;
         Ok(self.to_json("", version))

@@ -3,7 +3,7 @@ use serde_json::{Value as Json, json};
 
 /// Health check of an app, performed by Marathon or Mesos.
 ///
-/// Timings and limits that are not set keep their current values.
+/// If a timing or limit is not set here, a deployment keeps its current value in Marathon.
 #[derive(Debug, Clone, PartialEq)]
 pub struct HealthCheck {
     pub(super) protocol: HealthProtocol,
@@ -63,7 +63,7 @@ impl HealthProtocol {
 }
 
 impl HealthCheck {
-    /// Creates a check without further settings.
+    /// Creates a check that uses `protocol` and has no other settings.
     #[must_use]
     pub const fn new(protocol: HealthProtocol) -> Self {
         Self {

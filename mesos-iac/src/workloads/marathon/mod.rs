@@ -1,7 +1,8 @@
 //! Apps and groups for Marathon 0.7 to 1.11.
 //!
-//! [`app`] creates an app, and [`app_group`] creates a group. An app does not depend on the version of Marathon.
-//! [`App::render`] returns its JSON for a version, or all reasons why this version would reject it.
+//! [`app`] creates an app, and [`app_group`] creates a group. An app is declared in the same way for every version of
+//! Marathon. [`App::render`] returns the app's JSON for a given version, or all reasons why that version would reject
+//! the app.
 
 mod app;
 mod checks;

@@ -24,15 +24,15 @@ pub struct Placement {
 pub struct Near {
     /// Name of the host.
     pub host: String,
-    /// Reason for each violated constraint.
+    /// One message for each constraint that the agent violates.
     pub lacks: Vec<String>,
 }
 
 /// Finds the agents that satisfy the constraints.
 ///
-/// An agent satisfies `UNIQUE`, `GROUP_BY`, `MAX_PER`, and `CLUSTER` without a value, as long as the agent has the
-/// constraint's field. The first three operators also limit the number of instances. The limit is calculated from the
-/// agents that satisfy all constraints.
+/// For `UNIQUE`, `GROUP_BY` and `MAX_PER`, an agent only needs to have the constraint's field. The same applies to
+/// `CLUSTER` without a value. The first three operators also limit the number of instances. The limit is calculated
+/// from the agents that satisfy all constraints.
 ///
 /// ```
 /// use mesos_iac::workloads::AgentView;
