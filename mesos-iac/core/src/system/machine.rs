@@ -19,15 +19,15 @@ const ANY_VERSION: &str = "the repository's candidate";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Machine {
-    /// Version of the format, 1.
+    /// Version of the serialized format, currently 1.
     pub format: u32,
     /// Installed packages and their versions.
     pub packages: BTreeMap<String, String>,
     /// Units that were changed.
     pub units: BTreeMap<String, UnitState>,
-    /// Users.
+    /// User accounts by name.
     pub users: BTreeMap<String, Account>,
-    /// Groups.
+    /// Groups by name.
     pub groups: BTreeMap<String, GroupEntry>,
     /// Owner, group and mode of created paths.
     pub attributes: BTreeMap<AbsPath, PathAttributes>,
@@ -41,7 +41,7 @@ pub struct Machine {
 }
 
 impl Default for Machine {
-    /// Creates a machine with the user and group root.
+    /// Creates a machine that has only the user `root` and the group `root`.
     fn default() -> Self {
         let root = Account {
             uid: 0,
@@ -94,7 +94,7 @@ impl Machine {
         self.package_lists.extend(source.lists.iter().cloned());
     }
 
-    /// Returns the state of a unit. Unknown units exist, but are disabled and stopped.
+    /// Returns the state of a unit. A unit without a recorded state is reported as existing, disabled and stopped.
     pub(super) fn unit(&self, name: &str) -> UnitState {
         self.units.get(name).cloned().unwrap_or_else(|| UnitState {
             exists: true,

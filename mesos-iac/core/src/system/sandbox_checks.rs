@@ -7,7 +7,7 @@ use std::fs::FileType;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-/// Directory of the sandbox's model and state, relative to the root of the simulated host.
+/// Directory that holds the sandbox's model and state. The path is relative to the root of the simulated host.
 pub(super) const OWN: &str = ".mesos-iac";
 
 /// Returns whether a path of the host is reserved for the sandbox.
@@ -38,7 +38,7 @@ pub(super) fn reject_reserved_paths(catalog: &Catalog) -> Result<(), SandboxErro
 /// regular files: a symbolic link could lead out of the sandbox, and reading a pipe could block.
 ///
 /// # Errors
-/// A path has another type or can't be read.
+/// A path has a file type that isn't allowed, or it can't be read.
 pub(super) fn check_file_types(directory: &Path) -> Result<(), SandboxError> {
     let fail = |path: &Path, reason: String| SandboxError::Path {
         path: path.to_owned(),

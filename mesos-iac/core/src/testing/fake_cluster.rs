@@ -56,7 +56,7 @@ impl FakeCluster {
         })
     }
 
-    /// Replaces the definition. Existing hosts keep their files and their stored state.
+    /// Replaces the cluster definition. Existing hosts keep their files and their stored state.
     ///
     /// # Errors
     /// The cluster does not compile.
@@ -137,7 +137,8 @@ impl FakeCluster {
         self
     }
 
-    /// Stops all hosts after this many events of the next run, to simulate a crash or disconnection of the controller.
+    /// Stops all hosts once the next run has emitted this many events. This simulates a controller that crashes or
+    /// disconnects.
     pub const fn interrupt_after(&mut self, events: usize) -> &mut Self {
         self.interruption = Some(events);
         self
@@ -238,8 +239,8 @@ impl FakeCluster {
     }
 }
 
-/// Creates a simulated host. [`FakeHost::new`] generates values only for the secrets in the catalog, so this function
-/// adds values for the secrets that rolling updates use.
+/// Creates a simulated host with placeholder values for the secrets that its rolling updates use. [`FakeHost::new`]
+/// alone covers only the secrets in the catalog.
 fn create_host(compiled: &Compiled, host: &CompiledHost) -> FakeHost {
     let mut fake = FakeHost::new(host);
     let entries = compiled
@@ -323,7 +324,7 @@ impl FakeRun {
         lines
     }
 
-    /// Returns a line for each unreachable host, and for each resource, refresh or turn that failed.
+    /// Returns a line for each unreachable host, and for each failed resource, refresh or turn in a rolling update.
     #[must_use]
     pub fn failures(&self) -> Vec<String> {
         self.errors

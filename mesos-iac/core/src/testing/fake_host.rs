@@ -75,7 +75,7 @@ impl FakeHost {
         Self::with_system(system)
     }
 
-    /// Creates a host with this system.
+    /// Creates a simulated host that uses the given `system`.
     #[must_use]
     pub fn with_system(system: FakeSystem) -> Self {
         Self {

@@ -1,9 +1,9 @@
 //! Checks whether the SSH agent responds.
 //!
-//! libssh2 talks to the SSH agent with blocking calls, so an unresponsive agent stops the work on all hosts. Such
-//! agents are common, for example when the connection of a forwarded agent hangs. An agent is therefore passed to
-//! libssh2 only after it has answered a test request in time. An agent that asks its user to confirm each signature
-//! still blocks all hosts until the user answers; use [`Method::OpenSsh`](super::Method::OpenSsh) for such keys.
+//! libssh2 talks to the SSH agent with blocking calls, so an unresponsive agent stops the work on all hosts. This is
+//! common, for example when the connection of a forwarded agent hangs. libssh2 therefore uses an agent only after the
+//! agent has answered a test request in time. If an agent asks its user to confirm each signature, it still blocks all
+//! hosts until the user answers. Use [`Method::OpenSsh`](super::Method::OpenSsh) with such an agent.
 
 use std::io;
 use std::path::Path;
@@ -12,12 +12,12 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 
-/// Time limit for listing the keys.
+/// Time limit for the SSH agent to list its keys.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The message `SSH_AGENTC_REQUEST_IDENTITIES`: its length, then its type (draft-ietf-sshm-ssh-agent, section 3.4).
 const LIST_REQUEST: [u8; 5] = [0, 0, 0, 1, 11];
-/// Type of the answer, `SSH_AGENT_IDENTITIES_ANSWER`.
+/// Message type of the agent's reply with its keys, `SSH_AGENT_IDENTITIES_ANSWER`.
 const LIST_ANSWER: u8 = 12;
 
 /// Returns the number of keys that the agent holds.

@@ -1,10 +1,10 @@
 //! Logs in through libssh2, using identity files and the keys of the SSH agent.
 //!
-//! By default, a server disconnects after six rejected keys, so the order of the keys matters. Identity files whose
-//! keys are loaded in the SSH agent come first, then the other usable identity files, then the agent's remaining keys.
-//! OpenSSH instead tries all of the agent's keys before the files, which often ends with "Too many authentication
-//! failures". A certificate is tried before its key, because a server that accepts certificates often accepts nothing
-//! else.
+//! By default, a server disconnects after six rejected keys, so the order of the keys matters. This module first tries
+//! the identity files whose keys are loaded in the SSH agent, then the other usable identity files, then the agent's
+//! remaining keys. OpenSSH instead tries all of the agent's keys before the files, which often ends with "Too many
+//! authentication failures". A certificate is tried before its key, because a server that accepts certificates often
+//! accepts nothing else.
 
 use std::path::Path;
 
@@ -188,7 +188,8 @@ impl Login<'_> {
     }
 }
 
-/// Returns a readable message for an error of async-ssh2-lite, whose own `Display` output is in `Debug` form.
+/// Returns a readable message for an async-ssh2-lite error. The error's own `Display` implementation only prints its
+/// `Debug` form.
 pub(super) fn error_message(error: &async_ssh2_lite::Error) -> String {
     match error {
         async_ssh2_lite::Error::Ssh2(error) => printable(error.message()),

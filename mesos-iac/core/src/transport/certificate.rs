@@ -1,4 +1,4 @@
-//! User certificates, which `ssh-keygen -s` writes next to a key as `KEY-cert.pub`.
+//! Parses SSH user certificates. `ssh-keygen -s` writes a certificate next to its key, as `KEY-cert.pub`.
 //!
 //! By default, `ssh-keygen` creates certificates that never expire, and the ssh-key crate rejects such certificates.
 //! This module therefore parses the few necessary fields itself. The format is described in OpenSSH's
@@ -14,9 +14,9 @@ const CERTIFICATE_SUFFIX: &[u8] = b"-cert-v01@openssh.com";
 
 /// A user certificate.
 pub(super) struct Certificate {
-    /// Text of the file.
+    /// Text of the certificate file.
     pub(super) text: String,
-    /// Time from which the certificate is invalid, in seconds since 1970.
+    /// Expiration time of the certificate, in seconds since 1970.
     valid_before: u64,
 }
 
@@ -49,14 +49,14 @@ pub(super) fn certifies(blob: &[u8], public: &[u8]) -> bool {
     fields_after_key(blob, public).is_some()
 }
 
-/// Returns the fields after the public key, or `None` if the blob is not a certificate for this key. A certificate
-/// starts with its type, a nonce, and the fields of the public key.
+/// Returns the certificate fields that follow the public key, or `None` if `blob` is not a certificate for the key
+/// `public`. A certificate starts with its type, a nonce, and the fields of the public key.
 fn fields_after_key<'b>(mut blob: &'b [u8], mut public: &[u8]) -> Option<&'b [u8]> {
     let certificate_type = read_string(&mut blob)?;
     let _nonce = read_string(&mut blob)?;
     let key_type = read_string(&mut public)?;
-    // The names of hardware key types end in `@openssh.com`. Strip this suffix, because a certificate's type name is
-    // built from the key type without it.
+    // The names of hardware key types end in `@openssh.com`. Strip this suffix before comparing, because
+    // `CERTIFICATE_SUFFIX` replaces it in the name of the certificate type.
     let key_type = key_type.strip_suffix(b"@openssh.com").unwrap_or(key_type);
     if certificate_type.strip_suffix(CERTIFICATE_SUFFIX)? != key_type {
         return None;

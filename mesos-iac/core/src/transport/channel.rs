@@ -26,9 +26,9 @@ pub(super) const CHUNK_BYTES: usize = 32 * 1024;
 
 /// A command running on a host.
 ///
-/// Read or drop both outputs: a remote command blocks as soon as the buffer of one output is full, even while the other
-/// output is being read. Dropping all four fields abandons the command: its streams are closed, which ends most
-/// programs, and an `ssh` process is killed.
+/// Read or drop both `stdout` and `stderr`. A remote command blocks as soon as the buffer of one output is full, even
+/// while the other output is being read. Dropping all four fields abandons the command and closes its streams, which
+/// ends most programs. If the command runs through an `ssh` process, that process is killed.
 pub struct Channel {
     /// Standard input of the command. Shutting down or dropping this stream sends end-of-file. Writes are queued.
     /// Writes fail with [`io::ErrorKind::BrokenPipe`] once the command has ended.
@@ -38,7 +38,7 @@ pub struct Channel {
     /// Standard error. Ends with end-of-file, or with an error if disconnected. The OpenSSH client keeps this stream
     /// open until the command ends.
     pub stderr: Pin<Box<dyn AsyncRead>>,
-    /// Exit status.
+    /// Handle for waiting for the command's exit status.
     pub exit: Exit,
 }
 
@@ -54,7 +54,7 @@ pub struct Exit {
 pub struct ExitStatus {
     /// Exit code. `None` if the command was killed by a signal.
     pub code: Option<u32>,
-    /// Name of the signal that killed the command, without the prefix `SIG`, such as `KILL`.
+    /// Name of the signal that killed the command, such as `KILL`. The name has no `SIG` prefix.
     pub signal: Option<String>,
 }
 
@@ -63,9 +63,9 @@ pub struct ExitStatus {
 pub struct Captured {
     /// Exit status.
     pub status: ExitStatus,
-    /// Standard output, up to the limit.
+    /// Standard output, cut off at the `limit` passed to `Channel::capture`.
     pub stdout: Vec<u8>,
-    /// Standard error, up to the limit.
+    /// Standard error, cut off at the `limit` passed to `Channel::capture`.
     pub stderr: Vec<u8>,
     /// `true` if standard output or standard error exceeded the limit and was cut off.
     pub truncated: bool,
@@ -144,7 +144,7 @@ impl Channel {
         exit.wait().await
     }
 
-    /// Sends the input of a short command, and returns the first `limit` bytes of each output.
+    /// Sends `input` to a short command. Returns the exit status and the first `limit` bytes of each output.
     ///
     /// # Errors
     /// The same as for [`Exit::wait`]. A command that ends without reading its input is not an error.
@@ -166,10 +166,9 @@ impl Channel {
         captured
     }
 
-    /// Captures the output of a command, with a time limit. The command is expected to stop when its standard input is
-    /// closed. If the command is still running after `time_out`, closes its input and waits up to `grace` for the
-    /// command to end. The returned boolean is true if the command ended before `time_out`. Returns `None` if the
-    /// command has not ended after the grace period.
+    /// Captures the output of a command, with a time limit. After `time_out`, closes standard input, which is expected
+    /// to stop the command, and waits up to `grace` for the command to end. Returns `None` if the command is still
+    /// running then. The returned boolean is true if the command ended before `time_out`.
     ///
     /// # Errors
     /// The same as for [`Exit::wait`].
@@ -323,8 +322,9 @@ pub(super) struct OutputSender {
 }
 
 impl OutputSender {
-    /// Sends a chunk as soon as the queue has room, or discards the chunk if the reader has been dropped. Stdout and
-    /// stderr share one SSH flow-control window, so unread data would fill the window and block the command.
+    /// Sends a chunk as soon as the queue has room. If the reader has been dropped, discards the chunk instead.
+    /// Otherwise, unread data would fill the SSH flow-control window that stdout and stderr share, and would block the
+    /// command.
     pub(super) async fn send(&mut self, chunk: io::Result<Vec<u8>>) {
         if let Some(chunks) = &self.chunks
             && chunks.send(chunk).await.is_err()

@@ -1,4 +1,4 @@
-//! Errors of connections to hosts.
+//! Errors that occur on connections to hosts.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -13,10 +13,10 @@ use crate::words::visible;
 /// variant makes the host count as unreachable.
 #[derive(Debug, thiserror::Error)]
 pub enum TransportError {
-    /// A part of the target is invalid or could be mistaken for a command-line option.
+    /// The target's address, user or another field is invalid, or could be mistaken for a command-line option.
     #[error("invalid {what} {value:?}: {why}")]
     Target {
-        /// Name of the part, such as `address`.
+        /// Name of the invalid field, such as `address`.
         what: &'static str,
         /// Invalid value.
         value: String,
@@ -67,7 +67,7 @@ pub enum TransportError {
     /// A known-hosts file is unreadable or invalid.
     #[error(transparent)]
     KnownHosts(#[from] KnownHostsError),
-    /// No key was accepted.
+    /// The server accepted none of the login keys.
     #[error("cannot log in to {host} at {endpoint} as {user}: {}", join_or_no_key(tried))]
     Authentication {
         /// Name of the host in the definition.
@@ -107,7 +107,7 @@ pub enum TransportError {
         /// Connection timeout.
         after: Duration,
     },
-    /// The OpenSSH client ended before it was connected, for a reason that no other variant covers.
+    /// The OpenSSH client exited before it could connect. Used if no other variant describes the cause.
     #[error("cannot reach {host} with {}: {why}", program.display())]
     OpenSsh {
         /// Name of the host in the definition.
@@ -126,7 +126,7 @@ pub enum TransportError {
 /// report the key.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostKeyError {
-    /// No known-hosts file has a key for the host, and the definition pins none.
+    /// The host has no key in any known-hosts file, and no pinned key in the definition.
     #[error("cannot verify {host} at {endpoint}: unknown host key{}", key_suffix(presented.as_ref()))]
     Unknown {
         /// Name of the host in the definition.
@@ -137,7 +137,8 @@ pub enum HostKeyError {
         presented: Option<HostKey>,
         /// Known-hosts files that were searched.
         searched: Vec<PathBuf>,
-        /// `@cert-authority` line that covers the host. The built-in SSH client does not support host certificates.
+        /// Location of a `@cert-authority` line that covers the host. The built-in SSH client cannot use this line,
+        /// because it does not support host certificates.
         authority: Option<Place>,
     },
     /// The presented key differs from the keys that the known-hosts files list for the host.
@@ -157,7 +158,7 @@ pub enum HostKeyError {
         presented_type: Option<String>,
         /// Keys that the known-hosts files list for the host.
         expected: Vec<Record>,
-        /// First line with a known key.
+        /// Location of the first known-hosts line with a key for the host.
         place: Option<Place>,
     },
     /// A known-hosts file revokes the key.
@@ -195,7 +196,7 @@ pub enum HostKeyError {
 pub struct Attempt {
     /// Credential: a file, or a key of the SSH agent.
     pub with: String,
-    /// Result, or the reason why the credential was not used.
+    /// Result of the attempt, or the reason why the credential was not used.
     pub outcome: String,
 }
 
@@ -240,7 +241,7 @@ impl From<HostKeyError> for TransportError {
 }
 
 impl TransportError {
-    /// Returns the name of the kind of failure, for machine-readable reports. These names are stable.
+    /// Returns a stable name for the kind of failure, such as `timed-out`. Machine-readable reports use this name.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -258,7 +259,7 @@ impl TransportError {
         }
     }
 
-    /// Returns the next step for the user.
+    /// Returns a hint that tells the user how to fix the error, if there is one.
     #[must_use]
     pub fn hint(&self) -> Option<String> {
         Some(match self {
@@ -305,7 +306,7 @@ impl TransportError {
 }
 
 impl HostKeyError {
-    /// Returns the next step for the user.
+    /// Returns a hint that tells the user what to do next.
     #[must_use]
     pub fn hint(&self) -> String {
         let (Self::Unknown { host, .. }

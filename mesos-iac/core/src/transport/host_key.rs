@@ -1,4 +1,4 @@
-//! Host keys.
+//! The public keys that identify SSH servers.
 
 use std::fmt;
 
@@ -74,7 +74,7 @@ impl fmt::Debug for HostKey {
 pub(super) mod tests {
     use super::*;
 
-    /// Returns a well-formed key that no server owns. Each `seed` results in a different key.
+    /// Returns a well-formed dummy key for tests. Each `seed` results in a different key.
     pub(in super::super) fn key(key_type: &str, seed: u8) -> HostKey {
         let mut blob = Vec::new();
         for field in [key_type.as_bytes(), &[seed; 32]] {

@@ -19,7 +19,7 @@ const MAX_GREETING_BYTES: usize = 8 * 1024;
 /// Waits for the SSH version line of the server.
 ///
 /// # Errors
-/// The reason why the server does not speak SSH.
+/// The server sends no supported SSH version line. The error text gives the reason.
 pub(super) async fn wait_for_version_line(stream: &TcpStream) -> Result<(), String> {
     let mut greeting = vec![0; MAX_GREETING_BYTES];
     let mut previous_length = 0;

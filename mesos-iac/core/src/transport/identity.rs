@@ -1,4 +1,4 @@
-//! Private key files.
+//! Reads the private key files that are used to log in.
 
 use std::path::{Path, PathBuf};
 
@@ -14,15 +14,15 @@ pub(super) struct Identity {
     pub(super) path: PathBuf,
     /// Public key in wire format, if known. Identifies the key in the SSH agent.
     pub(super) public: Option<Vec<u8>>,
-    /// Certificate from `KEY-cert.pub`.
+    /// Certificate for this key, read from the file `KEY-cert.pub` next to it.
     pub(super) certificate: Option<Certificate>,
     /// Private key for libssh2, or the reason why the file cannot be used.
     pub(super) private: Result<String, String>,
 }
 
 impl Identity {
-    /// Returns whether `blob`, a key that the SSH agent lists, is this identity's public key or a certificate for that
-    /// key.
+    /// Returns whether `blob` is this identity's public key, or a certificate for that key. `blob` comes from the SSH
+    /// agent's key list.
     pub(super) fn has_agent_key(&self, blob: &[u8]) -> bool {
         let public = self.public.as_deref();
         public.is_some_and(|public| public == blob || certifies(blob, public))

@@ -25,8 +25,9 @@ use super::target::Target;
 /// connections are still unauthenticated (`MaxStartups`).
 const MAX_LOGINS: usize = 6;
 
-/// The position of a jump host in the chain of hops, and the jump host's endpoint. An endpoint can occur twice in one
-/// chain. Without the position, the two logins would compete for the same permits and could deadlock.
+/// Identifies a jump host by its position in the chain of hops and by its endpoint. The position is needed because an
+/// endpoint can occur twice in one chain. Both logins to it would otherwise compete for the same semaphore permits and
+/// could deadlock.
 type JumpHost = (usize, String);
 
 /// Concurrency limit and recent results of the logins to one jump host.
@@ -43,7 +44,7 @@ thread_local! {
     static LOGINS: RefCell<BTreeMap<JumpHost, Rc<Logins>>> = RefCell::default();
 }
 
-/// Logs in to the last jump host of a route, if it has one.
+/// Logs in to the last jump host of a route. Returns `None` if the route has no jump host.
 pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, TransportError> {
     let Some(jump) = &route.jump else { return Ok(None) };
     let logins = LOGINS.with_borrow_mut(|all| {
@@ -83,7 +84,8 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
     session.map(Some)
 }
 
-/// Returns a socket that leads to the SSH server of `target`. The jump host resolves the address.
+/// Returns a socket that leads through the jump host to the SSH server of `target`. The jump host resolves the target's
+/// address.
 pub(super) async fn open_tunnel(jump: &Libssh2Session, target: &Target) -> Result<TcpStream, TransportError> {
     let error = |why: String| TransportError::Connect {
         host: target.host.clone(),
@@ -103,15 +105,15 @@ pub(super) async fn open_tunnel(jump: &Libssh2Session, target: &Target) -> Resul
 }
 
 /// Creates a pair of connected Unix sockets, because libssh2 needs a file descriptor for the tunnel. A local TCP port
-/// is not used, because other users could connect to it. One end is wrapped as a `TcpStream`, like a direct connection;
-/// an SSH session uses no calls that are specific to TCP.
+/// would let other users connect. One end is wrapped as a `TcpStream`, the type used for direct connections. This works
+/// because an SSH session makes no TCP-specific calls.
 fn socket_pair() -> io::Result<(TcpStream, UnixStream)> {
     let (inside, outside) = UnixStream::pair()?;
     Ok((TcpStream::from_std(OwnedFd::from(inside.into_std()?).into())?, outside))
 }
 
-/// Copies data in both directions between the channel and the socket, until the session closes its end of the socket.
-/// Ignores errors, because the session itself reports a broken tunnel.
+/// Copies data in both directions between the channel and the socket, until the tunneled SSH session closes its end of
+/// the socket. Ignores errors, because that session reports a broken tunnel itself.
 async fn relay(mut channel: Channel, mut socket: UnixStream) {
     let (reader, mut writer) = socket.split();
     let mut reader = BufReader::with_capacity(CHUNK_BYTES, reader);

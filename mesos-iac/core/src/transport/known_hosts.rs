@@ -3,19 +3,19 @@
 //! The format is that of OpenSSH (`sshd(8)`, "`SSH_KNOWN_HOSTS` FILE FORMAT"). The parser of libssh2 is not used: it
 //! supports no patterns, treats a revoked key as unknown, and rejects a whole file if one line is invalid.
 //!
-//! **Names.** A line belongs to a host if it lists the host's address, or the name that the definition gives the host.
-//! Names are not resolved. If the port is not 22, the lines list `[name]:port`. As in OpenSSH, the key may then also be
-//! listed under the name without the port. A key under that plain name is ignored if it differs from the presented key,
-//! because the listed key may belong to another server on the same machine.
+//! **Names.** A line belongs to a host if it lists the host's address, or the host's name in the definition. Names are
+//! not resolved. For a port other than 22, a line lists the host as `[name]:port`. As in OpenSSH, a line with the plain
+//! name is accepted too if it has the presented key. If such a line has a different key, it is ignored, because that
+//! key may belong to another server on the same machine.
 //!
 //! **Invalid input.** An unreadable file is an error, because it may revoke the key. Invalid lines about other hosts
-//! are ignored, as in OpenSSH; otherwise one typo would block all hosts. An invalid key or marker in a line about
-//! *this* host is an error: the line may revoke the presented key, or contain the true key of the host. A malformed
-//! hashed host name could refer to any host, so it is an error in a `@revoked` line. An ordinary line with a malformed
-//! hashed name is ignored: at worst, the host is then unknown and rejected.
+//! are ignored, as in OpenSSH; otherwise one typo would block all hosts. An invalid key or marker is an error if its
+//! line names the host being verified: the line may revoke the presented key, or contain the true key of the host. A
+//! malformed hashed host name could refer to any host, so it is an error in a `@revoked` line. An ordinary line with a
+//! malformed hashed name is ignored: at worst, the host is then unknown and rejected.
 //!
-//! **Certificates.** Only plain host keys are negotiated, so `@cert-authority` lines never make a key valid. If the key
-//! is unknown, the hint mentions such a line.
+//! **Certificates.** The client negotiates only plain host keys, so a `@cert-authority` line never makes a key valid.
+//! If such a line covers a host whose key is unknown, the error's hint mentions the line.
 
 use std::fmt;
 use std::fs::File;
@@ -59,17 +59,17 @@ pub enum KnownHostsError {
         /// Reason why the file cannot be read.
         why: String,
     },
-    /// An invalid line applies to this host, or might apply to it.
+    /// An invalid line applies, or might apply, to the host being looked up.
     #[error("invalid entry for {host} at {place}: {why}")]
     Line {
         /// Name of the host in the definition.
         host: String,
-        /// Line with the entry.
+        /// Location of the invalid line.
         place: Place,
         /// Reason why the line is invalid.
         why: &'static str,
     },
-    /// The key could not be added.
+    /// A host key could not be added to the file.
     #[error("cannot add a host key to {}: {why}", file.display())]
     Unwritable {
         /// Path of the file.
@@ -84,7 +84,7 @@ pub enum KnownHostsError {
 pub struct Record {
     /// Host key.
     pub key: HostKey,
-    /// Line with the key.
+    /// Location of the line that lists the key.
     pub place: Place,
 }
 
@@ -104,7 +104,8 @@ pub struct HostRecords {
     known_without_port: Vec<Record>,
     revoked: Vec<Record>,
     authority: Option<Place>,
-    /// Host name from the first valid entry that matches the host's name but not its address.
+    /// Name under which the host is listed. Comes from the first valid entry that matches the host by name but not by
+    /// address.
     alias: Option<String>,
     has_address_entry: bool,
     searched: Vec<PathBuf>,
@@ -123,7 +124,7 @@ impl KnownHosts {
     /// Blocks on disk access: use `spawn_blocking` on the SSH thread.
     ///
     /// # Errors
-    /// [`KnownHostsError::Unreadable`].
+    /// [`KnownHostsError::Unreadable`] if a file exists but cannot be read.
     pub fn read(files: &[PathBuf]) -> Result<Self, KnownHostsError> {
         let read = |file: &PathBuf| match read_bounded(file) {
             Ok(text) => Ok((file.clone(), text)),
@@ -240,7 +241,8 @@ impl HostRecords {
     /// them. Otherwise the known-hosts files must list the key for the host.
     ///
     /// # Errors
-    /// A [`HostKeyError`] with the expected keys and their lines.
+    /// A [`HostKeyError`] if the key is rejected. The error includes the expected keys and the lines that list them, if
+    /// any.
     pub fn verify(&self, target: &Target, presented: &HostKey) -> Result<(), HostKeyError> {
         let (host, endpoint) = (target.host.clone(), target.endpoint());
         if let Some(record) = self.revoked.iter().find(|record| record.key == *presented) {
@@ -311,7 +313,8 @@ impl HostRecords {
         &self.revoked
     }
 
-    /// Returns the name under which the host is listed, if it is not listed under its address.
+    /// Returns the name under which the known-hosts files list the host. Returns `None` if they list the host's
+    /// address, or do not list the host.
     pub(super) fn alias(&self) -> Option<&str> {
         self.alias.as_deref().filter(|_| !self.has_address_entry)
     }
@@ -351,7 +354,8 @@ fn lookup_names(target: &Target) -> Vec<Name> {
     names
 }
 
-/// Returns the host name that the `trust` subcommand writes for a new key: the address, with the port unless it is 22.
+/// Returns the name under which the `trust` subcommand lists a new key: the plain address for port 22, otherwise
+/// `[address]:port`.
 pub(super) fn entry_name(target: &Target) -> String {
     let address = target.address.to_ascii_lowercase();
     if target.ssh_port() == 22 {
@@ -377,7 +381,7 @@ mod tests {
     use super::*;
 
     impl KnownHosts {
-        /// Creates the known hosts from the text of a single file.
+        /// Creates a `KnownHosts` from the text of a single file.
         pub(in super::super) fn of_text(text: impl AsRef<[u8]>) -> Self {
             Self {
                 files: vec![(PathBuf::from("/known_hosts"), text.as_ref().to_vec())],
@@ -385,7 +389,8 @@ mod tests {
         }
     }
 
-    /// Verifies the test key `K1` for `target` against the known-hosts `text`, and returns the name of the result.
+    /// Verifies the test key `K1` for `target` against the known-hosts `text`. Returns a label for the result, such as
+    /// "ok" or "revoked".
     fn verdict(text: impl AsRef<[u8]>, target: &Target) -> &'static str {
         let presented = key("ssh-ed25519", 1);
         match KnownHosts::of_text(text)
@@ -401,7 +406,7 @@ mod tests {
         }
     }
 
-    /// Replaces `K1`, `K2` and `R1` with two Ed25519 keys and an RSA key.
+    /// Replaces the placeholders `K1` and `K2` with two Ed25519 keys, and `R1` with an RSA key.
     fn with_keys(text: &str) -> String {
         text.replace("K1", &format!("ssh-ed25519 {}", key("ssh-ed25519", 1).base64()))
             .replace("K2", &format!("ssh-ed25519 {}", key("ssh-ed25519", 2).base64()))

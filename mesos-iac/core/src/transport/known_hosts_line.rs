@@ -7,10 +7,10 @@ use sha1::Sha1;
 use super::host_key::HostKey;
 use crate::model::BASE64_ANY_PADDING;
 
-/// The marker of a line.
+/// The optional marker at the start of a known-hosts line, such as `@revoked`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Marker {
-    /// No marker: a host key.
+    /// The line has no marker and lists an ordinary host key.
     None,
     /// A key that signs host certificates.
     CertAuthority,
@@ -45,12 +45,13 @@ pub(super) struct Line<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum LineKey {
     Key(HostKey),
-    /// A key of SSH protocol 1, which consists of numbers. Today's servers don't have such keys.
+    /// A key in the numeric format of SSH protocol 1. Today's servers don't have such keys.
     Obsolete,
 }
 
 impl<'a> Line<'a> {
-    /// Splits a line. Returns `None` for blank lines and comments. A `#` later in the line does not start a comment.
+    /// Splits a line into marker, hosts and key. Returns `None` for blank lines and comment lines. A `#` starts a
+    /// comment only at the beginning of a line.
     pub(super) fn split(line: &'a [u8]) -> Option<Self> {
         let (first, rest) = split_first_word(line);
         if first.is_empty() || first.starts_with(b"#") {
@@ -75,7 +76,8 @@ impl<'a> Line<'a> {
         })
     }
 
-    /// Matches the hosts of the line against `name`: a host name or address in lower case, or `[name]:port`.
+    /// Matches the line's host patterns against `name`. The name is a lowercase host name or address, optionally
+    /// written as `[name]:port`.
     pub(super) fn matches(&self, name: &str) -> Match {
         let mut result = Match::No;
         for pattern in self.hosts.split(|&byte| byte == b',') {
@@ -144,7 +146,7 @@ fn matches_hash(pattern: &[u8], name: &str) -> Option<bool> {
     Some(mac.verify_slice(&hash).is_ok())
 }
 
-/// Returns whether a pattern with `*` and `?` matches `name`, ignoring the case of the pattern.
+/// Returns whether a pattern with the wildcards `*` and `?` matches `name`. The match is case-insensitive.
 ///
 /// After a mismatch, the search backtracks only to the last `*`, which then matches one more byte. The running time is
 /// therefore at most proportional to the pattern's length times the name's length.

@@ -53,8 +53,8 @@ pub struct Libssh2Session {
     pub(super) session: AsyncSession<Wire>,
     pub(super) wire: WireHandle,
     pub(super) host: String,
-    /// Locked while a channel is opened and its command started. Otherwise, commands that start at the same time on one
-    /// connection sometimes fail, because libssh2 confuses their responses.
+    /// Lock that is held while opening a channel and starting its command. Without the lock, commands that start at the
+    /// same time on one connection sometimes fail, because libssh2 mixes up their responses.
     pub(super) gate: Rc<Mutex<()>>,
     /// A reference count that the session and its channels share. No value is ever sent: the channel tasks only watch
     /// for the sender to be dropped, which means that the connection is unused.
@@ -269,8 +269,8 @@ fn host_key_algorithms(known_types: &[&str], rejected: &BTreeSet<&str>) -> Strin
     names.join(",")
 }
 
-/// Opens a TCP connection to the first address that answers. Each address gets an equal share of the time limit, and
-/// the last one gets all remaining time.
+/// Opens a TCP connection to the first address that answers. Each address gets an equal share of the time limit, except
+/// the last address, which gets all remaining time.
 async fn dial_directly(
     target: &Target,
     addresses: &[SocketAddr],

@@ -1,11 +1,11 @@
-//! Channels of in-process sessions: the task that runs one command over libssh2.
+//! Drives each libssh2 channel in its own task. A channel runs one command or forwards one TCP connection.
 //!
 //! A libssh2 operation that would block must be repeated with the same arguments until it completes. An abandoned
 //! operation may leave a packet half sent, which blocks all other operations on the connection forever. If an operation
 //! is repeated with a shorter buffer, libssh2 reads past the end of that buffer and sends those bytes to the server.
-//! Therefore, no operation depends on a future or buffer of the caller: this task finishes each operation with its own
-//! buffers, even after the caller has dropped the channel. There is one exception: if the whole connection is unused
-//! and the server does not respond, the task closes the connection.
+//! Therefore, no operation depends on the caller's futures or buffers. The channel's task finishes each operation with
+//! its own buffers, even after the caller has dropped the channel. There is one exception: if the whole connection is
+//! unused and the server does not respond, the task closes the connection.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -29,11 +29,11 @@ use super::wire::Wire;
 /// Time limit for the server to close unused channels.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The remote endpoint of a channel: a command or a forwarded TCP connection.
+/// The purpose of a channel: to run a command or to forward a TCP connection.
 pub(super) enum Purpose {
-    /// A command line.
+    /// Runs this command line.
     Command(String),
-    /// A TCP connection from the server to this address and port.
+    /// Forwards a TCP connection from the server to this address and port.
     Forward(String, u16),
 }
 
@@ -50,8 +50,8 @@ pub(super) fn run(
         connection: session.session.clone(),
         gate: session.gate.clone(),
         host: session.host.clone(),
-        // A strong reference to `in_use` keeps the connection open. Hold a weak one, because the server may never
-        // answer this request.
+        // Hold only a weak reference to `in_use`. A strong one would keep the connection open forever if the server
+        // never answers this request.
         in_use: Rc::downgrade(&session.in_use),
         purpose,
         reply,
@@ -121,8 +121,7 @@ async fn open(
     match channel.exec(command).await {
         Ok(()) => Ok(channel),
         Err(error) => {
-            // Close the channel, which is required before dropping it. Ignore an error of `close`, and report the error
-            // of `exec`.
+            // A channel must be closed before it is dropped. If `close` fails too, report only the error from `exec`.
             channel.close().await.ok();
             Err(error)
         }
@@ -230,7 +229,7 @@ impl ChannelDriver {
         }
         let _sending = self.sending.lock().await;
         if !self.closing.get() {
-            // An error means that the connection is lost. The tasks that read the outputs report this.
+            // Ignore an error. It means that the connection is lost, which `forward_output` already reports.
             self.run(async |channel| channel.send_eof().await).await.ok();
         }
     }
@@ -296,7 +295,7 @@ impl ChannelDriver {
     }
 }
 
-/// Copies an output of the command to the caller.
+/// Copies the command's standard output or standard error to the caller.
 async fn forward_output(mut stream: AsyncStream<Wire>, mut output: OutputSender) -> io::Result<()> {
     let mut buffer = vec![0; CHUNK_BYTES];
     loop {

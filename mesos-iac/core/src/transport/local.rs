@@ -1,4 +1,4 @@
-//! Commands on this machine, without SSH.
+//! Runs commands on the local machine, without SSH.
 
 use std::os::unix::process::ExitStatusExt as _;
 
@@ -13,8 +13,8 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 /// Starts a shell command on this machine. `host` is the machine's name in the definition.
 ///
-/// As over SSH, the command does not inherit the environment, which may contain secrets. An abandoned command is not
-/// killed, so that an agent can finish its current resource.
+/// The command does not inherit this process's environment, which may contain secrets. This matches the behavior over
+/// SSH. Dropping the channel does not kill the command, so an agent can finish its current resource.
 pub(crate) fn exec_locally(host: &str, command: &str) -> Result<Channel, TransportError> {
     let mut shell = Command::new("/bin/sh");
     shell

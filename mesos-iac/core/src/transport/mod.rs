@@ -4,9 +4,9 @@
 //! There are two implementations: [`Method::Libssh2`] inside this process, and [`Method::OpenSsh`] with the user's own
 //! client. For libssh2, [`SshConfig`] reads `ssh_config` and returns the [`Route`] to a host, with its jump hosts.
 //!
-//! **Threading.** All in-process sessions live on one thread, which [`run_on_ssh_thread`] starts: a current-thread
-//! runtime with a `LocalSet`. The reason is that OpenSSL initializes its tables on first use, and in a statically
-//! linked program, simultaneous first handshakes on several threads can crash it. Using a single thread is not slower.
+//! **Threading.** All in-process sessions live on one thread. [`run_on_ssh_thread`] starts that thread with a
+//! current-thread runtime and a `LocalSet`. OpenSSL initializes its tables on first use, and simultaneous first
+//! handshakes on several threads can crash a statically linked program. A single thread avoids this and is not slower.
 //! Sessions and channels are therefore not `Send`, and connecting with libssh2 on any other thread is an error. A run
 //! uses one local task per host.
 //!

@@ -1,4 +1,4 @@
-//! Sessions with the OpenSSH client of the user, one process per command.
+//! Runs commands through the user's OpenSSH client, with one `ssh` process per command.
 
 use std::ffi::OsString;
 use std::process::ExitStatus as ProcessStatus;
@@ -15,7 +15,7 @@ use super::target::{LoginKeys, SshOptions, Target};
 /// A session that uses the OpenSSH client. It holds only the client's arguments, because each command starts its own
 /// `ssh` process.
 ///
-/// The standard error of a command also contains the messages of the client.
+/// A command's standard error also contains any messages from `ssh` itself.
 pub struct OpenSshSession {
     target: Target,
     options: SshOptions,
@@ -23,15 +23,17 @@ pub struct OpenSshSession {
 }
 
 impl OpenSshSession {
-    /// Checks the target and creates the command line.
+    /// Validates the target and builds the arguments for `ssh`.
     ///
-    /// The client accepts the same keys as the in-process transport. Pinned keys are passed as a `KnownHostsCommand`,
-    /// which requires OpenSSH 8.5. A fingerprint does not reveal the type of its key. A server with several keys may
-    /// therefore present a key that is not pinned, and the connection then fails. To avoid this, pin the key that the
-    /// client prefers (Ed25519) or all keys, or add the pinned key to a known-hosts file.
+    /// The OpenSSH client accepts the same host keys as the in-process transport. Pinned keys are passed as a
+    /// `KnownHostsCommand`, which requires OpenSSH 8.5. A fingerprint does not reveal the type of its key, so the
+    /// client cannot request that type. A server with several keys may then present an unpinned key, and the connection
+    /// fails. To avoid this, pin the key that the client prefers (Ed25519) or all keys, or add the pinned key to a
+    /// known-hosts file.
     ///
     /// # Errors
-    /// `Target`, `Options`, `KnownHosts`, or `HostKey` if all pinned keys are revoked.
+    /// `Target`, `Options` or `KnownHosts` if the target, an option or a known-hosts file is unusable. `HostKey` if all
+    /// pinned keys are revoked.
     pub async fn new(target: &Target, options: &SshOptions) -> Result<Self, TransportError> {
         Self::with_keys(target, options, LoginKeys::All).await
     }
@@ -50,7 +52,7 @@ impl OpenSshSession {
         })
     }
 
-    /// Starts the client with a command. Connection errors are returned by
+    /// Starts `ssh` to run a command on the host. Connection errors are returned later, by
     /// [`Exit::wait`](super::Exit::wait).
     ///
     /// # Errors

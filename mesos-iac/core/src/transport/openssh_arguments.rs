@@ -1,4 +1,4 @@
-//! Command line of the OpenSSH client.
+//! Builds the command line of the OpenSSH client.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use super::target::{LoginKeys, SshOptions, Target};
 /// Returns all arguments of the client except the last one, which is the remote command.
 ///
 /// # Errors
-/// [`TransportError::Options`] for a path that an option cannot contain, and [`HostKeyError::Revoked`] if all pinned
+/// [`TransportError::Options`] if a path cannot be passed in an `ssh` option. [`HostKeyError::Revoked`] if all pinned
 /// keys of the target are revoked.
 pub(super) fn arguments(
     target: &Target,
@@ -33,7 +33,7 @@ pub(super) fn arguments(
     let seconds = options.connect_timeout.as_secs_f64().ceil().max(1.0);
     let mut set = |option: String| arguments.extend(["-o".into(), option.into()]);
     for option in [
-        // Never prompt, because the user cannot answer for many parallel connections.
+        // Never prompt, because the user cannot answer prompts from many parallel connections.
         "BatchMode=yes",
         "StrictHostKeyChecking=yes",
         // Set the log level explicitly, because the client does not print the reasons for failures at quieter levels.
@@ -82,9 +82,10 @@ pub(super) fn arguments(
 
 /// Returns a `KnownHostsCommand` script that accepts only keys with a pinned fingerprint.
 ///
-/// The client runs the command without a shell, and passes the fingerprint, the host name, the key type and the key as
-/// arguments. The script's text contains only constants and base64, so it needs no escaping. The script also prints
-/// each pinned key that a known-hosts file lists, so that the client prefers the types of those keys.
+/// The OpenSSH client does not pass the command through a shell, so the command starts `/bin/sh` itself. Its arguments
+/// are the fingerprint, the host name, the key type and the key. The script contains only constants and base64, so it
+/// needs no escaping. It also prints the pinned keys found in known-hosts files, so that the client prefers their key
+/// types.
 fn pinned_keys_command(target: &Target, records: &HostRecords) -> Result<String, TransportError> {
     let pins = records.usable_pins(target);
     if pins.is_empty() {
@@ -130,7 +131,7 @@ fn echo_script<'a>(marker: &str, records: impl Iterator<Item = &'a Record>) -> S
         .concat()
 }
 
-/// Returns whether a key type from a known-hosts file is safe in a shell script and in options of the client.
+/// Returns whether a key type from a known-hosts file is safe to embed in a shell script and in an `ssh` option.
 fn is_plain_word(key_type: &str) -> bool {
     key_type
         .bytes()
@@ -142,7 +143,7 @@ fn quote_paths(option: &'static str, paths: &[PathBuf]) -> Result<String, Transp
     Ok(quoted?.join(" "))
 }
 
-/// Quotes a path as the value of an option. Rejects paths that the client would expand.
+/// Quotes a path for use in an `ssh` option. Rejects paths that `ssh` would expand or misread.
 fn quote_path(option: &'static str, path: &Path) -> Result<String, TransportError> {
     let refuse = |reason: &str| {
         Err(TransportError::Options {

@@ -1,8 +1,8 @@
 //! Interprets the error output of the OpenSSH client after it exits with status 255.
 //!
 //! The client reports errors only as English sentences. This module searches for those sentences in standard error,
-//! which also contains messages of the remote command. A command that ends with 255 and prints such a sentence is
-//! therefore reported as a failed connection.
+//! which also contains the remote command's messages. If the remote command itself exits with 255 and prints such a
+//! sentence, it is therefore mistaken for a failed connection.
 
 use std::path::PathBuf;
 
@@ -137,8 +137,8 @@ fn host_key_error(target: &Target, options: &SshOptions, output: &str) -> Option
     })
 }
 
-/// Extracts the fingerprint of the presented key from the client's warning. The fingerprint is on a line of its own,
-/// which starts with `SHA256:` and ends with a full stop.
+/// Extracts the fingerprint of the presented key from the client's warning about a changed host key. The fingerprint is
+/// on its own line, which starts with `SHA256:` and ends with a period.
 fn find_fingerprint(output: &str) -> Option<Fingerprint> {
     output
         .lines()

@@ -17,8 +17,8 @@ const STDERR_TAIL_SIZE: usize = 16 * 1024;
 /// connections (`ControlPersist`) may keep the pipe open for hours.
 const STDERR_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Starts a process and returns a channel to it. When the process ends, the closure `interpret` converts the exit
-/// status and the last part of standard error to the channel's result.
+/// Starts a process and returns a channel to it. When the process ends, `interpret` receives its exit status and the
+/// last part of its standard error, and returns the channel's result.
 pub(super) fn start(
     command: &mut Command,
     host: &str,

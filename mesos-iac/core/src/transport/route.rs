@@ -88,7 +88,7 @@ impl Route {
         &self.options
     }
 
-    /// Returns the routes to all jump hosts in the order of the connections, followed by this route.
+    /// Returns one route per hop, in connection order: first the routes to the jump hosts, then this route.
     #[must_use]
     pub fn hops(&self) -> Vec<&Self> {
         let mut hops: Vec<&Self> = std::iter::successors(Some(self), |route| route.jump.as_deref()).collect();
@@ -105,7 +105,7 @@ impl Route {
     }
 
     /// Returns the key that the host presents, without verifying it. Prefers key types that the known-hosts files list
-    /// for the host. Jump hosts on the way are verified and logged in to as usual.
+    /// for the host. For jump hosts on the route, key verification and login take place as usual.
     ///
     /// # Errors
     /// A [`TransportError`] that names the hop and the failed step.

@@ -9,12 +9,12 @@ use super::target::{SshOptions, Target};
 /// Returns the key that a host presents. The user can then check the key, and the caller can record it with
 /// [`append`](super::append).
 ///
-/// The key is not verified: it may belong to an impostor until the user has compared its fingerprint. No login takes
-/// place. A server with several keys presents the one that the in-process transport prefers, Ed25519 first. Always
-/// connects directly to the address; [`Route::scan_host_key`] uses jump hosts.
+/// The key is not verified, so the user must compare its fingerprint to rule out an impostor. No login takes place. If
+/// the server has several keys, the result is the one that the in-process transport prefers, with Ed25519 as the first
+/// choice. This function always connects directly. To go through jump hosts, use [`Route::scan_host_key`].
 ///
 /// # Errors
-/// `Resolve`, `Connect`, `Handshake` or `TimedOut`, and `NotOnSshThread` outside
+/// `Resolve`, `Connect`, `Handshake` or `TimedOut` if the connection fails. `NotOnSshThread` if called outside
 /// [`run_on_ssh_thread`](super::run_on_ssh_thread).
 pub async fn scan_host_key(target: &Target, options: &SshOptions) -> Result<HostKey, TransportError> {
     libssh2::presented_key(&Route::direct(target, options), &[]).await

@@ -11,7 +11,7 @@ use super::target::{Method, SshOptions, Target};
 pub enum Session {
     /// An open connection inside this process.
     Libssh2(Libssh2Session),
-    /// Arguments for the OpenSSH client of the user.
+    /// A session that starts the user's OpenSSH client for each command.
     OpenSsh(OpenSshSession),
 }
 
@@ -61,7 +61,7 @@ impl Session {
         }
     }
 
-    /// Closes the session and notifies the server. Dropping the session closes it without notice.
+    /// Closes the session and notifies the server. Dropping the session also closes it, but does not notify the server.
     pub async fn close(self) {
         match self {
             Self::Libssh2(session) => session.close().await,

@@ -33,9 +33,9 @@ pub struct SshOptions {
     pub identities: Vec<PathBuf>,
     /// Socket of the SSH agent.
     pub agent_socket: Option<PathBuf>,
-    /// Time limit for the whole connection: name resolution, TCP connection, handshake and login.
+    /// Total time limit for connecting. It covers name resolution, TCP connection, handshake and login.
     pub connect_timeout: Duration,
-    /// OpenSSH client for [`Method::OpenSsh`].
+    /// Path of the `ssh` program that [`Method::OpenSsh`] runs.
     pub openssh_program: PathBuf,
     /// Configuration file that the OpenSSH client reads instead of the user's and the system's `ssh_config`.
     pub openssh_config: Option<PathBuf>,
@@ -59,8 +59,8 @@ pub enum Method {
     /// libssh2 inside this process. This is the fastest method.
     #[default]
     Libssh2,
-    /// The OpenSSH client of the user, one process per command. Supports all of `ssh_config`: `ProxyCommand`,
-    /// hardware keys, Kerberos, shared connections.
+    /// The user's OpenSSH client, with one process per command. Supports everything in `ssh_config`, including
+    /// `ProxyCommand`, hardware keys, Kerberos and shared connections.
     OpenSsh,
 }
 
@@ -68,8 +68,9 @@ impl Target {
     /// Checks that host, address and login are safe on a command line and in a known-hosts file.
     ///
     /// # Errors
-    /// [`TransportError::Target`] for an empty text, a leading `-`, white space, control characters, characters
-    /// outside ASCII, shell characters, brackets, and port 0.
+    /// [`TransportError::Target`] if the port is 0, or if the host name, address or login is invalid. A value is
+    /// invalid if it is empty, starts with `-`, or contains white space, brackets, or control, non-ASCII or shell
+    /// characters.
     pub fn validate(&self) -> Result<(), TransportError> {
         for (label, value, forbidden) in [
             ("host name", self.host.as_str(), &[':', '%', '@'][..]),

@@ -24,12 +24,12 @@ pub enum SshThreadError {
     Panicked(String),
 }
 
-/// Runs a future on a new thread named `ssh`, with a current-thread runtime and a `LocalSet`, and returns its value.
-/// Blocks until the future has finished. Remaining sessions and tasks are dropped.
+/// Runs a future on a new thread named `ssh`, and blocks until the future returns its value. The thread uses a
+/// current-thread runtime and a `LocalSet`. Any sessions and tasks that remain at the end are dropped.
 ///
 /// `make` is called on the new thread, so the future need not be `Send`. Both `make` and the future may borrow from the
-/// caller. Within the future, [`tokio::task::spawn_local`] runs one task per host. Anything that blocks the SSH thread
-/// blocks all hosts, so use the runtime's blocking threads for DNS lookups and file reads.
+/// caller. Within the future, use [`tokio::task::spawn_local`] to run one task per host. Anything that blocks the SSH
+/// thread blocks all hosts, so use the runtime's blocking threads for DNS lookups and file reads.
 ///
 /// # Errors
 /// [`SshThreadError::Start`] if the thread or its runtime cannot be created, [`SshThreadError::Panicked`] if the future

@@ -28,13 +28,13 @@ impl LocalUser {
         Some(self.home.as_ref()?.join(".ssh").join(name))
     }
 
-    /// Returns the existing private keys that `ssh` tries by default.
+    /// Returns the paths of the private keys that `ssh` tries by default. Omits files that do not exist.
     pub(super) fn default_identities(&self) -> Vec<PathBuf> {
         let keys = ["id_ed25519", "id_ecdsa", "id_rsa"].map(|name| self.ssh_file(name));
         keys.into_iter().flatten().filter(|key| key.exists()).collect()
     }
 
-    /// Returns the known-hosts files that `ssh` reads by default, the user's own first.
+    /// Returns the known-hosts files that `ssh` reads by default: the user's file, then the system-wide file.
     pub(super) fn default_known_hosts(&self) -> Vec<PathBuf> {
         let own = self.ssh_file("known_hosts");
         own.into_iter().chain(["/etc/ssh/ssh_known_hosts".into()]).collect()

@@ -1,8 +1,8 @@
 //! Reads the user's `ssh_config` for the built-in SSH client.
 //!
-//! The format is that of OpenSSH (`ssh_config(5)`). Keywords that affect neither the destination nor the login are
-//! ignored. An unsupported line that could change the destination is an error, but only for the hosts to which it
-//! applies.
+//! The format is that of OpenSSH (`ssh_config(5)`). A keyword is ignored unless it affects the destination or the
+//! login. If an unsupported line could change the destination, it causes an error, but only for the hosts to which the
+//! line applies.
 
 mod local_user;
 mod settings;
@@ -39,7 +39,7 @@ pub enum SshConfigError {
     Invalid {
         /// Keyword of the line.
         keyword: String,
-        /// File and line.
+        /// File name and line number.
         place: Place,
         /// Reason why the line is invalid.
         why: String,
@@ -49,13 +49,13 @@ pub enum SshConfigError {
     Unsupported {
         /// Name of the feature.
         what: String,
-        /// File and line.
+        /// File name and line number.
         place: Place,
     },
 }
 
 impl SshConfigError {
-    /// Returns the next step for the user.
+    /// Returns a hint that tells the user how to fix the error.
     #[must_use]
     pub fn hint(&self) -> String {
         let step = match self {
@@ -74,11 +74,11 @@ pub struct SshConfig {
     user: LocalUser,
 }
 
-/// A jump host or the final host of a route, before the settings of `ssh_config` are applied to it.
+/// One host on a route: a jump host or the final host. Its `ssh_config` settings have not been applied yet.
 struct Hop<'h> {
     target: &'h Target,
-    /// Jump hosts that come before this host in a `ProxyJump` list, and through which this host is reached. If the list
-    /// is not empty, this host's own `ProxyJump` setting is ignored.
+    /// Jump hosts that precede this host in a `ProxyJump` list. The connection passes through them first. If there are
+    /// any, this host's own `ProxyJump` setting is ignored.
     after: &'h [Target],
     /// Number of hops from this host to the final host. 0 for the final host itself.
     depth: usize,
@@ -199,8 +199,8 @@ impl SshConfig {
         Ok(route)
     }
 
-    /// Returns the key files from the configuration, followed by the files in the argument `chosen`. Appends the
-    /// default key files if the configuration names none.
+    /// Returns the key files from the configuration, followed by those in `chosen`. If the configuration has no
+    /// `IdentityFile` line for the host, also appends the default key files.
     fn identities(
         &self,
         settings: &Settings<'_>,
@@ -220,8 +220,8 @@ impl SshConfig {
         Ok(files)
     }
 
-    /// Returns the default known-hosts files, followed by the configured ones. The `trust` subcommand adds keys to the
-    /// first default file. The defaults are always included, so that both transports find those keys.
+    /// Returns the default known-hosts files, followed by the configured ones. The defaults are always included,
+    /// because the `trust` subcommand adds keys to the first of them, and both SSH transports must find those keys.
     fn known_hosts(&self, settings: &Settings<'_>, tokens: &[(char, &str)]) -> Result<Vec<PathBuf>, SshConfigError> {
         let mut files = self.user.default_known_hosts();
         if let Some(line) = settings

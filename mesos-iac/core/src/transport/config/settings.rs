@@ -8,7 +8,7 @@ use super::super::target::Target;
 use super::SshConfigError;
 use super::syntax::{Keyword, Line, expand_tokens};
 
-/// A host whose settings are looked up.
+/// Input for looking up the settings of one host.
 pub(super) struct Query<'q> {
     pub(super) target: &'q Target,
     pub(super) default_login: &'q str,
@@ -24,12 +24,12 @@ pub(super) struct Settings<'c> {
     first: BTreeMap<Keyword, &'c Line>,
     pub(super) identity_files: Vec<&'c Line>,
     needs_final_pass: bool,
-    /// Address determined by the first pass over the configuration. Set only if there is a second pass, as for
-    /// `Match final`.
+    /// Address found in the first pass over the configuration. Set only if a second pass is needed, for example because
+    /// of `Match final`.
     final_address: Option<String>,
 }
 
-/// Result of the condition of a `Host` or `Match` block.
+/// Result of checking whether a `Host` or `Match` block applies to a host.
 #[derive(Clone, Copy)]
 enum BlockMatch<'c> {
     Yes,
@@ -78,7 +78,8 @@ impl<'c> Settings<'c> {
         Ok(settings)
     }
 
-    /// Returns the line that sets a keyword. For `ProxyJump`, this may be a line with `ProxyCommand`.
+    /// Returns the line that sets a keyword. A lookup of `ProxyJump` may return a `ProxyCommand` line, because the two
+    /// keywords share one entry.
     pub(super) fn get(&self, keyword: Keyword) -> Option<&'c Line> {
         self.first.get(&keyword).copied()
     }
@@ -104,8 +105,8 @@ impl<'c> Settings<'c> {
         self.query.target.user.as_deref().unwrap_or(configured)
     }
 
-    /// Adds the lines of a file that apply to the host. For an included file, `outer` is the result of the `Host` or
-    /// `Match` block that contains the `Include` line.
+    /// Adds those of a file's `lines` that apply to the host. For an included file, `outer` says whether the `Host` or
+    /// `Match` block around the `Include` line applies.
     fn add_file(&mut self, lines: &'c [Line], outer: BlockMatch<'c>) -> Result<(), SshConfigError> {
         let mut applies = outer;
         for line in lines {

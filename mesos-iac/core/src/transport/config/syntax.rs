@@ -176,7 +176,8 @@ fn read_included_files(line: &Line, user: &LocalUser, depth: usize) -> Result<Ve
     Ok(files)
 }
 
-/// Splits arguments at white space outside quotes, up to a comment. Returns `None` if a quote is not closed.
+/// Splits `text` into arguments at unquoted white space, and stops at a comment. Returns `None` if a quote is not
+/// closed.
 fn split_arguments(text: &str) -> Option<Vec<String>> {
     let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
     let mut characters = text.chars().peekable();
