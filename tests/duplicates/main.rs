@@ -1,5 +1,5 @@
-//! Tests duplicate names of kinds, roles and attributes. This is a separate binary, because names are registered for
-//! the whole program, so the duplicates would break other tests.
+//! Tests that duplicate names of kinds, roles and attributes are reported. Names are registered program-wide, so the
+//! duplicates would break other tests in the same binary. This test therefore has its own binary.
 
 use mesos_iac::prelude::*;
 

@@ -1,4 +1,5 @@
-//! Validates the configurations of the HAProxy role and its bridge with HAProxy itself. Needs `haproxy`.
+//! Checks that a real HAProxy accepts the configurations that the HAProxy role and the Marathon bridge generate.
+//! Requires `haproxy` to be installed.
 #![expect(
     clippy::unwrap_used,
     clippy::panic,
@@ -82,8 +83,7 @@ fn render_without_foreign_ports(config: &BridgeConfig, tasks: &Tasks, names: &Ho
     render(config, tasks, names, &BTreeSet::new())
 }
 
-/// Returns the HAProxy configuration that the role writes. The text names the source of each secret instead of its
-/// value.
+/// Returns the HAProxy configuration that the role writes. Each secret is shown as its source, not as its value.
 fn configuration_text(role: HaProxy) -> String {
     configuration_file(role).text().unwrap()
 }

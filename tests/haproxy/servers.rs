@@ -1,5 +1,5 @@
-//! Tests how the `haproxy_server` resource fails. Reloads and drains under load are tested by
-//! `cargo test --test rolling`.
+//! Tests the failure cases of the `haproxy_server` resource. `cargo test --test rolling` covers reloading and draining
+//! under load.
 
 use crate::HaproxyProcess;
 use mesos_iac::kinds::{HaProxyServer, HaProxyServerBuilder, haproxy_server};

@@ -1,5 +1,5 @@
-//! A cluster program with an inventory. Its extra subcommand `dump INVENTORY [PLAYBOOK_DIRECTORY]` prints an inventory.
-//! The script `compare.py` compares this output with Ansible's.
+//! Cluster program that uses an Ansible inventory. Its extra subcommand `dump INVENTORY [PLAYBOOK_DIRECTORY]` prints
+//! the given inventory as JSON. The script `compare.py` compares this output with Ansible's.
 
 mod listing;
 

@@ -1,4 +1,5 @@
-//! Users, groups and commands: their state after a run, and plans that predict failures of the account tools.
+//! Tests the resources for users, groups and commands. Checks the host's state after a run, and checks that a plan
+//! predicts when an account change would fail.
 
 use crate::compile::compile;
 use mesos_iac::converge::{ConvergeOptions, Event, RefreshOutcome, converge};
@@ -198,8 +199,9 @@ fn stored_secret_digest_differs_between_hosts() {
     let stored = |ledger: &Ledger| ledger.owned[&entry.id].desired.clone().unwrap();
     assert_ne!(stored(&first).rsplit(':').next(), stored(&second).rsplit(':').next());
 
-    // The plan must detect drift with both digest formats. Give the first ledger a digest in the format of release
-    // 0.1.0. The second ledger keeps the current format, which uses a per-host key that this plan cannot read.
+    // The plan must detect drift with both digest formats, so give the first ledger a digest in the old format of
+    // release 0.1.0. The second ledger keeps its current digest. That digest was computed with a per-host key, which
+    // this plan cannot read.
     first.owned.get_mut(&entry.id).unwrap().desired = Some(entry.digest().unwrap());
     let system = system.with_file(&path("/etc/password"), "edited");
     for ledger in [first, second] {

@@ -1,4 +1,4 @@
-//! Apps that were created or edited by hand, and therefore have settings that the definition lacks.
+//! Tests Marathon apps that were created or edited by hand, and therefore have settings that the definition lacks.
 
 use crate::deploy::{deploy, plan_apps};
 use crate::fake_marathon::FakeMarathon;

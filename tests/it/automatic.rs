@@ -1,5 +1,5 @@
-//! Tests automatic dependencies: each row of the table in `compile/edges.md`, the exceptions to these rules, and the
-//! report of dropped dependencies.
+//! Tests automatic dependencies. Covers each rule in the table in `compile/edges.md`, the exceptions to those rules,
+//! and the reporting of dropped dependencies.
 
 use crate::compile::{compile, edges, order};
 use crate::support::{assert_snapshot, repository};
@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
-/// A row of the dependency table, and two resources that demonstrate it.
+/// Test case for one row of the table in `compile/edges.md`, with two resources that demonstrate the row's rule.
 struct Case {
     what: &'static str,
     after: &'static str,
-    /// Function that declares the two resources in the wrong order: the dependent resource comes first. Only the
-    /// automatic dependency can then correct the order.
+    /// Function that declares the two resources in the wrong order, so that only the automatic dependency can put them
+    /// in the right order.
     declare: fn(&mut Cx<'_>),
     dependent: &'static str,
     dependency: &'static str,

@@ -1,5 +1,5 @@
-//! Invalid command lines and input files. Each error must name the value, its location, the problem and the next step.
-//! No host may be changed.
+//! Tests invalid command lines and input files. Each error must state the invalid value, its location, the problem and
+//! what to do next. No host may be changed.
 
 use crate::support::{Lab, assert_snapshot};
 
@@ -41,7 +41,8 @@ fn apply_rejects_a_host_name_as_its_argument() {
     assert_rejected("apply_missing_plan", &["plan.json"]);
 }
 
-/// `list attributes`, `explain` and `lints` help users to fix a definition, so they must work while it has errors.
+/// `list attributes`, `explain` and `lints` help users to fix a definition, so these commands must work even if the
+/// definition has errors.
 #[test]
 fn inspection_commands_work_on_invalid_cluster() {
     let lab = Lab::new("ansible_mesos");
@@ -146,8 +147,8 @@ fn missing_or_invalid_inputs_are_rejected() {
 #[test]
 fn inputs_for_one_host_override_patterns() {
     let lab = Lab::new("stacki_mesos");
-    // The section `[host.backend-0-1]` must override the two sections with patterns, even though it comes first. The
-    // two pattern sections do not conflict over `user`, because they set the same value.
+    // `[host.backend-0-1]` names a single host, so it must override the two pattern sections, even though it comes
+    // first. The pattern sections may both set `user`, because they set the same value.
     std::fs::write(
         lab.path("lab.toml"),
         "[host.backend-0-1]\nport = 22\nset.mesos_cluster_name = 'own'\n\

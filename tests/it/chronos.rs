@@ -1,4 +1,5 @@
-//! Chronos jobs: checks without a server, and deployments to a fake server that implements the documented API.
+//! Tests the validation and deployment of Chronos jobs. Deployments go to a fake server that implements the documented
+//! API.
 
 use crate::support::assert_snapshot;
 use mesos_iac::SecretSource;
@@ -20,7 +21,7 @@ use std::sync::{Arc, Mutex};
 #[derive(Clone, Default)]
 struct FakeChronos(Arc<Mutex<(Vec<Json>, Vec<String>)>>, Release);
 
-/// Chronos release whose API paths the fake server uses.
+/// Chronos release that the fake server imitates. The release determines the API paths.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Release {
     Two,
@@ -97,8 +98,8 @@ impl FakeChronos {
                 job["successCount"] = json!(0);
                 job["retries"] = job.get("retries").cloned().unwrap_or(json!(2));
                 if job["scheduleTimeZone"] == "Europe/Berlin" {
-                    // Like the real Chronos, add the UTC offset of the time zone to the start time, and shorten the
-                    // period.
+                    // Like the real Chronos, add the time zone's UTC offset to the start time, and rewrite the period
+                    // in its short form.
                     let schedule = job["schedule"].as_str().unwrap().replace("00Z/", "00.000+01:00/");
                     job["schedule"] = json!(schedule.replace("P0DT0H15M0S", "PT15M"));
                 }

@@ -1,5 +1,5 @@
-//! Compilation of a definition into catalogs: roles that include other roles, explicit and automatic dependencies,
-//! conflicts, cycles, the order of resources, and determinism.
+//! Tests how a definition is compiled into catalogs. Covers included roles, explicit and automatic dependencies,
+//! conflicts, cycles, resource order and determinism.
 
 use mesos_iac::prelude::*;
 use mesos_iac::{Compiled, Edge, Reason, ResourceId};
@@ -43,7 +43,7 @@ fn cluster(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Cluster {
         .unwrap()
 }
 
-/// Compiles a cluster with one host, `a`, whose role declares the resources of the recipe.
+/// Compiles a cluster with a single host named `a`. The closure `recipe` declares the resources of that host.
 pub(crate) fn compile(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Compiled {
     cluster(recipe).compile().unwrap()
 }
@@ -56,7 +56,7 @@ pub(crate) fn compile_errors(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'stati
         .to_string()
 }
 
-/// Returns the IDs of the first host's resources in the order of the catalog.
+/// Returns the IDs of the first host's resources, in catalog order.
 pub(crate) fn order(compiled: &Compiled) -> Vec<String> {
     compiled.hosts[0]
         .catalog
@@ -66,7 +66,7 @@ pub(crate) fn order(compiled: &Compiled) -> Vec<String> {
         .collect()
 }
 
-/// Returns the direct dependencies of a resource, each with its reason. The argument `of` is the resource's ID.
+/// Returns the direct dependencies of the resource whose ID is `of`, each with the reason for the dependency.
 pub(crate) fn edges(compiled: &Compiled, of: &str) -> Vec<(String, Reason)> {
     let id: ResourceId = of.parse().unwrap();
     let entry = compiled.hosts[0].catalog.entry(&id).unwrap();

@@ -16,9 +16,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 
 /// Script that replaces `ssh`. It forwards an agent's connection to a local port, and treats any other call as a
-/// connection test. Each connection test appends the hosts that have a pending revert to a file named `armed`. The
-/// first connection test of each host also copies the state directories of all app hosts to `at-HOST`. On the host
-/// `$LOCKED_OUT`, the connection test fails until the role `cache` has changed that host.
+/// connection test. Each connection test appends a line to the file `armed`, listing the hosts that have a pending
+/// revert. A host's first connection test also copies the state directories of all app hosts to the directory
+/// `at-HOST`. Connection tests to the host `$LOCKED_OUT` fail until the role `cache` has changed that host.
 const FAKE_SSH: &str = r#"#!/bin/bash -e
 [[ $* =~ -p\ ([0-9]+) ]]
 port=${BASH_REMATCH[1]}
@@ -35,8 +35,8 @@ cat <&3 &
 exec cat >&3
 "#;
 
-/// Fake machine whose services are healthy and which runs an old release of the app. The field is the path of the
-/// machine's state directory.
+/// Fake machine with healthy services and an old release of the app. The field is the path of the machine's state
+/// directory.
 struct FakeMachine(PathBuf);
 
 impl Machinery for FakeMachine {
@@ -184,7 +184,7 @@ fn revert_covers_only_unconfirmed_changes() {
         seen("app-4"),
         "/etc/certificate /etc/release /etc/sshd_config service[app] service[ssh]"
     );
-    // A new certificate restarts the app, so `app-4` must not change the certificate before its turn.
+    // Changing the certificate restarts the app, so `app-4` must wait for its own turn to change it.
     assert_eq!(
         pending_revert(&lab, "at-app-1/app-4").unwrap(),
         "/etc/sshd_config service[ssh]"

@@ -1,4 +1,4 @@
-//! Conflicting resources. Errors name both resources, their roles and their locations.
+//! Tests the errors for conflicting resources. Each error must name both resources, their roles and their locations.
 
 use crate::compile::{compile, compile_errors};
 use mesos_iac::ResourceId;

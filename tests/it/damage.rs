@@ -1,4 +1,5 @@
-//! Damaged state files on a host: a run backs up the files, and reports all affected resources.
+//! Tests a run on a host whose state files are damaged. The run must back up the damaged files and report all affected
+//! resources.
 
 use crate::compile::compile;
 use mesos_iac::HostName;
@@ -29,7 +30,7 @@ struct Host {
 }
 
 impl Host {
-    /// Returns a host to which the resources of [`declare_services_and_orphan`] were applied.
+    /// Creates a host and applies the resources of [`declare_services_and_orphan`] to it.
     fn new() -> Self {
         let system = FakeSystem::new()
             .with_directories_of([&path("/etc/zoo.cfg")])
@@ -135,7 +136,7 @@ fn refreshes_run_even_if_their_record_is_damaged() {
         "{message}"
     );
     assert!(!is_success(&events));
-    // A run that finds the stored state damaged must not remove orphans.
+    // If the stored state is damaged, the run must not remove orphans.
     let is_kept = |event: &Event| matches!(event, Event::OrphanFinished { outcome: OrphanOutcome::Kept(reason), .. } if reason.contains("state is damaged"));
     assert!(events.iter().any(is_kept));
     assert_eq!(

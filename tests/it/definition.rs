@@ -1,4 +1,5 @@
-//! Definitions: scopes and precedence, patterns, conditions, and errors that are found without a host.
+//! Tests cluster definitions: attribute scopes and their precedence, host patterns, conditions, and errors that are
+//! detected without contacting a host.
 
 use mesos_iac::prelude::*;
 use mesos_iac::{InputValue, Inputs, RawValue};
@@ -9,15 +10,16 @@ struct Site {
     /// Rack of the host.
     #[attr(default = "none")]
     rack: String,
-    /// Some number.
+    /// Example of a numeric attribute.
     #[attr(default = 1)]
     level: u16,
     /// Address of the
     /// gateway. It has no default.
     ///
-    /// Hints contain only the first sentence.
+    /// This paragraph must not appear in error hints, which quote only the first sentence of an attribute's
+    /// description.
     gateway: std::net::IpAddr,
-    /// Some switch.
+    /// Example of a Boolean attribute.
     #[attr(default = false)]
     on: bool,
 }

@@ -1,4 +1,5 @@
-//! Deployments to a fake Marathon: apps are created, updated, scaled and removed, and errors are reported.
+//! Tests deployments to a fake Marathon. Covers creating, updating, scaling and removing apps, and the reporting of
+//! errors.
 
 use crate::fake_marathon::{Behavior, FakeMarathon};
 use crate::support::{Lab, assert_snapshot};
@@ -473,8 +474,8 @@ fn deploy_writes_no_state_to_the_host() {
     }
 }
 
-/// Compares the output of `check`, `list`, `render` and `deploy` for Marathon apps with snapshots. No Marathon is
-/// running.
+/// Runs `check`, `list`, `render` and `deploy` on a cluster with Marathon apps, and compares their output with
+/// snapshots. No Marathon server is running.
 #[test]
 fn workload_commands_match_snapshots() {
     for (name, arguments, status) in [

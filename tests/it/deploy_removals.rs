@@ -1,4 +1,5 @@
-//! Tests that a property removed from an app's definition appears in the plan, and is removed by a single deployment.
+//! Tests removing a property from an app's definition. The plan must show the removal, and a single deployment must
+//! carry it out.
 
 use crate::deploy::{deploy, plan_apps};
 use crate::fake_marathon::FakeMarathon;
@@ -24,11 +25,13 @@ fn planned_changes(marathon: &FakeMarathon, app: &App) -> Vec<String> {
         return vec![format!("{:?}", plan.resources[0].planned)];
     };
     let properties = diff.changes.iter().map(|change| change.property.clone());
-    // Omit the property `tasks`, which every diff in these tests contains because each change replaces the app's tasks.
+    // Omit the property `tasks`. Every change in these tests replaces the app's tasks, so every diff contains this
+    // property.
     properties.filter(|property| property != "tasks").collect()
 }
 
-/// Deploys `before`, then `after`. Returns the second deployment's planned changes, its requests and the resulting app.
+/// Deploys `before`, then `after`. For the second deployment, returns the planned changes, the requests sent to
+/// Marathon and the resulting app.
 fn deploy_edit(version: (u16, u16), before: App, after: &App) -> (Vec<String>, Vec<String>, Json) {
     let marathon = FakeMarathon::of_version(version);
     let outcomes = deploy(&marathon, std::slice::from_ref(&before), false);
@@ -37,7 +40,7 @@ fn deploy_edit(version: (u16, u16), before: App, after: &App) -> (Vec<String>, V
         "{version:?}: {outcomes:?}"
     );
     assert_eq!(planned_changes(&marathon, &before), ["NoChange"], "{version:?}");
-    // Scale the app by hand. The definition does not set the number of instances.
+    // Scale the app by hand. The definition does not set `instances`, so the next deployment must keep this value.
     marathon.state().apps.get_mut("/web").unwrap()["instances"] = json!(5);
     marathon.changes();
     let plan = planned_changes(&marathon, after);

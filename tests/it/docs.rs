@@ -1,5 +1,6 @@
-//! The generated pages of the manual: `docs/resources.md` from the doc comments of the resource kinds, and `docs/lints.md`
-//! from the lints. Also checks links, quoted output and examples of all pages.
+//! Generates two pages of the manual and tests that they are current. `docs/resources.md` comes from the doc comments
+//! of the resource kinds, and `docs/lints.md` comes from the lints. Also checks the links, quoted output and examples
+//! on all pages.
 
 use crate::house::rust_files;
 use crate::support::{Lab, repository};
@@ -26,7 +27,7 @@ fn lints_page_is_current() {
     assert_current("lints.md", &lints_page());
 }
 
-/// Compares a page with its generated text. With `INSTA_UPDATE=always`, writes the page instead.
+/// Asserts that a page in `docs/` equals the generated text. With `INSTA_UPDATE=always`, overwrites the page instead.
 fn assert_current(name: &str, generated: &str) {
     let path = repository().join("docs").join(name);
     if should_update_pages() {
@@ -85,8 +86,8 @@ const PARTLY_TESTED_KINDS: [(&str, &str); 6] = [
     ("volume_group", "real tools on loop devices, without activation"),
 ];
 
-/// Resource kinds that CI does not test on a host. They are used only in testbed areas marked `.on_request()`, which CI
-/// skips.
+/// Resource kinds that CI does not test on a host. Their tests are in testbed areas that are marked `.on_request()`,
+/// and CI skips those areas.
 const KINDS_TESTED_OUTSIDE_CI: [&str; 12] = [
     "firewalld_default_zone",
     "firewalld_rule",
@@ -105,7 +106,8 @@ const KINDS_TESTED_OUTSIDE_CI: [&str; 12] = [
 /// Directories with the definitions and roles that the tests apply to real hosts.
 const HOST_DEFINITIONS: [&str; 3] = ["examples", "tests/testbed/definitions", "mesos-iac/src/roles/haproxy"];
 
-/// Describes where a resource kind is tested. Panics if no definition for test hosts declares the kind.
+/// Describes where a resource kind is tested. `definitions` is the source code of the definitions for test hosts.
+/// Panics if that code never declares the kind.
 fn describe_test_coverage(name: &str, definitions: &str) -> String {
     let is_call = |(start, _)| !definitions[..start].ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == '.');
     let is_declared = definitions.match_indices(&format!("{name}(")).any(is_call);
@@ -265,7 +267,7 @@ fn return_type_name(function: &ItemFn) -> String {
     }
 }
 
-/// Returns the public methods of a builder, including those that come from a macro.
+/// Returns the call syntax and the summary of each public method of a builder. Includes methods that a macro generates.
 fn builder_methods(
     source: &syn::File,
     builder: &str,
@@ -422,7 +424,8 @@ fn find_closing_parenthesis(text: &str) -> Option<usize> {
     end.map(|(at, _)| at)
 }
 
-/// Returns the first example without its hidden lines, or an empty string if the comment has no example.
+/// Returns the first code example in a doc comment, without the lines that rustdoc hides. Returns an empty string if
+/// the comment has no example.
 fn first_example(doc: &str) -> String {
     let from_example = doc.lines().skip_while(|line| !line.starts_with("```")).skip(1);
     let example = from_example.take_while(|line| !line.starts_with("```"));
@@ -462,8 +465,8 @@ If a finding is intended, [allow the lint](definitions.md#allow-a-lint) with a r
 errors. You can also [write your own lint](custom-kinds.md#write-your-own-lint).
 ";
 
-/// Lint groups with their source files. Role-library lints that are not in these files belong to the group "Mesos". All
-/// remaining lints belong to the group "General".
+/// Groups of lints, each with the names of the source files that define its lints. A lint from an unlisted file belongs
+/// to "Mesos" if the file is in the role library, and to "General" otherwise.
 const LINT_GROUPS: [(&str, &[&str]); 6] = [
     ("General", &[]),
     ("ZooKeeper", &["ensembles", "zk_addresses", "zookeeper"]),
@@ -505,7 +508,8 @@ fn lints_by_group() -> Vec<(&'static str, Vec<&'static Lint>)> {
         let defined = sources
             .iter()
             .find(|(_, text)| definitions.iter().any(|definition| text.contains(definition)));
-        // Skip lints whose source file is not in this library. They come from crates that only the tests link.
+        // Skip lints that are not defined in the directory `mesos-iac`. They come from crates that are used only by
+        // tests.
         if let Some((path, _)) = defined {
             groups[lint_group_index(path)].1.push(lint);
         }
@@ -587,8 +591,8 @@ fn anchors(page: &str) -> BTreeSet<String> {
     headings.map(anchor).collect()
 }
 
-/// Checks the quoted output of `my-cluster` against the example `stacki_mesos`. `INSTA_UPDATE=always` updates the
-/// quotes.
+/// Runs each `my-cluster` command that the pages quote, using the example `stacki_mesos`, and compares the real output
+/// with the quoted output. `INSTA_UPDATE=always` updates the pages instead.
 #[test]
 fn quoted_output_is_current() {
     const QUOTE_START: &str = "```text\n$ my-cluster ";
@@ -616,7 +620,8 @@ fn quoted_output_is_current() {
     }
 }
 
-/// Each `rust,ignore` example must be a copy of compiled code, from a doc comment or from `tests/third-party`.
+/// Each `rust,ignore` example must be a copy of compiled code in `tests/third-party`. `resources.md` is exempt, because
+/// its examples come from doc comments.
 #[test]
 fn ignored_examples_are_compiled_elsewhere() {
     let mut sources = Vec::new();

@@ -1,5 +1,5 @@
-//! Tests that the pages in `docs/` match the program's commands, JSON output and messages, and that every test named on
-//! a page exists.
+//! Tests that the pages in `docs/` match the program's commands, JSON output and messages. Also checks that the test
+//! names in `measurements.md` refer to existing tests.
 
 use crate::support::{Lab, repository};
 use serde_json::Value;
@@ -122,7 +122,8 @@ fn testbed_test_names() -> Vec<String> {
     names
 }
 
-/// Every message that `troubleshooting.md` quotes in the first column of a table must still occur in the source code.
+/// The tables in `troubleshooting.md` quote messages in their first column. Each of these messages must still occur in
+/// the source code.
 #[test]
 fn troubleshooting_quotes_current_messages() {
     let mut sources = String::new();

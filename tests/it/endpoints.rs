@@ -1,4 +1,4 @@
-//! Endpoints that roles expose to other roles, and errors about missing ones.
+//! Tests the endpoints that roles expose to other roles, and the error for a missing endpoint.
 
 use mesos_iac::prelude::*;
 
@@ -30,7 +30,8 @@ struct Watcher;
 
 impl Declares for Watcher {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        // Return the error from inside a stage, to check that it is reported like any other error of the role.
+        // Return the error from inside a stage, to check that an error in a stage is reported like any other error of
+        // the role.
         cx.stage("watch", |cx| match cx.endpoint_here::<ServerAddress>() {
             Some(ServerAddress(own)) => Ok(cx.add(file("/etc/watched").content(own))),
             None => Err(cx.no_endpoint_of(

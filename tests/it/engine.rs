@@ -1,4 +1,5 @@
-//! Run behavior: when and how services are refreshed, why resources change, and what runs in parallel.
+//! Tests how a run behaves: when it restarts or reloads services, which cause it reports for a change, and which work
+//! it does in parallel.
 
 use mesos_iac::converge::{ConvergeOptions, Event, RefreshOutcome, converge};
 use mesos_iac::plan::{Plan, Planned, beyond, plan};
@@ -11,15 +12,15 @@ use std::num::NonZeroUsize;
 use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
-/// Role with a service and three files. The first file restarts the service, the second reloads the service, and the
-/// third depends on the service.
+/// Role with a service and three files. Changing the first file restarts the service, and changing the second reloads
+/// it. The third file depends on the service.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "engine")]
 struct Server {
     is_immediate: bool,
-    /// Content of the file that restarts the service.
+    /// Content of the file that triggers a restart when it changes.
     restarts: &'static str,
-    /// Content of the file that reloads the service.
+    /// Content of the file that triggers a reload when it changes.
     reloads: &'static str,
     /// True if the file that triggers the reload is written after the file that triggers the restart.
     is_reload_last: bool,
@@ -68,7 +69,7 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> Vec<Event> 
     events
 }
 
-/// Returns a host with the old definition applied and the server running.
+/// Returns a host on which the old version of the role `Server` has been applied. The service is running.
 fn converged_host() -> (FakeSystem, Store) {
     let (system, mut store) = (FakeSystem::new(), Store::in_memory());
     system.control_unit("server.service", UnitAction::Start).unwrap();
@@ -76,7 +77,7 @@ fn converged_host() -> (FakeSystem, Store) {
     (system, store)
 }
 
-/// Returns the successful refreshes with their positions among the events.
+/// Returns the action of each successful refresh, together with the index of its event in `events`.
 fn successful_refreshes(events: &[Event]) -> Vec<(usize, RefreshAction)> {
     let done = |(at, event): (usize, &Event)| match event {
         Event::RefreshFinished {
@@ -177,7 +178,8 @@ fn planned_reload_does_not_allow_restart() {
     let (system, mut store) = converged_host();
     let edited = catalog(Server { reloads: "new", ..OLD });
     let planned = plan(&edited, &system, store.ledger());
-    // Leave a restart pending: apply another definition, let its restart fail, and then restore the file.
+    // Leave a restart pending: apply a definition that changes `/etc/restarts`, make the restart fail, and then restore
+    // that file.
     let other = catalog(Server { restarts: "new", ..OLD });
     let system = system.failing_at(2);
     let options = ConvergeOptions::default();

@@ -1,5 +1,5 @@
-//! Tests that plans are exact: random catalogs are planned and applied on random file trees, and each plan must match
-//! its run.
+//! Tests that a plan predicts its run exactly. Random catalogs are planned and then applied on random file trees, and
+//! the two results are compared.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, converge};
 use mesos_iac::plan::{Planned, plan};
@@ -25,10 +25,10 @@ enum Content {
     Absent,
 }
 
-/// Path on the test host, with its content before the run and its content in the definition.
+/// Path on the test host, with the content that it has before the run and the content that the definition declares.
 #[derive(Debug, Clone, PartialEq)]
 struct TestPath {
-    /// Number of the parent directory: the path is `/srv/PARENT/…`.
+    /// Number that names the parent directory. For example, 1 means `/srv/1`.
     parent: u8,
     existing: Content,
     desired: Content,
@@ -88,7 +88,7 @@ impl Rerun for Watcher {}
 struct TestPaths(Vec<TestPath>);
 
 fn absolute_path(number: usize, test_path: &TestPath) -> String {
-    // `/srv/0` exists before the run, the catalog creates `/srv/1`, and `/srv/2` never exists.
+    // The parent `/srv/0` exists before the run. `/srv/1` is created by the run, and `/srv/2` never exists.
     format!("/srv/{}/{number}", test_path.parent)
 }
 
@@ -131,7 +131,7 @@ impl Declares for TestPaths {
     }
 }
 
-/// Creates the files, directories and links that exist below `root` before the run.
+/// Populates `root` with the files, directories and links that must exist before the run.
 fn create_existing_paths(root: &Path, paths: &[TestPath]) {
     for directory in ["srv", "srv/0"] {
         std::fs::create_dir(root.join(directory)).unwrap();

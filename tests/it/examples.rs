@@ -1,4 +1,5 @@
-//! Tests of all examples: catalogs and generated files, idempotence, runs in a sandbox, and lints.
+//! Tests all examples. Checks their catalogs, generated files, idempotence and lint findings, and applies them in a
+//! sandbox.
 
 use crate::support::{Lab, repository, settings};
 use mesos_iac::lint;
@@ -39,8 +40,8 @@ examples! {
     web_shop "../../examples/web_shop.rs",
 }
 
-/// Name, definition and expected lint findings of an example. A finding is allowed only if the published setup that the
-/// example reproduces has the same problem.
+/// Name, definition and expected lint findings of an example. Some examples reproduce a published setup. A finding is
+/// acceptable only if that setup has the same problem.
 pub(crate) type Example = (&'static str, fn() -> Result<Cluster>, &'static [&'static str]);
 
 pub(crate) const EXAMPLES: [Example; 17] = [
@@ -76,7 +77,7 @@ fn examples_match_snapshots() {
 
 #[test]
 fn examples_are_idempotent() {
-    // On real hosts, daemons and commands create these files.
+    // On real hosts, daemons and commands create these files. The fake hosts need them in advance.
     let generated = [
         "/etc/ssl/certs/ssl-cert-snakeoil.pem",
         "/var/lib/postgresql/15/main/replicator.password",
@@ -149,8 +150,8 @@ fn examples_are_short_and_documented() {
     }
 }
 
-/// Reproduces the upgrade that the published setup describes. The new release installs its programs in another
-/// directory. Changing the release setting alone must update these paths.
+/// The example `storage_profiles` is based on a published setup, and this test reproduces that setup's upgrade. The new
+/// release installs its programs in another directory. Changing just the release setting must update the program paths.
 #[test]
 fn storage_profiles_upgrade_with_one_setting() {
     let changes = |init, host: &str| {
@@ -161,8 +162,8 @@ fn storage_profiles_upgrade_with_one_setting() {
         assert_eq!(before.entries.len(), after.entries.len());
         changed.map(|entry| entry.id.to_string()).collect::<Vec<_>>()
     };
-    // With Upstart, as in the original setup, the job files change too, because the programs moved from /usr/local to
-    // /usr.
+    // The published setup uses Upstart. Its job files change along with the packages, because the programs moved from
+    // /usr/local to /usr.
     assert_eq!(
         changes(Init::Upstart, "master-1"),
         [
@@ -201,7 +202,7 @@ fn storage_profiles_upgrade_with_one_setting() {
     );
     assert!(before.contains("exec /usr/local/bin/marathon"), "{before}");
     assert!(after.contains("exec /usr/bin/marathon"), "{after}");
-    // With systemd, only the packages change, because they contain the unit files.
+    // With systemd, only the packages change, because the unit files are part of the packages.
     assert_eq!(
         changes(Init::Systemd, "master-1"),
         ["package[mesos]", "package[marathon]"]

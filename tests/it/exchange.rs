@@ -1,5 +1,5 @@
-//! Values that one host passes to another during a run. A host outside of `--limit` can still provide values, but is
-//! not changed.
+//! Tests values that one host passes to another during a run. A host that `--limit` excludes can still provide values,
+//! but is not changed.
 
 use crate::progress::parse_json_lines;
 use crate::support::{Lab, ProgramOutput, assert_snapshot};
@@ -8,7 +8,7 @@ use mesos_iac::state::Hold;
 use mesos_iac::testing::FakeCluster;
 use serde_json::json;
 
-/// Returns sandboxes for two hosts that need each other's token.
+/// Returns a lab with sandboxes for two hosts. Each host needs the other's token.
 fn lab_with_peers() -> Lab {
     let lab = Lab::new("ordinary_hosts");
     for number in [1, 2] {

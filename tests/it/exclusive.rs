@@ -1,5 +1,5 @@
-//! Exclusive directories: a run removes entries that no resource owns. The plan lists these entries, and a revert
-//! restores them.
+//! Tests exclusive directories, from which a run removes all entries that no resource owns. The plan must list those
+//! entries, and a revert must restore them.
 
 use crate::compile::{compile, compile_errors};
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo};
@@ -14,8 +14,8 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-/// Declares the flag directory of a Mesos master as exclusive, but keeps unmanaged `*.local` files. Also declares the
-/// files in that directory, and a command that creates an entry there.
+/// Declares a Mesos master's flag directory as exclusive, with an exception for `*.local` files. Also declares files in
+/// that directory, and a command that creates one more file there.
 fn declare_flag_directory(cx: &mut Cx<'_>) {
     let directory = cx.add(directory("/etc/mesos-master").exclusive().keeping(["*.local"]));
     let quorum = cx.add(file("/etc/mesos-master/quorum").content("2\n"));
@@ -209,8 +209,8 @@ fn plan_is_unknown_until_package_is_installed() {
         cx.add(package("mesos").provides_path("/etc/mesos-master"));
     }
     let catalog = catalog(with_package);
-    // The plan is "unknown" whether or not the directory has unmanaged entries, because the package may install more
-    // files there.
+    // The package may install more files in the directory. So the planned result is `Unknown`, whether or not the
+    // directory already has unmanaged entries.
     assert!(matches!(
         plan_flag_directory(&catalog, &host_with_unowned_entries()),
         Planned::Unknown { .. }

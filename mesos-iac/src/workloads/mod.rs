@@ -1,8 +1,8 @@
-//! Apps and groups for Marathon, and jobs for Chronos, as typed values.
+//! Types for declaring Marathon apps, Marathon groups and Chronos jobs.
 //!
-//! A workload is declared once, and rendered as JSON for the declared version of its scheduler. The command `check`
-//! finds workloads that the scheduler would reject, or that no declared agent could run. The command needs no
-//! connection to the scheduler.
+//! A workload is declared once, and rendered as JSON for the declared version of its scheduler. The `check` command
+//! finds workloads that the scheduler would reject or that no declared agent could run. It does not connect to the
+//! scheduler.
 //!
 //! ```
 //! use mesos_iac::roles::Version;

@@ -4,9 +4,10 @@
 use regex::bytes::{Regex, RegexBuilder};
 use std::fmt;
 
-/// Regular expression of a `LIKE` or `UNLIKE` constraint. Schedulers use the syntax of Java and match the whole value.
+/// Regular expression of a `LIKE` or `UNLIKE` constraint. Schedulers interpret it as a Java regular expression that
+/// must match the whole value.
 ///
-/// This type can match only the syntax that Java and the Rust crate `regex` have in common: literals, `.`, classes
+/// This type evaluates only the syntax that Java and the Rust crate `regex` have in common: literals, `.`, classes
 /// without set operations, groups, `|`, `*`, `+`, `?`, `{n,m}`, `^`, `$`, `\d`, `\w`, `\s` and their negations, and
 /// escaped punctuation. A pattern is not checked if it uses a Java-only feature, such as lookaround, back references or
 /// possessive quantifiers.
@@ -44,7 +45,8 @@ impl Pattern {
     /// Parses a pattern.
     ///
     /// # Errors
-    /// The pattern uses only the common syntax, but is malformed. For example, a group is not closed.
+    /// The pattern is malformed, for example because a group is not closed. This is detected only if the pattern uses
+    /// syntax that Java and the crate `regex` share.
     pub fn new(text: impl Into<String>) -> Result<Self, PatternError> {
         let text = text.into();
         if text.len() > MAX_LENGTH || !is_portable_regex(&text) {

@@ -24,11 +24,11 @@ impl Protocol {
     }
 }
 
-/// Port of the agent, requested by an app on the host network.
+/// Port that an app on the host network requests from a Mesos agent.
 ///
 /// The port number is the service port, on which load balancers expose the app. If the number is 0, Marathon chooses
-/// one. Unless [`App::require_ports`] is set, an instance may get a different port on the agent. The instance finds its
-/// actual port in the variable `$PORT0`.
+/// one. An instance may get a different port on its agent, unless [`App::require_ports`] is set. The environment
+/// variable `$PORT0` tells the instance its actual port.
 ///
 /// [`App::require_ports`]: super::App::require_ports
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -49,7 +49,7 @@ impl Port {
         }
     }
 
-    /// Sets the name, for readiness checks and service discovery.
+    /// Sets the name by which readiness checks and service discovery refer to the port.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = Some(name.into());
@@ -92,7 +92,7 @@ impl From<u16> for Port {
     }
 }
 
-/// Mapping from a port of the agent to a port of a container. Only for containers that are not on the host network.
+/// Mapping from a Mesos agent's port to a container's port. Not available for containers on the host network.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct PortMapping {
     pub(super) container: u16,
@@ -115,7 +115,7 @@ impl PortMapping {
         }
     }
 
-    /// Sets the port of the agent. Defaults to 0, which means that Mesos chooses one.
+    /// Sets the port on the Mesos agent. Defaults to 0, which lets Mesos choose a port.
     #[must_use]
     pub const fn host_port(mut self, port: u16) -> Self {
         self.host = Some(port);
@@ -130,7 +130,7 @@ impl PortMapping {
         self
     }
 
-    /// Sets the port under which load balancers offer the service. By default, Marathon chooses one.
+    /// Sets the port on which load balancers expose the service. By default, Marathon chooses one.
     #[must_use]
     pub const fn service_port(mut self, port: u16) -> Self {
         self.service = Some(port);

@@ -13,7 +13,8 @@ impl App {
     /// Returns the JSON of the app for this version of Marathon. Secrets appear as references, not as their values.
     ///
     /// # Errors
-    /// The version would reject the app, or does not support one of its settings. See [`App::problems`].
+    /// This Marathon version would reject the app, or does not support one of the app's settings. See
+    /// [`App::problems`].
     pub fn render(&self, version: Version) -> Result<Json, Problems> {
         self.problems(version).into_result(())?;
         Ok(self.to_json(version))
@@ -62,8 +63,8 @@ impl App {
         }
         let network = self.container.as_ref().map(|container| &container.network);
         let network = network.unwrap_or(&Network::Host);
-        // For an app outside the host network, Marathon 1.5 and later always return `requirePorts: false`. Send `false`
-        // in that case, because `true` would show up as a difference in every plan.
+        // If an app is not on the host network, Marathon 1.5 and later always report `requirePorts: false`. Send
+        // `false` for such an app, because `true` would show up as a difference in every plan.
         let is_supported = !version.has_networks() || *network == Network::Host;
         object.set("requirePorts", self.require_ports && is_supported);
         object.set_some(
@@ -155,8 +156,8 @@ impl Container {
                 Runtime::Mesos => "MESOS",
             },
         );
-        // If the container is not on the host network, send the list of port mappings even if it is empty. If the list
-        // is missing, Marathon adds a default mapping.
+        // Marathon adds a default port mapping if the list of mappings is missing. So send even an empty list, unless
+        // the container is on the host network.
         let mappings = || {
             let mappings = self.mappings.iter().map(super::PortMapping::to_json);
             (self.network != Network::Host).then(|| mappings.collect::<Vec<_>>())

@@ -22,7 +22,7 @@ use std::time::Duration;
 /// Label that marks the apps of a cluster. Its value is the name of the cluster.
 pub const CLUSTER_LABEL: &str = "mesos-iac.cluster";
 
-/// Time limit of a deployment if the app sets none.
+/// Deployment timeout for apps that do not set their own.
 const DEPLOY_TIMEOUT: Duration = Duration::from_secs(600);
 
 struct Marathon;
@@ -165,8 +165,8 @@ fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, Mara
             );
         }
     }
-    // Reject a cluster in which some hosts run Marathon before 1.5 and others run 1.5 or later. These versions expect
-    // different JSON formats, and any of the hosts can become the leader that receives the JSON.
+    // Marathon 1.5 changed the JSON format of apps. Any host can become the leader that receives the JSON, so all hosts
+    // must use the same format.
     let formats: BTreeSet<_> = versions.iter().map(|version| version.has_networks()).collect();
     if formats.len() > 1 {
         let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
@@ -236,8 +236,8 @@ pub(super) fn offers_port(agent: &AgentView, port: u16) -> bool {
         .is_none_or(|ranges| ranges.iter().any(|range| range.contains(&port)))
 }
 
-/// Returns a problem for each fixed host port that too many app instances need. A Mesos agent can give a port to only
-/// one instance, so the instances that need the port must not outnumber the agents that can run them.
+/// Returns a problem for each fixed host port that is requested by too many app instances. Only one instance per Mesos
+/// agent can use a given port, so each instance needs its own agent.
 fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
     let mut users = BTreeMap::<u16, Vec<(&App, BTreeSet<&str>)>>::new();
     for app in apps {

@@ -11,15 +11,15 @@ use crate::workloads::agent::AgentView;
 use crate::workloads::compile::candidates;
 use std::any::Any;
 
-/// An app that cannot be updated, because its running instances occupy a fixed host port on every Mesos agent that can
-/// run the app. A replacement instance finds no agent on which the port is free.
+/// An app whose updates can never finish. Its old instances occupy a fixed host port on every eligible Mesos agent, so
+/// no new instance can start.
 pub(crate) struct StuckApp {
     pub(crate) id: String,
     pub(crate) location: Location,
     pub(crate) port: u16,
     pub(crate) instances: u32,
-    /// Value for [`App::minimum_health_capacity`] that solves the problem: Marathon may then stop an old instance
-    /// before it starts a new one.
+    /// Value of [`App::minimum_health_capacity`] that would let updates finish. It allows Marathon to stop an old
+    /// instance before starting a new one.
     pub(crate) working_capacity: f64,
 }
 

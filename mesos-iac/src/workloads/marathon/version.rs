@@ -64,17 +64,17 @@ impl fmt::Display for Feature {
 
 /// Marathon-specific methods of [`Version`].
 pub(super) trait MarathonVersion {
-    /// Returns whether the API of this version is known: 0.7 to 1.11.
+    /// Returns whether mesos-iac knows the API of this version. The known versions are 0.7 to 1.11.
     fn has_known_api(self) -> bool;
 
     /// Returns whether this version uses the JSON format of Marathon 1.5 and later, in which `networks` is a field of
     /// the app and `portMappings` is a field of the container.
     fn has_networks(self) -> bool;
 
-    /// Returns whether the version certainly lacks the feature.
+    /// Returns whether this version is known to lack the feature.
     fn lacks(self, feature: Feature) -> bool;
 
-    /// Returns whether the version certainly has the feature.
+    /// Returns whether this version is known to have the feature.
     fn has(self, feature: Feature) -> bool;
 }
 
