@@ -1,8 +1,8 @@
 //! Drains the Mesos agent on this host before a rolling update changes the host, and reactivates the agent afterwards.
 //!
-//! A run records each drain in a journal file on the host before it starts the drain. If the run is interrupted, a
-//! later run uses the journal to end the drain. A run ends a drain only if the journal lists it, so a drain or
-//! maintenance window that an operator started is left alone.
+//! Before a run starts a drain, it records the drain in a journal file on the host. If the run is interrupted, a later
+//! run reads the journal and ends the drain. Drains and maintenance windows that an operator started are not in the
+//! journal, so no run ends them.
 
 use super::daemon_api::{Client, DaemonApi, Metrics};
 use crate::model::{Check, Converge, Diff, Error, FileWrite, ReadSystem, Result, Step, System, SystemError};
@@ -32,7 +32,7 @@ const MAINTENANCE_DURATION: Duration = Duration::from_secs(3600);
 const SCHEDULE_DELAY: Duration = Duration::from_millis(250);
 const SCHEDULE_ATTEMPTS: u32 = 20;
 
-/// One phase of the drain of the Mesos agent on this host.
+/// Resource that performs one phase of draining the local Mesos agent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.mesos-drain", key = phase)]
@@ -53,8 +53,8 @@ pub(crate) struct MesosDrain {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum DrainPhase {
-    /// Waits until the agent is registered with the leading master. Registration can take a while, because updating the
-    /// masters often triggers a leader election just before the drain.
+    /// Waits until the agent is registered with the leading master. This can take a while, because the masters are
+    /// updated just before the drain, and their update often triggers a leader election.
     AwaitLeader,
     Start,
     AwaitTasks,
@@ -218,8 +218,8 @@ impl MesosDrain {
         self.has_drain_call && agent.capabilities.iter().any(|name| name == "AGENT_DRAINING")
     }
 
-    /// Connects to the leading master directly. Relying on a standby's HTTP redirect would not work, because the
-    /// credentials are not sent on to another host.
+    /// Connects directly to the leading master. A standby master would redirect requests to the leader, but credentials
+    /// are not forwarded in a redirect to another host.
     fn connect_to_leader<'s>(&self, agent: &AgentState, system: &'s dyn ReadSystem) -> Result<Client<'s>> {
         let named = || {
             let missing = || Error::message("the Mesos agent knows no leading master");
@@ -227,9 +227,9 @@ impl MesosDrain {
             let master = DaemonApi::at(host, self.master_port, self.agent.login.clone()).connect(system)?;
             master.get_json(SCHEDULE_ENDPOINT).map(|_| master)
         };
-        // First try the master that the agent reports as the leader. If that fails, look for the leader in the metrics
-        // of all masters. The metrics are only the fallback because their endpoint is rate-limited, which would slow
-        // down a large batch of hosts.
+        // First try the master that the agent reports as the leader. If that fails, query the metrics of each master to
+        // find the leader. The metrics endpoint is rate-limited, so trying it first would slow down a large batch of
+        // hosts.
         named().or_else(|error| {
             let mut masters = self.masters.iter().filter_map(|master| master.connect(system).ok());
             masters
@@ -302,8 +302,8 @@ impl MesosDrain {
             return Ok(Check::NoChange);
         };
         let must_wait = match self.uses_drain_call(&agent) {
-            // Stop waiting as soon as the agent has no tasks, even if the agent is not yet DRAINED. If a framework
-            // never acknowledges the end of a task, the agent stays DRAINING until it restarts.
+            // Stop waiting once the agent has no tasks, without requiring the state DRAINED. If a framework never
+            // acknowledges the end of a task, the agent stays DRAINING until the agent restarts.
             true => agent.task_count() > 0 && self.read_activity(&agent, system)? != Activity::Drained,
             // With a maintenance window, wait no longer than the grace period. The window only asks frameworks to move
             // their tasks, and many frameworks ignore the request.
@@ -340,8 +340,8 @@ impl MesosDrain {
         let journal = Journal::read(system)?.unwrap_or_default();
         let agent = self.require_registered_agent(system)?;
         let leader = self.connect_to_leader(&agent, system)?;
-        // Reactivate only the agent ID that was drained. An agent that has since registered with a new ID is already
-        // active.
+        // Reactivate the agent only if it still has the ID that was drained. An agent that has registered with a new ID
+        // is already active.
         if journal.agent_id.as_ref() == Some(&agent.id) && Activity::read(&leader, &agent.id)? != Activity::Active {
             let call = json!({"type": "REACTIVATE_AGENT", "reactivate_agent": {"agent_id": {"value": agent.id}}});
             leader.post(system, OPERATOR_API, &call)?;

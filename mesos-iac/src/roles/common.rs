@@ -103,7 +103,7 @@ pub(super) fn render_environment(environment: &[EnvironmentLine]) -> Content {
         .fold(Content::empty(), Content::and)
 }
 
-/// Checks that a path is valid without quotes in shell scripts, systemd units and Upstart jobs.
+/// Checks that a path can be used unquoted in shell scripts, systemd units and Upstart jobs.
 ///
 /// # Errors
 /// The path is relative, or contains a character other than ASCII letters, digits and `/._+-@,`.

@@ -9,8 +9,8 @@ use super::{Source, Version};
 use crate::kinds::{PackageBuilder, Service, directory, file, package, service, unit_file};
 use crate::model::{Content, Cx, Declare as _, Endpoint, Error, Result, by_family, resource};
 
-/// Marker endpoint for a host whose role installs Java or declares that Java is already present. The lint `missing-jre`
-/// skips hosts with this marker.
+/// Endpoint that marks a host as having Java, either installed by a role or declared as already present. The lint
+/// `missing-jre` skips such hosts.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::roles) struct HasJava;
 
@@ -65,8 +65,9 @@ macro_rules! placement_methods {
                 self
             }
 
-            /// Pins the source's packages to a version in the package manager's format, so that hosts don't install whatever
-            /// the repository currently offers. The lint `pin-without-packages` reports a source without packages.
+            /// Pins the source's packages to `version`, written in the package manager's format. Without a pin, hosts
+            /// install whichever version the repository currently offers. The lint `pin-without-packages` reports a pin
+            /// on a source that has no packages.
             pub fn pinned(mut self, version: impl Into<String>) -> Self {
                 self.placement.source = self.placement.source.version(version);
                 self
@@ -99,8 +100,9 @@ macro_rules! placement_methods {
 
             /// Sets the init system. Defaults to systemd.
             ///
-            /// For Upstart, the role writes the job file, which must contain the path of the executable. Early packages
-            /// install the executable in `/usr/local/bin`, and later ones in `/usr/bin` (Marathon since 0.8.0).
+            /// With Upstart, the role writes the job file and so needs the correct path of the executable. Early
+            /// packages install the executable in `/usr/local/bin`, and later ones in `/usr/bin` (Marathon since
+            /// 0.8.0).
             pub const fn init(mut self, init: Init) -> Self {
                 self.placement.init = init;
                 self
@@ -110,7 +112,7 @@ macro_rules! placement_methods {
 }
 pub(in crate::roles) use placement_methods;
 
-/// Description of Marathon or Chronos, from which the shared code declares the installation and the service.
+/// Properties of Marathon or Chronos that are needed to declare its installation and its service.
 pub(super) struct Framework<'a> {
     /// Name of the package, the service and the configuration files.
     pub(super) name: &'static str,
@@ -157,8 +159,9 @@ impl Framework<'_> {
         check_plain_path(&format!("path of {title}"), &self.program)
     }
 
-    /// Declares the framework's package or archive, Java and the configuration directory. This method marks the unit
-    /// and the environment file as created by the package. Use the `provides` callback to mark other paths and users.
+    /// Declares the framework's package or archive, Java and the configuration directory. The package is marked as
+    /// providing the systemd unit and the environment file. The `provides` callback can add further paths and users
+    /// that the package creates.
     pub(super) fn declare_software(
         &self,
         cx: &mut Cx<'_>,
@@ -171,8 +174,8 @@ impl Framework<'_> {
             None => Some(java::default_package(cx)?),
         };
         if let Some(java) = java {
-            // Order the Java package before the service only on rpm hosts that do not use Upstart. On other hosts, this
-            // ordering would change the catalog and so invalidate saved plans.
+            // Java is ordered before the service only on rpm hosts without Upstart. Adding this ordering on other hosts
+            // would change their catalogs and invalidate their saved plans.
             let is_ordered = uses_rpm(cx) && placement.init != Init::Upstart;
             cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
         }
@@ -185,7 +188,7 @@ impl Framework<'_> {
                     false => provides(package.provides_unit(self.name).provides_path(&self.variables_file())),
                 }),
         );
-        // Create the configuration directory, because some packages don't install this directory.
+        // Some packages don't create the configuration directory.
         cx.add(directory(format!("/etc/{}", self.name)));
         Ok(())
     }
@@ -193,7 +196,8 @@ impl Framework<'_> {
     /// Declares the framework's service with its settings. The service restarts when a resource in `changes` changes.
     ///
     /// # Errors
-    /// The settings contain environment variables, but the System V script might not read them.
+    /// `settings` contains environment variables, but the framework starts through a System V script that might ignore
+    /// them.
     pub(super) fn declare_service(&self, cx: &mut Cx<'_>, settings: Settings, mut changes: Changes) -> Result<()> {
         let (name, variables) = (self.name, self.variables_file());
         let has_variables = settings.variables != Content::empty();

@@ -28,8 +28,8 @@ impl Default for ChronosLayout {
 }
 
 impl ChronosLayout {
-    /// Creates the layout of Mesosphere's packages. The packages contain the systemd unit, and their start script reads
-    /// one file per flag from `/etc/chronos/conf`.
+    /// Creates the layout of Mesosphere's packages, which include a systemd unit. Their start script reads the flags
+    /// from `/etc/chronos/conf`, one file per flag.
     pub fn mesosphere() -> Self {
         Self {
             placement: Placement::from_package("chronos"),
@@ -37,8 +37,8 @@ impl ChronosLayout {
         }
     }
 
-    /// Creates the layout of a Chronos that is installed in the directory `prefix`, for example from an archive. The
-    /// role writes a systemd unit that starts `bin/chronos` with the flags as arguments.
+    /// Creates the layout for a Chronos installation in the directory `prefix`, such as an unpacked archive. The role
+    /// writes a systemd unit that starts `bin/chronos` with the flags as arguments.
     pub fn archive(prefix: impl Into<String>) -> Self {
         Self {
             placement: Placement::archive(prefix.into()),

@@ -152,7 +152,8 @@ impl Declares for Chronos {
         let flags = self.build_flags(cx, &mut changes)?;
         let mut settings = Settings {
             variables: render_environment(&self.mesos.environment()?),
-            // Assume that the start script ignores the environment file, as the scripts of early packages do.
+            // The start scripts of early packages ignore the environment file, so assume that this package's script
+            // does too.
             are_variables_read: false,
             arguments: Vec::new(),
         };
@@ -190,9 +191,9 @@ impl Declares for Chronos {
     }
 }
 
-/// Renders the flags for the systemd unit. Returns the content of an environment file, and a list of command-line
-/// arguments. The file defines a variable for each flag value, and the arguments refer to these variables. The values
-/// are kept out of the unit file, because some values are secret and every user can read unit files.
+/// Renders the flags for the systemd unit. Returns an environment file with one variable per flag value, and
+/// command-line arguments that refer to those variables. This keeps secret values out of the unit file, which every
+/// user can read.
 ///
 /// # Errors
 /// Returns an error for each flag whose value is invalid in an environment file or on a command line.
@@ -210,8 +211,8 @@ fn render_unit_arguments(flags: &[CheckedFlag]) -> Result<(Content, Vec<String>)
             problems.push(problem);
             continue;
         }
-        // Name the variables `FLAG_…`, not `CHRONOS_…`. The start script turns every `CHRONOS_…` variable into an
-        // argument, which would pass the flag twice.
+        // Use the prefix `FLAG_`, because the start script turns every `CHRONOS_…` variable into an argument. With that
+        // prefix, Chronos would receive each flag twice.
         match flag.environment_as("FLAG_") {
             Ok(Some(line)) => {
                 arguments.push(format!("--{} ${{{}}}", flag.name(), line.name));

@@ -1,10 +1,10 @@
-//! Renders the daemon options for Docker before 1.12, which does not support `daemon.json`. For these versions, the
-//! options are stored in a variable in a file. The start script or systemd reads the file and passes the options on the
-//! command line.
+//! Renders the daemon options for Docker before 1.12, which does not support `daemon.json`. These versions keep their
+//! options in one variable of an environment file. The start script or systemd reads the variable and passes the
+//! options on the command line.
 
 use serde_json::{Map, Value as Json};
 
-/// Location of the daemon's options in a Docker package: a file, and the name of a variable in that file.
+/// File and variable in which a Docker package expects the daemon's options.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OptionsFile {
     pub(super) path: &'static str,
@@ -42,7 +42,7 @@ const LIST_OPTIONS: [(&str, &str); 13] = [
 /// Options of [`LIST_OPTIONS`] whose value is an object in `daemon.json`, but `KEY=VALUE` on the command line.
 const OBJECT_OPTIONS: [&str; 2] = ["cluster-store-opt", "log-opt"];
 
-/// Renders the file from which Docker before 1.12 gets its options: one line of the form `VARIABLE="OPTIONS"`.
+/// Renders the options file for Docker before 1.12. The file has one line of the form `VARIABLE="OPTIONS"`.
 ///
 /// # Errors
 /// Some options cannot be written on a command line. The message lists each of them with the reason.

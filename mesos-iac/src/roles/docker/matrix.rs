@@ -9,8 +9,8 @@ pub static DOCKER_VERSION: Lint = Lint {
     page: include_str!("../lints/pages/docker-version.md"),
 };
 
-// Register the lint without a check function. The role `MesosAgent` reports the lint, because that role knows the
-// versions of both Mesos and Docker.
+// This lint needs no check function. The role `MesosAgent` knows the versions of both Mesos and Docker, so it performs
+// the check itself.
 crate::lint_rule!([&DOCKER_VERSION]);
 
 /// Returns the reason why an agent of the given Mesos version cannot use the given Docker version. Returns `None` if no

@@ -20,9 +20,9 @@ use serde_json::{Map, Value as Json, json};
 ///     .option("log-driver", "journald");
 /// ```
 ///
-/// The role writes the options to `/etc/docker/daemon.json`. Docker before 1.12 does not read that file, so the role
-/// writes command-line options to `/etc/default/docker` instead, or to `/etc/sysconfig/docker` for Red Hat's package.
-/// Values in these two files can't contain spaces or quotes. If the host also runs a Mesos agent, the agent's role
+/// The role writes the options to `/etc/docker/daemon.json`. Docker before 1.12 does not read that file. For these
+/// versions, the role writes command-line options to `/etc/default/docker`, or to `/etc/sysconfig/docker` for Red Hat's
+/// package. Command-line options can't contain spaces or quotes. If the host also runs a Mesos agent, the agent's role
 /// checks that Mesos supports the Docker version ([`clash`](super::clash)).
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "docker")]
@@ -44,7 +44,7 @@ pub struct DockerAt {
 impl Endpoint for DockerAt {}
 
 impl Docker {
-    /// Creates the role for a version of Docker that comes from `source`.
+    /// Creates the role for the given Docker version, to be installed from `source`.
     pub fn new(version: Version, source: Source) -> Self {
         Self {
             version,
@@ -129,8 +129,8 @@ impl Declares for Docker {
         if is_old && !(is_rpm && options.is_empty()) {
             if is_rpm {
                 self.require_red_hat_package(cx)?;
-                // The role replaces the package's options file, which enables SELinux support. Keep that setting as the
-                // default.
+                // The package's own options file enables SELinux support. The role overwrites that file, so enable
+                // SELinux by default here too.
                 options.entry("selinux-enabled").or_insert(Json::Bool(true));
             }
             let text = defaults::render(options_file, &options)

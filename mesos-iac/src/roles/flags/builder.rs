@@ -47,7 +47,7 @@ pub struct Flags<P> {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Entry {
     pub(super) named: FlagName,
-    /// Value of the flag, or `None` if [`Flags::unset`] omits the flag.
+    /// Value of the flag, or `None` if the flag was unset with [`Flags::unset`].
     pub(super) value: Option<Written>,
     pub(super) location: Location,
 }
@@ -140,8 +140,8 @@ impl<P: Program> Flags<P> {
         )
     }
 
-    /// Sets a flag from strings. `name` has no leading dashes and must be the name that the program's version uses.
-    /// `value` uses the syntax of the program; for a switch, it is `true` or `false`.
+    /// Sets a flag from strings. `name` has no leading dashes and must be the flag's name in the target version of the
+    /// program. `value` uses the syntax of the program; for a switch, it is `true` or `false`.
     ///
     /// Name and value are validated like those of typed flags.
     #[track_caller]
@@ -189,7 +189,7 @@ impl<P: Program> Flags<P> {
             .any(|entry| entry.value.is_some() && entry.named.newest_name(&mut P::KNOWN.flags()) == flag.facts.name)
     }
 
-    /// Validates all flags for a version of the program and returns them in the order of their names.
+    /// Validates all flags against a version of the program, and returns them sorted by name.
     ///
     /// # Errors
     /// Returns all problems together: flags that this version does not know or names differently, invalid values, flags
@@ -199,7 +199,7 @@ impl<P: Program> Flags<P> {
         check::validate_flags(P::KNOWN, &self.entries, version)
     }
 
-    /// Returns a problem for each flag that the program needs to start but that is not set.
+    /// Returns a problem for each missing flag that the program needs in order to start.
     #[must_use]
     pub fn missing(&self, version: Version) -> Problems {
         check::find_missing_flags(P::KNOWN, &self.entries, version)

@@ -10,7 +10,7 @@ use crate::model::{Code, Problem, Problems};
 use crate::roles::Version;
 use std::collections::BTreeMap;
 
-/// A flag that the definition sets, with the name that the program's version uses for it.
+/// A flag from the definition, resolved to its name in the target version of the program.
 struct ResolvedFlag {
     /// Entry of the flag in the program's flag table. `None` if the flag was set with `Flags::unchecked`.
     facts: Option<&'static Facts>,
@@ -245,8 +245,9 @@ fn unsupported_flag_error(known: &Known, facts: &Facts, name: &str, version: Ver
     let removed = spans.iter().rev().find(|span| span.from <= version);
     let removed = removed.and_then(|span| span.before);
     let added = spans.iter().find(|span| span.from > version).map(|span| span.from);
-    // The exact version that added or removed the flag is known only if `version` is a Mesos release in the flag table.
-    // The tables of Marathon and Chronos cover too few releases. In all other cases, the hint is less precise.
+    // `added` and `removed` are exact only if `version` is a Mesos release that the flag table covers. Otherwise, word
+    // the hint more cautiously. For Marathon and Chronos they are never exact, because those tables cover too few
+    // releases.
     let is_exact = *product == "Mesos" && versions.contains(&version);
     let problem = invalid_flag_error(format!("unknown flag `--{name}` of {product} {version}"));
     match (removed, added) {

@@ -4,7 +4,8 @@ use crate::model::{Code, Content, Problem, SecretForm};
 use crate::roles::Version;
 use crate::words::Location;
 
-/// Flag that was validated for a version of a program. It can be written to a command line, a flag file or an environment.
+/// Flag that was validated against a version of a program. It can be rendered as command-line arguments, a flag file or
+/// an environment variable.
 #[derive(Debug, Clone, PartialEq)]
 pub struct CheckedFlag {
     name: String,
@@ -25,7 +26,7 @@ pub enum FlagText {
     Text(String),
     /// Value of a boolean flag: `true` for on, `false` for off.
     Switch(bool),
-    /// Text that contains a secret. It can be written to files and environments, but not to a command line.
+    /// Text that contains a secret. It may be written to a file or an environment variable, but not to a command line.
     Secret(Content),
 }
 
@@ -83,7 +84,7 @@ impl CheckedFlag {
         }
     }
 
-    /// Returns the name of the flag in this version.
+    /// Returns the flag's name in the version that it was validated against.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
@@ -120,12 +121,12 @@ impl CheckedFlag {
     }
 
     /// Renders the flag as command-line arguments. Mesos uses `--name=value`, `--name` and `--no-name`. Marathon and
-    /// Chronos use `--name value` and `--name`. Some switches are off by default and have no negating flag. Setting
-    /// such a switch to `false` yields no arguments.
+    /// Chronos use `--name value` and `--name`. The result is empty for a switch that is set to `false` and has no
+    /// negating flag, because such a switch is off by default.
     ///
     /// # Errors
-    /// The value is a secret, which the process list would show to every user, or the command-line syntax cannot
-    /// express the value.
+    /// The value is a secret or cannot be expressed as a command-line argument. Secrets are rejected because every user
+    /// can see them in the process list.
     pub fn words(&self) -> Result<Vec<String>, Problem> {
         let name = &self.name;
         match (&self.value, self.dialect) {
@@ -162,7 +163,7 @@ impl CheckedFlag {
     /// is set to `false` and has no negating flag, because such a switch is off by default.
     ///
     /// # Errors
-    /// The value ends with a newline, which the init scripts remove, or contains a NUL byte.
+    /// The value contains a NUL byte or ends with a newline. The init scripts would strip a trailing newline.
     pub fn file(&self) -> Result<Option<FlagFile>, Problem> {
         let content = match &self.value {
             FlagText::Switch(_) => {
@@ -188,7 +189,8 @@ impl CheckedFlag {
     /// that is set to `false` and has no negating flag, because such a switch is off by default.
     ///
     /// # Errors
-    /// The program reads no flags from its environment, or an environment file cannot express the value.
+    /// The program does not read flags from environment variables, or the value cannot be stored in an environment
+    /// file.
     pub fn environment(&self) -> Result<Option<EnvironmentLine>, Problem> {
         match self.prefix {
             Some(prefix) => self.environment_as(prefix),
@@ -200,7 +202,7 @@ impl CheckedFlag {
     /// Marathon 1.4 use the prefix `MARATHON_CMD_`.
     ///
     /// # Errors
-    /// An environment file cannot express the value, because it contains a line break or a NUL byte.
+    /// The value contains a line break or a NUL byte, so it cannot be stored in an environment file.
     pub fn environment_as(&self, prefix: &str) -> Result<Option<EnvironmentLine>, Problem> {
         let variable = |name: &str, value| {
             Some(EnvironmentLine {
@@ -210,7 +212,7 @@ impl CheckedFlag {
         };
         match (&self.value, self.dialect) {
             (FlagText::Switch(on), Dialect::Mesos) => Ok(variable(&self.name, Content::text(on.to_string()))),
-            // Represent a switch as a variable with an empty value, which Marathon converts to a flag without an
+            // Give the switch's variable an empty value. Marathon treats an empty variable as a flag without an
             // argument.
             (FlagText::Switch(_), Dialect::Scallop) => Ok(self
                 .switch_flag_name()

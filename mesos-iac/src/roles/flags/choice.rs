@@ -48,7 +48,7 @@ choices! {
         Error = "ERROR",
     }
 
-    /// Storage of the master's registry, which lists the agents.
+    /// Storage backend for the registry, in which the master records its agents.
     Registry {
         /// Log that is replicated to a quorum of the masters.
         ReplicatedLog = "replicated_log",
@@ -72,7 +72,7 @@ choices! {
         Cleanup = "cleanup",
     }
 
-    /// Kinds of configuration changes after which a restarted agent keeps its agent ID and its tasks.
+    /// Policy for how an agent's configuration may change across a restart without the agent losing its ID and tasks.
     ReconfigurationPolicy {
         /// The configuration must stay the same.
         Equal = "equal",

@@ -71,7 +71,8 @@ pub struct Facts {
 /// meaning in those versions.
 type SpecialItems = &'static [(&'static str, &'static str, ItemMeaning)];
 
-/// Meaning of a list item in a range of versions. An example is the item `cgroups` of the flag `--isolation`.
+/// Meaning that an item of a list flag has in a range of versions. For example, `cgroups` in `--isolation` is a
+/// deprecated alias.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ItemMeaning {
     /// The item is valid.
@@ -85,7 +86,7 @@ pub(super) enum ItemMeaning {
     Removed(&'static str),
 }
 
-/// Builder methods that the flag definitions in the module `table` use.
+/// Builder methods for the flag definitions in the `table` module.
 impl Facts {
     pub(super) const fn new(name: &'static str, spans: &'static str) -> Self {
         Self {
@@ -165,8 +166,8 @@ impl Facts {
         self
     }
 
-    /// Sets the built-in items of a list flag. If any of these items contains a `/`, as `cgroups/cpu` does, the flag
-    /// also accepts the names of Mesos modules, which contain no `/`.
+    /// Sets the built-in items of a list flag. If a built-in item contains a `/`, like `cgroups/cpu`, the flag also
+    /// accepts unknown items without a `/` as names of Mesos modules.
     pub(super) const fn members(mut self, members: &'static [&'static str]) -> Self {
         self.members = members;
         self
@@ -190,7 +191,7 @@ impl Facts {
         self
     }
 
-    /// Sets the compile-time option that Mesos must be built with to have this flag.
+    /// Sets the Mesos build option that this flag requires.
     pub(super) const fn needs_build(mut self, option: &'static str) -> Self {
         self.build_option = Some(option);
         self
@@ -260,7 +261,7 @@ impl Facts {
         (self.min, self.max)
     }
 
-    /// Returns the compile-time option that the program must be built with to have this flag.
+    /// Returns the build option that this flag requires, if any.
     #[must_use]
     pub const fn build_option(&self) -> Option<&'static str> {
         self.build_option
@@ -313,8 +314,8 @@ impl Facts {
         .flatten()
     }
 
-    /// Returns the flag's name in `version`, with a `Presence` that indicates how certain it is that the flag exists
-    /// there. Returns `None` if the version lacks the flag.
+    /// Returns the flag's name in `version`, and how certain it is that this version has the flag. Returns `None` if
+    /// the version lacks the flag.
     pub(super) fn name_in(&self, version: Version, known: &[Version]) -> Option<(&'static str, Presence)> {
         let newest = self.spans.presence(version, known);
         let likely = match self.likely.presence(version, known) {

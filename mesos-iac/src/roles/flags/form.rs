@@ -49,7 +49,7 @@ impl FormError {
 }
 
 impl From<FormError> for Error {
-    /// Reports the error as an invalid value in the definition.
+    /// Converts the error to a problem with the code `Code::InvalidValue`.
     fn from(error: FormError) -> Self {
         Problems::from(Problem::new(Code::InvalidValue, error.to_string())).into()
     }
@@ -193,7 +193,7 @@ fn check_limits<T: FromStr + PartialOrd>(facts: &Facts, value: T, text: &str) ->
 }
 
 fn check_json(dialect: Dialect, text: &str) -> Result<(), FormError> {
-    // Reject a path without `file://`. Mesos still accepts this form, but logs a deprecation warning.
+    // Reject a path without `file://`, because that form is deprecated. Mesos still accepts it, but logs a warning.
     if dialect == Dialect::Mesos && text.starts_with('/') {
         return Err(FormError::new("a path without `file://` is deprecated").suggest(format!("file://{text}")));
     }

@@ -1,9 +1,9 @@
 //! Typed flags of mesos-master, mesos-agent, Marathon and Chronos. The flags are validated against the version of each
 //! program.
 //!
-//! [`master`], [`agent`], [`marathon`] and [`chronos`] contain a constant for each flag, with the type of its value.
-//! [`Flags`] collects values, and [`Flags::checked`] reports all errors before any host is changed. The resulting
-//! [`CheckedFlag`]s can be written to a command line, a directory of flag files or an environment.
+//! The modules [`master`], [`agent`], [`marathon`] and [`chronos`] contain a typed constant for each flag. [`Flags`]
+//! collects values, and [`Flags::checked`] reports all errors before any host is changed. The resulting
+//! [`CheckedFlag`]s can be rendered as command-line arguments, flag files or environment variables.
 //!
 //! # Sources
 //!

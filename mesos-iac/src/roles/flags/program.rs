@@ -138,6 +138,6 @@ const MARATHON_VERSIONS: [Version; 8] = [
     v(1, 12, 0),
 ];
 
-/// The only Chronos version that the flag table is based on. The number 3.1.0 denotes the last commit of Chronos, which
-/// is newer than all releases.
+/// Chronos version that the flag table is based on. The table covers only the last commit, which is newer than all
+/// releases and counts as 3.1.0.
 const CHRONOS_VERSIONS: [Version; 1] = [v(3, 1, 0)];

@@ -5,7 +5,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// Duration in the notation of Mesos: a decimal number and `ns`, `us`, `ms`, `secs`, `mins`, `hrs`, `days` or `weeks`.
+/// Duration in the notation of Mesos: a decimal number followed by `ns`, `us`, `ms`, `secs`, `mins`, `hrs`, `days` or
+/// `weeks`.
 ///
 /// `Display` uses the largest unit that gives a whole number.
 ///
@@ -34,8 +35,8 @@ const TIME_UNITS: [(&str, u128); 8] = [
     ("weeks", 604_800_000_000_000),
 ];
 
-/// Common misspellings of time units, each paired with the spelling that Mesos accepts. For a number without a unit,
-/// the suggestion is seconds.
+/// Common misspellings of time units, each paired with the spelling that Mesos accepts. A missing unit is corrected to
+/// `secs`.
 const TIME_UNIT_CORRECTIONS: [(&str, &str); 23] = [
     ("", "secs"),
     ("s", "secs"),
@@ -114,7 +115,7 @@ impl FromStr for MesosDuration {
             });
         };
         let nanoseconds = multiply_decimal(number, *size).ok_or_else(invalid)?;
-        // Reject durations that overflow an `i64` of nanoseconds, the type in which Mesos stores durations.
+        // Mesos stores a duration as nanoseconds in an `i64`, so reject values that do not fit.
         let nanoseconds = i64::try_from(nanoseconds)
             .map_err(|_| FormError::new(format!("invalid duration {text:?}: expected at most 15250weeks")))?;
         Ok(Self(Duration::from_nanos(nanoseconds.unsigned_abs())))
@@ -154,7 +155,7 @@ fn multiply_decimal(number: &str, unit: u128) -> Option<u128> {
         .then(|| whole.checked_add(numerator / denominator))?
 }
 
-/// Size in the notation of Mesos: a whole number and `B`, `KB`, `MB`, `GB` or `TB`, where 1 KB is 1024 B.
+/// Size in the notation of Mesos: a whole number followed by `B`, `KB`, `MB`, `GB` or `TB`. 1 KB is 1024 B.
 ///
 /// `Display` uses the largest unit that gives a whole number.
 ///
@@ -343,7 +344,7 @@ impl FlagValue for Percent {
     }
 }
 
-/// Validates a percentage that was given as text, which may have decimals.
+/// Validates a percentage in text form, such as `12.5%`.
 pub(super) fn check_percent(text: &str) -> Result<(), FormError> {
     let invalid = || FormError::new(format!("invalid percentage {text:?}: expected `0%` to `100%`"));
     let number = text.trim().trim_end_matches('%').trim();

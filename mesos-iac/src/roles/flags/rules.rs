@@ -11,7 +11,7 @@ use crate::words::Location;
 pub(super) struct Rules {
     /// Reports combinations that the program rejects.
     pub(super) forbidden: fn(&Settings<'_>, &mut Problems),
-    /// Reports flags that the program needs to start but that are not set.
+    /// Reports missing flags that the program needs in order to start.
     pub(super) missing: fn(&Settings<'_>, &mut Problems),
 }
 
@@ -25,7 +25,7 @@ pub(super) struct Setting {
     pub(super) location: Location,
 }
 
-/// All flags that are set for one version of a program. The validation rules inspect this type.
+/// Input of the validation rules: all flags that are set, with the program and its version.
 pub(super) struct Settings<'a> {
     known: &'a Known,
     version: Version,
@@ -216,7 +216,7 @@ pub(super) const AGENT_RULES: Rules = Rules {
     },
 };
 
-/// Reports conflicts between flags that masters and agents share.
+/// Reports the flag combinations that both masters and agents reject.
 fn reject_common_conflicts(flags: &Settings<'_>, problems: &mut Problems) {
     flags.reject_combination("modules", "modules_dir", problems);
     flags.reject_combination("ip", "ip_discovery_command", problems);

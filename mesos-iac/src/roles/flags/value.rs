@@ -66,7 +66,7 @@ pub enum Written {
     Text(String),
     /// Value of a boolean flag: `true` for on, `false` for off.
     Switch(bool),
-    /// Text that contains a secret. It can be written to files and environments, but not to a command line.
+    /// Text that contains a secret. It may be written to a file or an environment variable, but not to a command line.
     Secret(Content),
     /// The value is invalid. The field contains the reason.
     Wrong(String),
@@ -74,8 +74,8 @@ pub enum Written {
 
 /// Type that can be the value of a flag.
 ///
-/// [`Flags::set`](super::Flags::set) accepts everything that converts into the type of the flag, such as a [`Duration`] for
-/// a [`MesosDuration`](super::MesosDuration).
+/// [`Flags::set`](super::Flags::set) accepts any value that converts into the flag's type. For example, a flag of type
+/// [`MesosDuration`](super::MesosDuration) accepts a [`Duration`].
 #[diagnostic::on_unimplemented(message = "`{Self}` cannot be the value of a flag")]
 pub trait FlagValue {
     /// Format of the value.
@@ -248,8 +248,8 @@ impl FlagValue for Secret<String> {
     }
 }
 
-/// Secret of the form `NAME:PASSWORD`. mesos-iac rejects a value without the colon before it changes any host, because
-/// no user could log in with that value.
+/// Secret of the form `NAME:PASSWORD`. No user could log in if the colon is missing, so mesos-iac rejects such a value
+/// before changing any host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NameAndPassword(Secret<String>);
 

@@ -82,8 +82,8 @@ fn parse_addresses(addresses: &[String]) -> Result<Vec<SocketAddr>> {
     addresses.iter().map(parse).collect()
 }
 
-/// Returns the error for a cluster in which the bridge finds no Marathon address. Either no host has the Marathon role,
-/// or the Marathon hosts have only DNS names. The bridge requires IP addresses.
+/// Returns the error to report when no Marathon IP address is found. Either no host has the Marathon role, or the
+/// Marathon hosts have only DNS names, which the bridge cannot use.
 fn no_address_error(cx: &Cx<'_>) -> Error {
     let hosts = cx.hosts_with::<Marathon>();
     let hosts = join_list(hosts.iter().map(|host| match host.addr() {

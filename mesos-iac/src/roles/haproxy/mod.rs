@@ -1,4 +1,4 @@
-//! HAProxy as the load balancer of Marathon's apps.
+//! The role for HAProxy, which acts as the load balancer for Marathon's apps.
 //!
 //! ```standalone_crate
 //! use mesos_iac::prelude::*;
@@ -23,8 +23,8 @@
 //! # Ownership of files
 //!
 //! The role manages HAProxy itself: its package, `/etc/haproxy/haproxy.cfg` and its service. The bridge
-//! ([`crate::bridge`]) generates `/etc/haproxy/marathon/marathon.cfg` with the apps, which HAProxy loads as a second
-//! file. The role and the bridge never change each other's files. A second `apply` therefore changes nothing, even if
+//! ([`crate::bridge`]) writes the configuration for the apps to `/etc/haproxy/marathon/marathon.cfg`. HAProxy loads
+//! both files. The role and the bridge never change each other's files, so a second `apply` changes nothing, even if
 //! the apps in Marathon have changed.
 //!
 //! # The bridge

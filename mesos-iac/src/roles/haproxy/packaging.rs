@@ -60,7 +60,7 @@ pub(super) fn declare_prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> R
     Ok(handles)
 }
 
-/// Declares HAProxy's start options. They make HAProxy also load the app configuration that the bridge generates.
+/// Declares the start options that make HAProxy load the bridge's app configuration in addition to `haproxy.cfg`.
 pub(super) fn declare_start_options(cx: &mut Cx<'_>, installed: &Installed) -> Handle<File> {
     if !uses_rpm(cx) {
         // Repeat the package's default option `-S …`, because setting `EXTRAOPTS` replaces the default options.

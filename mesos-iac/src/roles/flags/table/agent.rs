@@ -27,10 +27,10 @@ flags! {
         alias("slave_subsystems", "1.0.."), linux();
     /// Attributes that describe the agent to frameworks.
     ATTRIBUTES: Attributes = "attributes" in "0.19..";
-    /// Requires executors that use the v1 HTTP API to authenticate.
+    /// Requires authentication from executors that use the v1 HTTP API.
     AUTHENTICATE_HTTP_EXECUTORS: bool = "authenticate_http_executors" in "1.3..", default("false"),
         needs_build("USE_SSL_SOCKET");
-    /// Requires authentication for HTTP endpoints that only read.
+    /// Requires authentication for read-only HTTP endpoints.
     AUTHENTICATE_HTTP_READONLY: bool = "authenticate_http_readonly" in "1.0..", default("false");
     /// Requires authentication for HTTP endpoints that make changes.
     AUTHENTICATE_HTTP_READWRITE: bool = "authenticate_http_readwrite" in "1.0..", default("false");
@@ -89,7 +89,7 @@ flags! {
     MODULES: Json = "modules" in "0.21..";
     /// Directory of module manifests. Cannot be combined with [`MODULES`].
     MODULES_DIR: FlagPath = "modules_dir" in "1.0..";
-    /// Time between updates of the estimated revocable resources.
+    /// Time between updates of the agent's estimate of its revocable resources.
     OVERSUBSCRIBED_RESOURCES_INTERVAL: MesosDuration = "oversubscribed_resources_interval" in "0.23..",
         default("15secs");
     /// Module that revokes oversubscribed resources when tasks interfere with each other.
@@ -98,11 +98,11 @@ flags! {
     QOS_CORRECTION_INTERVAL_MIN: MesosDuration = "qos_correction_interval_min" in "0.23..", default("0ns");
     /// Disables logging to standard error.
     QUIET: bool = "quiet" in "0.19..", default("false");
-    /// Kinds of configuration changes after which a restarted agent keeps its agent ID and its tasks.
+    /// Policy for how the agent's configuration may change across a restart without the agent losing its ID and tasks.
     RECONFIGURATION_POLICY: ReconfigurationPolicy = "reconfiguration_policy" in "1.5..", default("equal");
     /// Handling of executors that are still running when the agent starts.
     RECOVER: Recover = "recover" in "0.19..", default("reconnect");
-    /// Time that executors wait for a disconnected agent to return before they exit.
+    /// Time that executors wait for a disconnected agent. If the agent does not return in time, the executors exit.
     RECOVERY_TIMEOUT: MesosDuration = "recovery_timeout" in "0.19..", default("15mins");
     /// Backoff factor for registering with the master. The delay between attempts is random and grows exponentially.
     REGISTRATION_BACKOFF_FACTOR: MesosDuration = "registration_backoff_factor" in "0.19..", default("1secs");
@@ -129,7 +129,7 @@ flags! {
 
     /// Additional devices that containers may use. Requires the isolator `cgroups/devices`.
     ALLOWED_DEVICES: Json = "allowed_devices" in "1.3..", linux();
-    /// URL prefix for the simple discovery of appc images.
+    /// URL prefix for finding appc images with the "simple discovery" method.
     APPC_SIMPLE_DISCOVERY_URI_PREFIX: String = "appc_simple_discovery_uri_prefix" in "0.28..", default("http://");
     /// Directory that caches appc images.
     APPC_STORE_DIR: FlagPath = "appc_store_dir" in "0.24..", default("/tmp/mesos/store/appc");
@@ -191,13 +191,13 @@ flags! {
         defaults(&[("0.26", Some("auth.docker.io")), ("0.27", Some("https://auth.docker.io"))]);
     /// Port of the [`DOCKER_AUTH_SERVER`].
     DOCKER_AUTH_SERVER_PORT: String = "docker_auth_server_port" in "0.26..0.27", default("443");
-    /// Configuration of the Docker client for all tasks, with the credentials for registries.
+    /// Default Docker client configuration for all tasks. It contains the credentials for Docker registries.
     DOCKER_CONFIG: Json = "docker_config" in "1.0..";
     /// Ignores the runtime settings in the manifests of Docker images.
     DOCKER_IGNORE_RUNTIME: bool = "docker_ignore_runtime" in "1.9..", default("false");
     /// Makes the Docker containerizer remove orphaned Mesos containers at startup.
     DOCKER_KILL_ORPHANS: bool = "docker_kill_orphans" in "0.23..", default("true");
-    /// Directory with images created by `docker save`, for the `local` puller.
+    /// Directory in which the `local` puller finds image archives created by `docker save`.
     DOCKER_LOCAL_ARCHIVES_DIR: FlagPath = "docker_local_archives_dir" in "0.26..0.27",
         default("/tmp/mesos/images/docker");
     /// Image that runs the Docker executor if the agent itself runs in a Docker container.
@@ -206,7 +206,7 @@ flags! {
     DOCKER_PULLER: String = "docker_puller" in "0.26..0.27", default("local");
     /// Timeout for pulling from a Docker registry, in seconds.
     DOCKER_PULLER_TIMEOUT: String = "docker_puller_timeout" in "0.26..0.28", default("60");
-    /// Default registry or archive directory for Docker images in the Mesos containerizer.
+    /// Default source of Docker images for the Mesos containerizer: a registry, or a directory of image archives.
     DOCKER_REGISTRY: String = "docker_registry" in "0.26..",
         defaults(&[("0.26", Some("registry-1.docker.io")), ("0.27", Some("https://registry-1.docker.io"))]);
     /// Port of the [`DOCKER_REGISTRY`].
@@ -215,7 +215,7 @@ flags! {
     DOCKER_REMOVE_DELAY: MesosDuration = "docker_remove_delay" in "0.21..", default("6hrs");
     /// Socket of the Docker daemon.
     DOCKER_SOCKET: FlagPath = "docker_socket" in "0.23..", default("/var/run/docker.sock");
-    /// Time limit for a Docker container to stop before it is killed. Replaced by the kill policy of tasks.
+    /// Time that a Docker container gets to stop before it is killed. Task kill policies supersede this flag.
     DOCKER_STOP_TIMEOUT: MesosDuration = "docker_stop_timeout" in "0.21.1..", default("0ns");
     /// Directory that caches the layers of Docker images.
     DOCKER_STORE_DIR: FlagPath = "docker_store_dir" in "0.26..", default("/tmp/mesos/store/docker");
@@ -231,7 +231,7 @@ flags! {
         alias("allowed_capabilities", "1.4.."), linux();
     /// Kills containers that use more disk space than they were allocated.
     ENFORCE_CONTAINER_DISK_QUOTA: bool = "enforce_container_disk_quota" in "0.22..", default("false");
-    /// Environment variables of executors, as an object of strings.
+    /// Environment variables for executors, as a JSON object with string values.
     EXECUTOR_ENVIRONMENT_VARIABLES: Json = "executor_environment_variables" in "0.23..";
     /// Time limit for an executor to register before it is killed.
     EXECUTOR_REGISTRATION_TIMEOUT: MesosDuration = "executor_registration_timeout" in "0.19..", default("1mins");
@@ -260,18 +260,18 @@ flags! {
     GC_NON_EXECUTOR_CONTAINER_SANDBOXES: bool = "gc_non_executor_container_sandboxes" in "1.7..", default("false");
     /// Hadoop installation that the fetcher uses for HDFS URIs.
     HADOOP_HOME: String = "hadoop_home" in "0.19..", defaults(&[("0.19", Some("")), ("1.7", None)]);
-    /// Colon-separated list of host directories. If the host path of a volume is inside one of these directories and
-    /// does not exist, the agent creates the path.
+    /// Colon-separated list of host directories under which the agent creates the missing host paths of volumes.
     HOST_PATH_VOLUME_FORCE_CREATION: String = "host_path_volume_force_creation" in "1.8..", linux();
     /// Uses the command executor that is based on the v1 HTTP API.
     HTTP_COMMAND_EXECUTOR: bool = "http_command_executor" in "1.0..", default("false");
-    /// Makes executors connect to the agent through the [`DOMAIN_SOCKET_LOCATION`].
+    /// Makes executors connect to the agent through the socket at [`DOMAIN_SOCKET_LOCATION`].
     HTTP_EXECUTOR_DOMAIN_SOCKETS: bool = "http_executor_domain_sockets" in "1.10..", default("false");
     /// Settings for the automatic deletion of unused images.
     IMAGE_GC_CONFIG: Json = "image_gc_config" in "1.5..";
     /// Image types that the Mesos containerizer supports.
     IMAGE_PROVIDERS: List = "image_providers" in "0.25..", members(&["APPC", "DOCKER"]);
-    /// Method that combines image layers into a root file system. Detected by default since 1.2.
+    /// Method that combines image layers into a root file system. Since 1.2, the agent selects a method automatically
+    /// by default.
     IMAGE_PROVISIONER_BACKEND: ImageBackend = "image_provisioner_backend" in "0.25..",
         defaults(&[("0.25", Some("copy")), ("1.2", None)]);
     /// Isolators of the Mesos containerizer. Two values are deprecated: `process` means `posix/cpu,posix/mem`, and
@@ -292,7 +292,7 @@ flags! {
     /// File with the key that signs the tokens of executors and resource providers.
     JWT_SECRET_KEY: FlagPath = "jwt_secret_key" in "1.5..", formerly("executor_secret_key", "1.3..1.5"),
         alias("executor_secret_key", "1.5.."), needs_build("USE_SSL_SOCKET");
-    /// Mechanism that starts the processes of containers. Detected by default.
+    /// Mechanism that starts the processes of containers. By default, the agent selects one automatically.
     LAUNCHER: Launcher = "launcher" in "0.25..";
     /// Directory of the Mesos helper programs.
     LAUNCHER_DIR: FlagPath = "launcher_dir" in "0.19..";
@@ -333,7 +333,7 @@ flags! {
     /// XFS project IDs for the isolator `disk/xfs`.
     XFS_PROJECT_RANGE: String = "xfs_project_range" in "1.0..", default("[5000-10000]"),
         needs_build("ENABLE_XFS_DISK_ISOLATOR");
-    /// Space beyond the quota that a container may use before [`XFS_KILL_CONTAINERS`] applies.
+    /// Disk space by which a container may exceed its quota before it is killed. See [`XFS_KILL_CONTAINERS`].
     XFS_QUOTA_HEADROOM: Bytes = "xfs_quota_headroom" in "1.12..", default("10MB"),
         needs_build("ENABLE_XFS_DISK_ISOLATOR");
 
@@ -343,7 +343,7 @@ flags! {
     ADVERTISE_IP: IpAddr = "advertise_ip" in "0.27..";
     /// Port that other processes use to reach the agent. Only used together with [`ADVERTISE_IP`].
     ADVERTISE_PORT: u16 = "advertise_port" in "0.27..";
-    /// Limits the isolator `network/ports` to the ports that the agent offers.
+    /// Makes the isolator `network/ports` check only the ports that the agent offers.
     CHECK_AGENT_PORT_RANGE_ONLY: bool = "check_agent_port_range_only" in "1.5..", default("false"),
         needs_build("ENABLE_NETWORK_PORTS_ISOLATOR");
     /// Ports that the isolator `network/ports` checks.

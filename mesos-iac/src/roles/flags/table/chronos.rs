@@ -27,7 +27,7 @@ flags! {
     CASSANDRA_USER: String = "cassandra_user" in "3.1..";
     /// Name of the cluster in notifications.
     CLUSTER_NAME: String = "cluster_name" in "3.1..";
-    /// Time before Mesos offers declined resources again.
+    /// Time that Mesos waits before it offers declined resources to Chronos again.
     DECLINE_OFFER_DURATION: Milliseconds = "decline_offer_duration" in "3.1..";
     /// Number of consecutive failures after which a job is disabled; 0 means never.
     DISABLE_AFTER_FAILURES: i64 = "disable_after_failures" in "3.1..", default("0");
@@ -84,7 +84,7 @@ flags! {
     MESOS_AUTHENTICATION_PRINCIPAL: String = "mesos_authentication_principal" in "3.1..";
     /// File with the secret for authentication with Mesos.
     MESOS_AUTHENTICATION_SECRET_FILE: FlagPath = "mesos_authentication_secret_file" in "3.1..";
-    /// Keeps tasks running while their agent restarts.
+    /// Keeps tasks running while their Mesos agent restarts.
     MESOS_CHECKPOINT: bool = "mesos_checkpoint" in "3.1..", default("true");
     /// Name under which Chronos registers with Mesos.
     MESOS_FRAMEWORK_NAME: String = "mesos_framework_name" in "3.1..", default("chronos");
@@ -96,13 +96,13 @@ flags! {
     MESOS_TASK_DISK: f64 = "mesos_task_disk" in "3.1..", default("256.0");
     /// Default memory for a job, in MB.
     MESOS_TASK_MEM: f64 = "mesos_task_mem" in "3.1..", default("128.0");
-    /// Minimum time between two requests that ask Mesos to revive resource offers.
+    /// Minimum time between two requests for Mesos to resume sending resource offers.
     MIN_REVIVE_OFFERS_INTERVAL: Milliseconds = "min_revive_offers_interval" in "3.1..", default("5000");
     /// Sentry DSN to which errors are sent.
     RAVEN_DSN: Secret<String> = "raven_dsn" in "3.1..";
     /// Time between reconciliations of tasks with Mesos.
     RECONCILIATION_INTERVAL: Seconds = "reconciliation_interval" in "3.1..", default("600");
-    /// Asks Mesos to revive resource offers as soon as a job is ready to run.
+    /// Asks Mesos to resume sending resource offers as soon as a job is ready to run.
     REVIVE_OFFERS_FOR_NEW_JOBS: bool = "revive_offers_for_new_jobs" in "3.1..", default("false");
     /// URL of the Slack webhook for notifications.
     SLACK_URL: String = "slack_url" in "3.1..";
@@ -112,7 +112,7 @@ flags! {
     SSL_KEYSTORE_PATH: FlagPath = "ssl_keystore_path" in "", likely("0.0..");
     /// Maximum time by which a scheduled job may start late.
     TASK_EPSILON: Seconds = "task_epsilon" in "3.1..", default("60");
-    /// User who runs the jobs.
+    /// User account under which the jobs run.
     USER: String = "user" in "3.1..", default("root");
     /// URL of the web interface.
     WEBUI_URL: String = "webui_url" in "3.1..";

@@ -1,9 +1,8 @@
 //! Flags of Marathon.
 //!
 //! The documentation of each flag lists the Marathon versions that have the flag, as ranges. For example,
-//! `0.8.2..1.5.15` means from 0.8.2 up to but not including 1.5.15. The ranges are approximate, because they are based
-//! on the source code of only some releases: the flag in the example may have been added before 0.8.2 or removed before
-//! 1.5.15.
+//! `0.8.2..1.5.15` means from 0.8.2 up to but not including 1.5.15. The ranges are approximate, because only some
+//! releases were checked. The flag in the example may have been added before 0.8.2 or removed before 1.5.15.
 
 use crate::roles::flags::{Facts, Flag, FlagPath, List, Marathon, Milliseconds, NameAndPassword, Seconds};
 use crate::roles::mesos::{MasterUrl, ZkUrl};
@@ -14,8 +13,8 @@ flags! {
 
     // General flags
 
-    /// Selects the resources for apps that do not set `acceptedResourceRoles`. Such apps may use all resources, only
-    /// unreserved resources, or only reserved resources.
+    /// Kind of resources that an app may use if it does not set `acceptedResourceRoles`: any, only unreserved or only
+    /// reserved.
     ACCEPTED_RESOURCE_ROLES_DEFAULT_BEHAVIOR: String = "accepted_resource_roles_default_behavior" in "1.10.26..",
         default("any"), choices(&[("1.10.26", &["any", "unreserved", "reserved"])]);
     /// Origins from which browsers may use the API; `*` allows all.
@@ -26,9 +25,9 @@ flags! {
     ASSETS_PATH: FlagPath = "assets_path" in "1.8.244..", deprecated("1.8.244"), likely("0.0..1.8.244");
     /// URL of the default location for backups, such as `file:///path`.
     BACKUP_LOCATION: String = "backup_location" in "1.5.15..";
-    /// Keeps tasks running while their agent restarts.
+    /// Keeps tasks running while their Mesos agent restarts.
     CHECKPOINT: bool = "checkpoint" in "0.8.2..", off("disable_checkpoint", "0.15.3"), default("true");
-    /// Time before Mesos offers declined resources again.
+    /// Time that Mesos waits before it offers declined resources to Marathon again.
     DECLINE_OFFER_DURATION: Milliseconds = "decline_offer_duration" in "0.15.3..", default("120000");
     /// Mesos roles whose resources an app may use if it does not set `acceptedResourceRoles`.
     DEFAULT_ACCEPTED_RESOURCE_ROLES: List = "default_accepted_resource_roles" in "0.15.3..", deprecated("1.10.26");
@@ -38,8 +37,7 @@ flags! {
     DEPRECATED_FEATURES: List = "deprecated_features" in "1.8.244..";
     /// Disables HTTP, so that only HTTPS is served.
     DISABLE_HTTP: bool = "disable_http" in "1.8.244..", default("false"), likely("0.0..1.8.244");
-    /// Lead time for maintenance. Marathon starts to decline an agent's offers this long before the agent's maintenance
-    /// window.
+    /// Time before an agent's maintenance window at which Marathon starts to decline that agent's offers.
     DRAINING_SECONDS: Seconds = "draining_seconds" in "1.5.15..", default("0");
     /// Optional features to enable.
     ENABLE_FEATURES: List = "enable_features" in "1.1.7..", deprecated("1.8.244");
@@ -113,7 +111,7 @@ flags! {
         off("disable_mesos_offer_constraints", "1.12.0"), default("false");
     /// Role under which Marathon registers with Mesos.
     MESOS_ROLE: String = "mesos_role" in "0.8.2..", default("*");
-    /// User who runs the tasks.
+    /// User account under which the tasks run.
     MESOS_USER: String = "mesos_user" in "0.8.2..";
     /// Minimum time between updates of the offer constraints in Mesos.
     MIN_MESOS_OFFER_CONSTRAINTS_UPDATE_INTERVAL: Milliseconds =
@@ -138,7 +136,7 @@ flags! {
     ZK: ZkUrl = "zk" in "0.8.2..", default("zk://localhost:2181/marathon");
     /// Compresses the state in ZooKeeper.
     ZK_COMPRESSION: bool = "zk_compression" in "0.15.3..", off("disable_zk_compression", "0.15.3"), default("true");
-    /// Size in bytes from which Marathon compresses data that it stores in ZooKeeper.
+    /// Minimum size in bytes at which Marathon compresses data before storing it in ZooKeeper.
     ZK_COMPRESSION_THRESHOLD: i64 = "zk_compression_threshold" in "0.15.3..", default("65536"), min("0");
     /// Timeout for connecting to ZooKeeper.
     ZK_CONNECTION_TIMEOUT: Milliseconds = "zk_connection_timeout" in "1.4.13..", default("10000");
@@ -165,7 +163,7 @@ flags! {
     /// Timeout for requests to the deployment manager.
     DEPLOYMENT_MANAGER_REQUEST_TIMEOUT: Milliseconds = "deployment_manager_request_timeout" in "1.5.15..",
         default("1000");
-    /// Measures the duration of calls of internal service methods.
+    /// Measures how long calls to internal service methods take.
     ENABLE_METRICS: bool = "enable_metrics" in "0.8.2..1.4.13", default("false");
     /// Logs calls of internal service methods.
     ENABLE_TRACING: bool = "enable_tracing" in "0.8.2..1.4.13",
@@ -178,7 +176,7 @@ flags! {
     /// Serves the API with Akka HTTP.
     FEATURE_AKKA_HTTP_SERVICE_BACKEND: bool = "feature_akka_http_service_backend" in "1.5.15..1.8.244",
         default("false");
-    /// Number of root group versions to read per batch when Marathon deletes old data from its state store.
+    /// Batch size for Marathon's garbage collection: the number of stored root group versions to scan at a time.
     GC_ACTOR_SCAN_BATCH_SIZE: i64 = "gc_actor_scan_batch_size" in "1.5.15..1.8.244", default("32");
     /// Number of threads of the group manager.
     GROUP_MANAGER_EXECUTION_CONTEXT_SIZE: i64 = "group_manager_execution_context_size" in "1.5.15..";
@@ -193,12 +191,12 @@ flags! {
     HTTP_EVENT_REQUEST_TIMEOUT: Milliseconds = "http_event_request_timeout" in "1.4.13..1.5.15", default("10000");
     /// Maximum number of concurrent HTTP requests.
     HTTP_MAX_CONCURRENT_REQUESTS: i64 = "http_max_concurrent_requests" in "0.15.3..";
-    /// Number of instances to load in parallel.
+    /// Number of task instances to load in parallel.
     INSTANCE_TRACKER_NUM_PARALLEL_LOADS: i64 = "instance_tracker_num_parallel_loads" in "1.8.244..", default("16");
-    /// Number of instances to update in parallel.
+    /// Number of task instances to update in parallel.
     INSTANCE_TRACKER_NUM_PARALLEL_UPDATES: i64 = "instance_tracker_num_parallel_updates" in "1.8.244..",
         default("16");
-    /// Maximum number of queued updates of instances.
+    /// Maximum number of queued updates to task instances.
     INSTANCE_TRACKER_UPDATE_QUEUE_SIZE: i64 = "instance_tracker_update_queue_size" in "1.8.244..", default("4096");
     /// Storage backend for the state of Marathon.
     INTERNAL_STORE_BACKEND: String = "internal_store_backend" in "0.15.3..",
@@ -231,7 +229,7 @@ flags! {
     LEADER_PROXY_CONNECTION_TIMEOUT: Milliseconds = "leader_proxy_connection_timeout" in "0.15.3..", default("5000");
     /// Maximum number of open connections to the leader.
     LEADER_PROXY_MAX_OPEN_CONNECTIONS: i64 = "leader_proxy_max_open_connections" in "1.8.244..", default("64");
-    /// Timeout for responses of the leader to forwarded requests.
+    /// Time limit for the leader to respond to a forwarded request.
     LEADER_PROXY_READ_TIMEOUT: Milliseconds = "leader_proxy_read_timeout" in "0.15.3..", default("10000");
     /// Disables verification of the host name in the leader's certificate.
     LEADER_PROXY_SSL_IGNORE_HOSTNAME: bool = "leader_proxy_ssl_ignore_hostname" in "1.4.13..", default("false");
@@ -239,7 +237,7 @@ flags! {
     LOGSTASH: String = "logstash" in "1.4.13..";
     /// Time limit for the start of an internal component.
     MAX_ACTOR_STARTUP_TIME: Milliseconds = "max_actor_startup_time" in "0.15.3..", default("10000");
-    /// Maximum number of concurrent health checks by Marathon itself.
+    /// Maximum number of health checks that Marathon itself runs concurrently.
     MAX_CONCURRENT_MARATHON_HEALTH_CHECKS: i64 = "max_concurrent_marathon_health_checks" in "1.5.15..",
         default("256");
     /// Maximum number of instances to launch for one offer.
@@ -316,7 +314,7 @@ flags! {
     /// Time between transmissions to `StatsD`.
     METRICS_STATSD_TRANSMISSION_INTERVAL_MS: Milliseconds = "metrics_statsd_transmission_interval_ms" in "1.8.244..",
         default("10000"), min("1");
-    /// Minimum time between two requests that ask Mesos to revive resource offers.
+    /// Minimum time between two requests for Mesos to resume sending resource offers.
     MIN_REVIVE_OFFERS_INTERVAL: Milliseconds = "min_revive_offers_interval" in "0.15.3..",
         defaults(&[("0.15.3", Some("5000")), ("1.8.244", Some("30000")), ("1.10.26", Some("5000"))]);
     /// Time limit for matching an offer with apps.
@@ -324,7 +322,7 @@ flags! {
         defaults(&[("0.15.3", Some("1000")), ("1.5.15", Some("3000"))]);
     /// Time limit for a newly elected leader to initialize its components.
     ON_ELECTED_PREPARE_TIMEOUT: Milliseconds = "on_elected_prepare_timeout" in "0.15.3..", default("180000");
-    /// Time between the election and the first reconciliation of tasks with Mesos.
+    /// Delay after the leader election before Marathon first reconciles its tasks with Mesos.
     RECONCILIATION_INITIAL_DELAY: Milliseconds = "reconciliation_initial_delay" in "0.8.2..", default("15000");
     /// Time between reconciliations of tasks with Mesos.
     RECONCILIATION_INTERVAL: Milliseconds = "reconciliation_interval" in "0.8.2..",
@@ -333,10 +331,10 @@ flags! {
     REPORTER_DATADOG: String = "reporter_datadog" in "0.15.3..1.8.244";
     /// URL of the Graphite server that receives metrics.
     REPORTER_GRAPHITE: String = "reporter_graphite" in "0.15.3..1.8.244";
-    /// Asks Mesos to revive resource offers as soon as an app has tasks to launch.
+    /// Asks Mesos to resume sending resource offers as soon as an app has tasks to launch.
     REVIVE_OFFERS_FOR_NEW_APPS: bool = "revive_offers_for_new_apps" in "0.15.3..1.10.26",
         off("disable_revive_offers_for_new_apps", "0.15.3"), default("true");
-    /// Number of times that Marathon repeats a request to revive resource offers.
+    /// Number of times that Marathon repeats its request for Mesos to resume sending resource offers.
     REVIVE_OFFERS_REPETITIONS: i64 = "revive_offers_repetitions" in "0.15.3..1.10.26", default("3");
     /// Time limit for storing the tasks that match an offer. Marathon launches the tasks after it has stored them.
     SAVE_TASKS_TO_LAUNCH_TIMEOUT: Milliseconds = "save_tasks_to_launch_timeout" in "0.15.3..1.8.244", default("3000"),
@@ -351,9 +349,9 @@ flags! {
     SENTRY: String = "sentry" in "1.4.13..";
     /// Tags for the errors that are sent to Sentry.
     SENTRY_TAGS: String = "sentry_tags" in "1.4.13..";
-    /// Time between removals of old versions from the store.
+    /// Time between compactions, which delete old versions from Marathon's state store.
     STORAGE_COMPACTION_INTERVAL: Seconds = "storage_compaction_interval" in "1.8.244..", default("30");
-    /// Number of root group versions to read per batch when Marathon deletes old versions from its state store.
+    /// Batch size for compacting Marathon's state store: the number of root group versions to scan at a time.
     STORAGE_COMPACTION_SCAN_BATCH_SIZE: i64 = "storage_compaction_scan_batch_size" in "1.8.244..", default("32");
     /// Number of threads for operations on Marathon's state store.
     STORAGE_EXECUTION_CONTEXT_SIZE: i64 = "storage_execution_context_size" in "1.5.15..";
@@ -387,8 +385,8 @@ flags! {
     TRACING: bool = "tracing" in "0.15.3..1.5.15", off("disable_tracing", "0.15.3"), default("false");
     /// Maximum number of concurrent requests to ZooKeeper.
     ZK_MAX_CONCURRENCY: i64 = "zk_max_concurrency" in "1.4.13..", default("32");
-    /// Time before a request to ZooKeeper is repeated.
+    /// Delay before a failed ZooKeeper request is retried.
     ZK_OPERATION_BASE_RETRY_SLEEP_MS: Milliseconds = "zk_operation_base_retry_sleep_ms" in "1.5.15..", default("10");
-    /// Maximum number of times that a request to ZooKeeper is repeated.
+    /// Maximum number of retries for a ZooKeeper request.
     ZK_OPERATION_MAX_RETRIES: i64 = "zk_operation_max_retries" in "1.5.15..", default("5");
 }

@@ -38,7 +38,8 @@ flags! {
             Some("hierarchical"))]);
     /// Fraction of the known agents that must reregister after a failover before resources are offered again.
     ALLOCATOR_AGENT_RECOVERY_FACTOR: f64 = "allocator_agent_recovery_factor" in "1.11..", default("0.8");
-    /// Maximum time that the allocator pauses offers after a master failover while it waits for agents to reregister.
+    /// Maximum time to wait for agents to reregister after a master failover. The allocator makes no offers while it
+    /// waits.
     ALLOCATOR_RECOVERY_TIMEOUT: MesosDuration = "allocator_recovery_timeout" in "1.11..", default("10mins");
     /// Requires agents to authenticate.
     AUTHENTICATE_AGENTS: bool = "authenticate_agents" in "1.0..", formerly("authenticate_slaves", "0.19..1.0"),
@@ -46,9 +47,9 @@ flags! {
     /// Requires frameworks to authenticate. See [`AUTHENTICATE_HTTP_FRAMEWORKS`] for those that use the v1 HTTP API.
     AUTHENTICATE_FRAMEWORKS: bool = "authenticate_frameworks" in "1.0..", formerly("authenticate", "0.19..1.0"),
         alias("authenticate", "1.0.."), default("false");
-    /// Requires frameworks that use the v1 HTTP API to authenticate.
+    /// Requires authentication from frameworks that use the v1 HTTP API.
     AUTHENTICATE_HTTP_FRAMEWORKS: bool = "authenticate_http_frameworks" in "1.0..", default("false");
-    /// Requires authentication for HTTP endpoints that only read.
+    /// Requires authentication for read-only HTTP endpoints.
     AUTHENTICATE_HTTP_READONLY: bool = "authenticate_http_readonly" in "1.0..", default("false");
     /// Requires authentication for HTTP endpoints that make changes.
     AUTHENTICATE_HTTP_READWRITE: bool = "authenticate_http_readwrite" in "1.0..",
@@ -66,11 +67,12 @@ flags! {
     CREDENTIALS: FlagPath = "credentials" in "0.19..";
     /// Fault domain of the master: its region and zone.
     DOMAIN: Json = "domain" in "1.4..";
-    /// Log file that the web interface shows when another program, such as syslog, writes the master's log.
+    /// Log file to show in the web interface. Set this flag if another program, such as syslog, writes the master's
+    /// log.
     EXTERNAL_LOG_FILE: FlagPath = "external_log_file" in "0.22..";
     /// Names of resources that the allocator ignores when it calculates fair shares.
     FAIR_SHARING_EXCLUDED_RESOURCE_NAMES: List = "fair_sharing_excluded_resource_names" in "1.0..";
-    /// Offers the resources of agents with GPUs only to frameworks with the capability `GPU_RESOURCES`.
+    /// Hides the offers of GPU agents from frameworks that lack the capability `GPU_RESOURCES`.
     FILTER_GPU_RESOURCES: bool = "filter_gpu_resources" in "1.4..", default("true");
     /// Rules that disable HTTP endpoints.
     FIREWALL_RULES: Json = "firewall_rules" in "0.23..";
@@ -126,7 +128,7 @@ flags! {
     MAX_UNREACHABLE_TASKS_PER_FRAMEWORK: u32 = "max_unreachable_tasks_per_framework" in "1.2..", default("1000");
     /// Enables the HTTP endpoints for memory profiling with jemalloc.
     MEMORY_PROFILING: bool = "memory_profiling" in "1.6..", default("false");
-    /// Smallest set of resources that is offered to frameworks. `|` separates alternatives.
+    /// Minimum resources that an offer must contain. Separate alternative minimums with `|`.
     MIN_ALLOCATABLE_RESOURCES: String = "min_allocatable_resources" in "1.4.2..1.5 1.5.2..1.6 1.6.1..",
         default("cpus:0.01|mem:32");
     /// Modules to load. Cannot be combined with [`MODULES_DIR`].
@@ -146,8 +148,8 @@ flags! {
     PUBLISH_PER_FRAMEWORK_METRICS: bool = "publish_per_framework_metrics" in "1.8..", default("true");
     /// Disables logging to standard error.
     QUIET: bool = "quiet" in "0.19..", default("false");
-    /// Number of masters that must agree on a change of the registry: a majority of all masters. Required with [`ZK`]
-    /// and a replicated log.
+    /// Number of masters that must agree on a registry change. Must be a majority of all masters. Required if [`ZK`] is
+    /// set and the registry is a replicated log.
     QUORUM: i64 = "quorum" in "0.19..";
     /// Limits on the rate of messages from frameworks, by principal.
     RATE_LIMITS: Json = "rate_limits" in "0.20..";
@@ -156,7 +158,7 @@ flags! {
     RECOVERY_AGENT_REMOVAL_LIMIT: Percent = "recovery_agent_removal_limit" in "1.0..",
         formerly("recovery_slave_removal_limit", "0.19..1.0"), alias("recovery_slave_removal_limit", "1.0.."),
         default("100%");
-    /// Storage of the registry, which lists the agents.
+    /// Storage backend for the registry, in which the master records its agents.
     REGISTRY: Registry = "registry" in "0.19..", default("replicated_log");
     /// Time limit for reading the registry.
     REGISTRY_FETCH_TIMEOUT: MesosDuration = "registry_fetch_timeout" in "0.19..", default("1mins");
@@ -190,7 +192,8 @@ flags! {
     /// Weights of roles, such as `web=2,batch=1`. The master uses the flag only to initialize the registry. Later
     /// changes require the HTTP API.
     WEIGHTS: String = "weights" in "0.19..";
-    /// File with the host names of the agents whose resources are offered. All agents are included by default.
+    /// File that lists agents by host name. The master offers only the resources of these agents. By default, it offers
+    /// the resources of all agents.
     WHITELIST: FlagPath = "whitelist" in "0.19..", defaults(&[("0.19", Some("*")), ("0.22", None)]);
     /// Directory for the replicated log. Required unless the registry is kept in memory.
     WORK_DIR: FlagPath = "work_dir" in "0.19..";

@@ -1,6 +1,6 @@
 //! Tables of flags, with one row per flag.
 
-/// Defines a typed constant for each flag, and the list `ALL`.
+/// Defines a typed constant for each flag, and a constant `ALL` that lists the metadata of all these flags.
 ///
 /// Each row has the form `CONSTANT: Type = "flag_name" in "versions", method(…), …;` and is preceded by a doc comment.
 /// `flag_name` is the newest name, and `versions` are the versions that use that name. Each `method` is a builder
@@ -39,7 +39,7 @@ macro_rules! unit {
     };
 }
 
-/// Converts a call of a builder method of `Facts` to a sentence for the documentation.
+/// Expands a `Facts` builder call, such as `min("1")`, to a sentence for the flag's documentation.
 macro_rules! fact {
     (versions "") => { "" };
     (versions $spans:literal) => { concat!(" Versions: `", $spans, "`.") };
