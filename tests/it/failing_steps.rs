@@ -1,5 +1,5 @@
 //! Injects a failure at each step of a run, and then repeats the run. The host must reach the same state as without the
-//! failure, and no restart or rerun may be lost. `tests/kills` makes the same checks with runs that are killed.
+//! failure, and no restart or rerun may be lost. `tests/kills` checks the same after killing a run.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};
 use mesos_iac::prelude::*;
@@ -117,8 +117,8 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> (Summary, V
     (summary, events)
 }
 
-/// Creates a host and its state store, with no failure injected yet. If `start` contains a catalog, applies that
-/// catalog to the host.
+/// Creates a fake host and its state store. If `start` contains a catalog, applies that catalog to the host. Injects no
+/// failure.
 fn prepare_host(start: Option<&Catalog>) -> (FakeSystem, Store) {
     let system = (0..SERVERS).fold(FakeSystem::new(), |system, server| {
         system.with_command(["index", &*format!("server-{server}")], 0)
@@ -183,7 +183,7 @@ fn missed_refreshes(catalog: &Catalog, events: &[Event]) -> BTreeSet<ResourceId>
     not_refreshed
 }
 
-/// Type of the step that fails.
+/// Type of step at which a failure is injected.
 #[derive(Debug, Clone, Copy)]
 enum Step {
     Change,

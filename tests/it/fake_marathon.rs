@@ -9,7 +9,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-/// Behavior of the server.
+/// Way in which the fake server responds to requests.
 #[derive(Debug, Clone, Default)]
 pub(crate) enum Behavior {
     /// Responds as documented.
@@ -46,12 +46,12 @@ pub(crate) struct State {
     pub(crate) apps: BTreeMap<String, Json>,
     /// Fixed responses by path, such as `/v2/pods`.
     pub(crate) responses: BTreeMap<&'static str, Json>,
-    /// Running deployments. Each has its ID, the ID of its app, and the number of status requests left until it
+    /// Running deployments, as tuples of deployment ID, app ID and number of status requests left until the deployment
     /// finishes.
     deployments: Vec<(String, String, u32)>,
     started: u32,
     pub(crate) behavior: Behavior,
-    /// All requests, such as `GET /v2/apps`.
+    /// Method and path of each received request, such as `GET /v2/apps`.
     pub(crate) log: Vec<String>,
     pub(crate) authorization: Vec<String>,
     /// Version of the API. The default is 1.5.
@@ -70,7 +70,7 @@ impl FakeMarathon {
         Self::at(SocketAddr::from(([127, 0, 0, 1], 0)))
     }
 
-    /// Starts a server with the API of this version.
+    /// Starts a server that simulates the given Marathon version.
     pub(crate) fn of_version(version: (u16, u16)) -> Self {
         let fake = Self::start();
         fake.state().version = version;
@@ -102,7 +102,7 @@ impl FakeMarathon {
         self.state().behavior = behavior;
     }
 
-    /// Returns all requests other than `GET` that the server has received since the previous call, and clears the log.
+    /// Clears the request log, and returns the logged requests whose method is not `GET`.
     pub(crate) fn changes(&self) -> Vec<String> {
         let log = std::mem::take(&mut self.state().log);
         log.into_iter().filter(|line| !line.starts_with("GET")).collect()

@@ -1,4 +1,4 @@
-//! Definitions that cover several families of Linux distributions, such as Debian, Red Hat and SUSE.
+//! Tests of definitions that cover several families of Linux distributions, such as Debian, Red Hat and SUSE.
 
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::lint;

@@ -78,8 +78,8 @@ fn type_in_release(declared: &str, version: Version) -> String {
         .to_owned()
 }
 
-/// Returns the value formats that the flag tables may use for a type in the Mesos sources. A `string` allows several
-/// formats.
+/// Returns the value formats that the flag tables may give to a flag whose type in the Mesos sources is `declared`. The
+/// type `string` allows several formats.
 fn allowed_forms(declared: &str) -> Vec<Form> {
     use Form::*;
     let texts = vec![
@@ -139,8 +139,8 @@ const DEPENDENT_FLAGS: [(&str, &str); 2] = [
     ("master_detector", "master_contender"),
 ];
 
-/// Sets the flag `name` to a sample value and validates it for a version. Returns the flag's value format, or the
-/// validation error.
+/// Validates the flag `name` for `version` with sample values. Returns the flag's value format if a sample is accepted,
+/// and otherwise the last validation error.
 fn validate_flag_with_samples<P: Program>(name: &str, version: Version) -> Result<Form, Problem> {
     let facts = flags::facts::<P>().find(|facts| {
         let others = [facts.former(), facts.deprecated_name()].into_iter().flatten();
@@ -170,7 +170,7 @@ fn validate_flag_with_samples<P: Program>(name: &str, version: Version) -> Resul
 fn flag_tables_match_mesos_sources() {
     let facts = parse_facts();
     let mut names = facts.names.clone();
-    // Check the other direction too: every flag in the tables must exist in the Mesos sources.
+    // Add the names from the flag tables, to check that each of them also exists in the Mesos sources.
     for (program, flags) in [
         ("master", flags::facts::<Master>().collect::<Vec<_>>()),
         ("agent", flags::facts::<Agent>().collect()),

@@ -10,7 +10,7 @@ use mesos_iac::roles::flags::{
 use mesos_iac::roles::mesos::ZkUrl;
 use std::time::Duration;
 
-/// Validates flags that must be invalid in this version, and returns each error message with its hint.
+/// Validates `flags` for `version`, and returns each error message with its hint. Panics if the flags are valid.
 fn problems<P: Program>(flags: &Flags<P>, version: &str) -> Vec<String> {
     let rejected = flags.checked(version.parse().unwrap()).unwrap_err();
     let shown = |problem: &Problem| {

@@ -92,7 +92,7 @@ fn id(number: usize) -> ResourceId {
     ResourceId::new("it.step", number.to_string()).unwrap()
 }
 
-/// Random properties of a step.
+/// Randomly generated properties of a step.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "the properties are independent")]
 struct StepProperties {
@@ -100,7 +100,8 @@ struct StepProperties {
     position: u32,
     /// Bit mask of the steps that this step depends on. Only the bits of lower-numbered steps count.
     needs: u32,
-    /// Bit mask of the steps whose change reruns this step. Only the bits of lower-numbered steps count.
+    /// Bit mask of the steps that trigger a rerun of this step when they change. Only the bits of lower-numbered steps
+    /// count.
     rerun_on: u32,
     is_parallel: bool,
     is_immediate: bool,
@@ -109,15 +110,15 @@ struct StepProperties {
     fails: bool,
     /// True if the step depends on the previous stage. Ignored in graphs without stages.
     is_after_previous_stage: bool,
-    /// True if this step's stage (number N) depends on stage N - 2. Only the value in the first step of each stage is
-    /// used.
+    /// True if this step's stage depends on the stage two positions earlier. Ignored unless this step is the first of
+    /// its stage.
     has_stage_dependency: bool,
 }
 
 /// Number of steps in a stage.
 const STEPS_PER_STAGE: usize = 4;
 
-/// Returns whether the steps are divided into stages. This applies to about half of the graphs.
+/// Returns whether the steps are divided into stages. About half of the generated graphs have stages.
 fn has_stages(graph: &[StepProperties]) -> bool {
     graph.first().is_some_and(|properties| properties.position % 2 == 1)
 }
@@ -128,7 +129,7 @@ fn steps_in_stage(number: usize, graph: &[StepProperties]) -> std::ops::Range<us
 }
 
 impl StepProperties {
-    /// Returns the steps whose bits are set in `mask`, limited to the steps before the given one.
+    /// Returns the steps below `number` whose bits are set in `mask`.
     fn earlier_steps(mask: u32, number: usize) -> impl Iterator<Item = usize> {
         (0..number).filter(move |other| mask & (1 << (other % 32)) != 0)
     }
@@ -225,7 +226,7 @@ impl Declares for Steps {
     }
 }
 
-/// Returns the steps that a step depends on directly or through a stage.
+/// Returns the dependencies of step `number`, both direct ones and those that result from stages.
 fn dependencies_of(graph: &[StepProperties], number: usize) -> BTreeSet<usize> {
     let mut needs: BTreeSet<usize> =
         StepProperties::earlier_steps(graph[number].needs | graph[number].rerun_on, number).collect();
@@ -249,8 +250,8 @@ fn compile(graph: &[StepProperties]) -> Catalog {
     cluster.compile().unwrap().hosts.remove(0).catalog
 }
 
-/// Returns a host that already has the files of the finished steps. If `has_failures` is set, the host also has the
-/// marker files that make steps fail.
+/// Returns a host that already has the file of each step with `is_done` set. If `has_failures` is set, the host also
+/// has the marker files that make steps fail.
 fn prepare_host(graph: &[StepProperties], has_failures: bool) -> FakeSystem {
     let mut system = FakeSystem::new();
     for (number, properties) in graph.iter().enumerate() {
@@ -331,7 +332,7 @@ fn expected_outcomes(graph: &[StepProperties]) -> Expected {
     expected
 }
 
-/// Returns the catalog with its entries in another order that respects the dependencies.
+/// Returns a copy of the catalog with shuffled entries. Each entry still comes after its dependencies.
 fn shuffle_catalog(catalog: &Catalog, seed: u64) -> Catalog {
     let mut catalog = catalog.clone();
     let mut remaining = std::mem::take(&mut catalog.entries);

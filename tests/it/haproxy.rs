@@ -1,5 +1,6 @@
-//! The bridge, which generates an HAProxy configuration from Marathon's tasks, and the role that installs it. These
-//! tests use a fake Marathon and no HAProxy; `tests/haproxy` and the testbed use a real HAProxy.
+//! Tests of the HAProxy bridge and the role that installs it. The bridge generates an HAProxy configuration from
+//! Marathon's tasks. These tests use a fake Marathon and no HAProxy; `tests/haproxy` and the testbed use a real
+//! HAProxy.
 
 use crate::marathon::{Answers, serve};
 use crate::support::{Lab, settings};

@@ -1,4 +1,4 @@
-//! Values of the wrong type in the file that is passed with `--inputs`.
+//! Tests the errors for values of the wrong type in an `--inputs` file.
 
 use crate::support::Lab;
 

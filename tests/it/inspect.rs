@@ -1,4 +1,4 @@
-//! Read-only commands: runs in progress, drift, unknown changes, long lists and empty results.
+//! Tests how read-only commands show runs in progress, drift, unknown changes, long lists and empty results.
 
 use crate::support::Lab;
 use mesos_iac::fleet::{FleetEvent, HostResult, Traffic};
@@ -112,8 +112,8 @@ fn plan_is_shown_even_if_it_cannot_be_saved() {
     assert!(!plan.stderr.contains("saved to"), "{}", plan.stderr);
 }
 
-/// Role with a service and a command. The service restarts when a watched file changes; `files` is the number of
-/// watched files. A plan cannot predict the effect of the command.
+/// Role with a service that restarts when any of several files changes. `files` is the number of these files. The role
+/// also has a command whose effect a plan cannot predict.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "many-causes")]
 struct ManyTriggers {

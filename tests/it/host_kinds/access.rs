@@ -1,4 +1,5 @@
-//! Tests of ACLs, capabilities, known hosts, assembled files, lookups and TLS material, without test hosts.
+//! Tests of ACLs, capabilities, known hosts, assembled files, lookups, and TLS keys and certificates. They need no real
+//! host.
 
 use super::trees::apply_each_with_prune;
 use crate::compile::{compile, compile_errors, order};

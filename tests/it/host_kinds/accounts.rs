@@ -1,4 +1,4 @@
-//! Tests of memberships, SSH keys, passwords and sudo rules, without test hosts.
+//! Tests of group memberships, SSH keys, passwords and sudo rules. They need no real host.
 
 use crate::compile::{compile, compile_errors};
 use mesos_iac::converge::{ConvergeOptions, converge};
@@ -17,7 +17,7 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-/// Applies a definition with `--prune`, which must succeed. Returns the number of changes.
+/// Applies a definition with `--prune` and asserts that no resource fails. Returns the number of changes.
 fn apply(system: &dyn System, store: &mut Store, recipe: Declaration) -> usize {
     let options = ConvergeOptions {
         prune: true,

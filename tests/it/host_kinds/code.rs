@@ -1,4 +1,4 @@
-//! Tests of Git checkouts, Python packages and npm packages, without test hosts.
+//! Tests of Git checkouts, Python packages and npm packages. They need no real host.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;
@@ -18,8 +18,8 @@ pub(super) fn assert_rejected(resource: impl Declare + Clone + Send + Sync + 'st
     error
 }
 
-/// Asserts that no resource of the recipe fails on a fake host. Also asserts that in a sandbox, the plan of every
-/// resource is unknown.
+/// Asserts that the recipe applies without failures on a fake host. Also asserts that a plan in a sandbox reports every
+/// resource as unknown.
 #[track_caller]
 pub(super) fn assert_simulated(recipe: fn(&mut Cx<'_>)) {
     let host = compile(recipe).hosts.remove(0);

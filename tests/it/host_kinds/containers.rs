@@ -1,4 +1,4 @@
-//! Tests of Docker and Podman, without test hosts.
+//! Tests of Docker and Podman resources. They need no real host.
 
 use super::code::{assert_rejected, assert_simulated};
 use crate::compile::{compile, compile_errors, edges};

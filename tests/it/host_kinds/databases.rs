@@ -1,4 +1,4 @@
-//! Tests of databases, without test hosts.
+//! Tests of PostgreSQL and MySQL resources. They need no real host.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;

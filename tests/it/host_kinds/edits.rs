@@ -1,4 +1,4 @@
-//! Tests of edits that manage only a part of a file, without test hosts.
+//! Tests of edits, which are resources that manage part of a file. The tests need no real host.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::converge::{ConvergeOptions, Event, UndoOptions, converge, undo};
@@ -46,7 +46,7 @@ fn named_block(name: &str, content: &str) -> BlockBuilder {
     block(PATH, name).markers(&begin, &end).content(content)
 }
 
-/// A fake host with the file [`PATH`].
+/// Fake host that contains the file [`PATH`].
 struct Machine {
     system: FakeSystem,
     store: Store,
@@ -65,8 +65,8 @@ impl Machine {
         plan(catalog, &PlanningSystem(&self.system), self.store.ledger())
     }
 
-    /// Plans a catalog. Returns the diff lines of each change, and one description for each resource that failed, was
-    /// skipped or has an unknown result.
+    /// Plans a catalog and returns the plan as text. A change appears as its diff lines. A failed, skipped or unknown
+    /// resource appears as one line.
     fn plan_as_lines(&self, catalog: &Catalog) -> Vec<String> {
         let lines = |planned: Planned| match planned {
             Planned::NoChange => Vec::new(),
@@ -90,7 +90,7 @@ impl Machine {
         format!("{events:?}")
     }
 
-    /// Applies a catalog, verifies that the next plan is empty, and returns the content of the file.
+    /// Applies a catalog, verifies that the next plan is empty, and returns the content of the file [`PATH`].
     #[track_caller]
     fn apply(&mut self, catalog: &Catalog) -> String {
         let events = self.run(catalog);

@@ -1,4 +1,4 @@
-//! Tests of nftables, firewalld and ufw, without test hosts.
+//! Tests of nftables, firewalld and ufw resources. They need no real host.
 
 use super::accounts::Declaration;
 use crate::compile::{compile, compile_errors, order};

@@ -44,7 +44,7 @@ fn local_system(value: &str) -> LocalSystem {
     LocalSystem::new().unwrap().with_secrets(secrets.into())
 }
 
-/// Applies a catalog, and returns one line per result.
+/// Applies a catalog, and returns the outcome of each resource as text.
 fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
     let (options, mut lines) = (ConvergeOptions::default(), Vec::new());
     converge(catalog, system, &mut Store::in_memory(), &options, &mut |event| {
@@ -61,8 +61,8 @@ fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
     lines
 }
 
-/// Starts an HTTP server that answers one request with each of the responses, in order. Returns the server's URL, and a
-/// channel with the requests that the server receives.
+/// Starts an HTTP server that sends `responses` in order, one per request. Returns the server's URL and a channel that
+/// yields the received requests.
 fn serve(responses: &[(u16, &str)]) -> (String, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/a", listener.local_addr().unwrap());

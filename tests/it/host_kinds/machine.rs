@@ -1,4 +1,4 @@
-//! Tests of settings of the machine, without test hosts.
+//! Tests of machine settings, such as mounts, swap and kernel modules. They need no real host.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;

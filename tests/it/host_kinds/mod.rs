@@ -1,4 +1,4 @@
-//! Resource kinds on fake hosts and in sandboxes: invalid input, plans, order and conflicts.
+//! Tests of resource kinds on fake hosts and in sandboxes. They cover invalid input, plans, ordering and conflicts.
 
 mod access;
 mod accounts;

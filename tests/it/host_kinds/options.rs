@@ -1,5 +1,5 @@
-//! Tests without hosts. They check the effect of individual resource options, and that no password is passed to a
-//! program as an argument.
+//! Tests the effect of individual resource options. Also tests that passwords never appear in program arguments. No
+//! real host is needed.
 
 use super::accounts::Declaration;
 use crate::compile::compile;
@@ -83,9 +83,8 @@ fn postgres_password_is_not_an_argument() {
 #[test]
 fn mysql_password_is_not_an_argument() {
     for plugin in ["mysql_native_password", "caching_sha2_password"] {
-        // After a password change, the resource normally checks the account again. That check would fail here, because
-        // the fake server always gives the same answer. The resource skips the check for the account that the `mysql`
-        // client logs in with, so use that account.
+        // Use the account that the `mysql` client logs in with. For any other account, the resource checks the password
+        // again after changing it. That check would fail, because the fake server always gives the same answer.
         let rows = format!("login\tshop@localhost\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");
         let system = host_with_secret("hunter2").with_output(MARIADB.split(' '), rows);
         let mut commands = apply(&system, |cx| _ = cx.add(mysql_user("shop").password(&secret())));

@@ -1,4 +1,4 @@
-//! Tests of options of packages, diversions, debconf and alternatives, without test hosts.
+//! Tests of package options, dpkg diversions, debconf and alternatives. They need no real host.
 
 use crate::compile::{Recipe, Test, compile, compile_errors, order};
 use mesos_iac::Ledger;

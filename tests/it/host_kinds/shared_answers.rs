@@ -1,4 +1,5 @@
-//! Tests the cache of program output: checks reuse cached output only until the run makes a change or waits.
+//! Tests the cache of program output. Resource checks share cached output, and the cache is cleared when the run makes
+//! a change or waits.
 
 use crate::compile::compile;
 use mesos_iac::Ledger;
@@ -13,7 +14,8 @@ const MAX_OBJECTS: usize = 50;
 
 const PYTHON: [&str; 4] = ["python3", "-B", "-c", "import sys; print('\\n'.join(sys.path))"];
 
-/// Returns a host on which all objects of [`declare_objects`] exist. Its tools print fixed answers.
+/// Returns a fake host that already has every object that [`declare_objects`] declares. Its programs print fixed
+/// output.
 fn fake_host() -> FakeSystem {
     let psql = |database: &str| {
         let database = format!("--dbname=dbname='{database}' client_encoding=UTF8");

@@ -1,4 +1,4 @@
-//! Tests of copies, trees and attributes of files, without test hosts.
+//! Tests of copies, directory trees and file attributes. They need no real host.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo};
@@ -389,7 +389,7 @@ fn revert_restores_the_target_of_a_copy() {
     );
 }
 
-/// Applies the catalogs in order with `--prune`, which must succeed.
+/// Applies the catalogs in order with `--prune`, and asserts that no resource fails.
 #[track_caller]
 pub(crate) fn apply_each_with_prune(catalogs: &[&Catalog], system: &dyn System) {
     let mut store = Store::in_memory();

@@ -1,5 +1,5 @@
-//! Evaluation of Stacki's conditions, which are Python expressions. The expected results were recorded from a real
-//! Python interpreter by `tests/imported/conditions/record.py`.
+//! Tests the evaluation of Stacki's conditions, which are Python expressions. `tests/imported/conditions/record.py`
+//! recorded the expected results from a real Python interpreter.
 
 use super::read;
 use mesos_iac::import::stacki::{Cond, CondError, CondValue, Release};

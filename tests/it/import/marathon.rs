@@ -1,4 +1,4 @@
-//! Imports from Marathon's JSON files and from a running fake Marathon.
+//! Tests of importing apps from Marathon's JSON files and from a running fake Marathon.
 
 use super::{
     assert_every_value_is_reported, files, marathon_1_4, marathon_1_5, marathon_group, marathon_www, read,

@@ -1,4 +1,4 @@
-//! Imports from Stacki's node files and tables.
+//! Tests of importing Stacki's node files and tables.
 
 use super::{assert_every_line_is_reported, file_text, files, read, stacki_cart, stacki_mesos};
 use mesos_iac::Compiled;

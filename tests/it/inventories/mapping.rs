@@ -1,4 +1,4 @@
-//! Mapping of imported hosts and variables to the hosts and attributes of a cluster.
+//! Tests how imported hosts and variables become the hosts and attributes of a cluster.
 
 use super::{attribute_values, describe_errors};
 use crate::support::{Lab, assert_snapshot};

@@ -1,4 +1,4 @@
-//! Hosts and attributes from Ansible inventories and Stacki tables.
+//! Tests of importing hosts and attributes from Ansible inventories and Stacki tables.
 
 #[path = "../../inventories/listing.rs"]
 mod listing;
@@ -25,8 +25,8 @@ fn without_source_lines(text: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Calls `read` on each input, and expects every call to fail. For each input, the result shows the first 80 characters
-/// and the error.
+/// Calls `read` on each input, and panics if a call succeeds. Returns text that shows the first 80 characters of each
+/// input, followed by its error.
 fn describe_errors<T: std::fmt::Debug, E: std::fmt::Display>(
     inputs: &[&str],
     read: impl Fn(&str) -> Result<T, E>,
