@@ -1,4 +1,5 @@
-//! Rolling updates on fake hosts and in sandboxes. A turn is the step of an update in which one host changes one role.
+//! Tests rolling updates on fake hosts and in sandboxes. An update consists of turns. In each turn, one host updates
+//! one role.
 
 use crate::support::Lab;
 use mesos_iac::converge::{Event, Outcome, RefreshOutcome, TurnOutcome};
@@ -449,7 +450,8 @@ fn cluster_behind_proxy(extra: fn(&mut Cx<'_>), version: &str) -> Cluster {
         .unwrap()
 }
 
-/// Declares a drain that all hosts share: while any host is updated, `/etc/mode` on the proxy contains `update`.
+/// Declares a drain that all `Front` hosts share. While any of them is being updated, the proxy's file `/etc/mode`
+/// contains `update`.
 fn declare_shared_drain(cx: &mut Cx<'_>) {
     for front in cx.hosts_with::<Front>() {
         cx.during_update_of::<Front>(&front, file("/etc/mode").content("update"))
@@ -513,8 +515,8 @@ fn drain_does_not_load_an_incomplete_configuration() {
         cx.add(service("proxy").running().reload_on(mode).reload_on(Vec::from(pair)));
     };
     let mut fake = installed_cluster(&cluster_behind_proxy(proxy, "1"));
-    // A host whose service is down is updated first, so stop the service on `lb`. Then make the second change on `lb`
-    // fail, so that the certificate is written but the key is not.
+    // Stop the service on `lb`, so that `lb` is updated first. Then make the second change on `lb` fail, so that the
+    // certificate is written but the key is not.
     stop_unit(&fake, "lb", "proxy.service");
     fake.prepare("lb", |system| system.failing_at(2));
     let run = fake.redefine(&cluster_behind_proxy(proxy, "2")).unwrap().apply();
@@ -815,8 +817,8 @@ fn check_rejects_invalid_settings() {
     }
 }
 
-/// Checker for the events of consecutive runs. It asserts that each host changes only during its turn, and that the
-/// number of hosts that are down or drained stays within the limit.
+/// Checker for the events of consecutive runs. It asserts that each host changes only during its own turn, and that no
+/// more hosts are down or drained than the update allows.
 #[derive(Default)]
 struct TurnChecker {
     /// Hosts with an unfinished turn, by role.
@@ -876,8 +878,8 @@ impl TurnChecker {
     }
 }
 
-/// Faults to inject into one run. The fields are: whether the release is broken, the unreachable host, the only
-/// selected host, and the number of events before the run is interrupted.
+/// Faults to inject into one run. The fields are, in order: true if the release is broken, the index of an unreachable
+/// host, the index of the only host to select, and the number of events after which the run is interrupted.
 type Disturbance = (bool, Option<usize>, Option<usize>, Option<usize>);
 
 fn assert_update_survives(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]) {

@@ -1,4 +1,4 @@
-//! `apply` and `plan` in sandbox directories.
+//! Tests `apply` and `plan` on sandboxes, which are directories that simulate hosts.
 
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::agent::{Mode, RunOptions};
@@ -229,7 +229,7 @@ fn pipe_in_sandbox_state_is_rejected() {
     }
 }
 
-/// Applies a role in a sandbox with the host `a`. Returns errors and events as text.
+/// Applies `role` to a single host `a`, whose sandbox is under `directory`. Returns the errors and events as text.
 fn apply_role(directory: &Path, role: impl Role) -> String {
     let cluster = Cluster::new("x").hosts(host("a").role(role)).build().unwrap();
     let catalog = cluster.compile().unwrap().hosts.remove(0).catalog;

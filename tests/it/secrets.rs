@@ -1,5 +1,5 @@
-//! Secrets. Output and stored state name only the source of a secret, such as an environment variable. The value of a
-//! secret is written only to the hosts that use the secret.
+//! Tests that secrets do not leak. Output and stored state show only where a secret comes from, such as the name of an
+//! environment variable. The value is written only to the hosts that use the secret.
 
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::converge::{ConvergeOptions, converge};
@@ -122,8 +122,8 @@ fn file_is_not_written_if_its_secret_is_missing() {
     assert_eq!(system.text("/etc/db.conf"), None);
 }
 
-/// Uses secret values that are invalid in the target file, such as a value with a line break in `haproxy.cfg`. Covers
-/// every file to which a role writes a secret.
+/// A secret is unusable if its value is invalid in the target file. For example, `haproxy.cfg` cannot hold a value with
+/// a line break. The test covers every file to which a role writes a secret.
 #[test]
 fn unusable_secrets_are_found_before_a_run() {
     let secret = |name: &str| Secret::from_env(name);
@@ -211,7 +211,7 @@ fn missing_secret_is_reported_with_its_resources() {
         "secrets_missing",
         lab.run(&["apply", "--sandbox", "{lab}/hosts"]).expect(1),
     );
-    // `orphans` checks no resources, so it needs no secrets.
+    // The `orphans` command does not check any resource, so it needs no secrets.
     lab.run(&["orphans", "--sandbox", "{lab}/hosts"]).expect(0);
     // This run succeeds, because the host `proxy` uses no secrets.
     lab.run(&["apply", "--sandbox", "{lab}/hosts", "--limit", "proxy"])

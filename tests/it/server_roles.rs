@@ -1,5 +1,4 @@
-//! Tests the example `server_roles`. Checks the line counts of its roles, and the settings that are not tested on the
-//! testbed.
+//! Tests the example `server_roles`: the line counts of its roles, and the settings that the testbed does not cover.
 
 use crate::examples::server_roles::docker::{Docker, Settings};
 use crate::examples::server_roles::ssh_hardening::{Settings as Ssh, SshHardening};
@@ -30,7 +29,8 @@ fn read(path: &str) -> String {
     std::fs::read_to_string(repository().join(path)).unwrap()
 }
 
-/// Counts the code lines in a file of the example. Skips blank lines, and lines with the prefix given in `comment`.
+/// Counts the code lines in the file `name` under `examples/server_roles`. Skips blank lines and lines that start with
+/// `comment`.
 fn count_code_lines(name: &str, comment: &str) -> usize {
     let text = read(&format!("examples/server_roles/{name}"));
     let lines = text.lines().map(str::trim);

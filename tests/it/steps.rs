@@ -1,5 +1,5 @@
-//! Resources that perform a step instead of describing a state: waits, commands and reboots. Waits and commands use
-//! real sockets and processes on this machine. Reboots run only on fake hosts.
+//! Tests the resources that perform a step instead of describing a state: waits, commands and reboots. The tests of
+//! waits and commands use real sockets and processes on this machine. Reboots run only on fake hosts.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::plan::{Because, Plan, Planned, beyond, plan};
@@ -70,7 +70,8 @@ fn plan_catalog(catalog: &Catalog, system: &dyn ReadSystem) -> Plan {
     plan(catalog, &PlanningSystem(system), &Ledger::default())
 }
 
-/// Applies a catalog, and returns one line per result. Calls `on_wait` when the host starts to wait.
+/// Applies a catalog, and returns the outcome of each resource and refresh as text. Calls `on_wait` when the host
+/// starts to wait.
 fn apply_with_wait_hook(
     catalog: &Catalog,
     system: &dyn System,
@@ -102,7 +103,8 @@ fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
     apply_with_wait_hook(catalog, system, |_| {})
 }
 
-/// Starts an HTTP server that answers one request with each of the responses, in order.
+/// Starts an HTTP server and returns its address. The server answers each request with the next status and body in
+/// `responses`.
 fn serve(responses: &'static [(u16, &str)]) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -376,8 +378,8 @@ fn commands_receive_values_and_secrets_unchanged() {
             };
             cx.add(declared);
         }));
-        // A system that knows the password always redacts it. Give the system the password only if `origin` is
-        // "secret". The other cases then show whether the value is redacted because of its own declaration.
+        // `local_system()` knows the password and always redacts it, so use it only if `origin` is "secret". In the
+        // other two cases, redaction must depend only on whether the observed value is declared as secret.
         let system = || {
             if origin == "secret" {
                 local_system()

@@ -1,4 +1,4 @@
-//! Shared helpers: run example programs in an isolated environment, and compare snapshots.
+//! Shared helpers that run example programs in an isolated environment and compare text with snapshots.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -97,8 +97,8 @@ impl Lab {
 
 /// Writes an executable file that can be started immediately.
 ///
-/// A separate process writes the file, because Linux refuses to execute a file that is open for writing. If this process opened
-/// the file, a program that another test starts at the same moment could inherit the descriptor and keep it open.
+/// Linux refuses to execute a file that is open for writing. If this process opened the file, a program started by a
+/// parallel test could inherit the descriptor and keep it open. A separate process therefore writes the file.
 pub(crate) fn write_program(path: &Path, content: &[u8]) {
     let mut install = Command::new("install")
         .args(["-m", "755", "/dev/stdin"])
@@ -151,7 +151,7 @@ impl ProgramOutput {
         }
     }
 
-    /// Asserts the exit status. On failure, shows the output.
+    /// Asserts that the program exited with `status`. The panic message includes the program's output.
     #[track_caller]
     pub(crate) fn expect(self, status: i32) -> Self {
         assert_eq!(
@@ -164,7 +164,7 @@ impl ProgramOutput {
 }
 
 impl std::fmt::Display for ProgramOutput {
-    /// Formats the result for snapshots.
+    /// Formats the exit status and both output streams for a snapshot.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             f,
@@ -174,7 +174,7 @@ impl std::fmt::Display for ProgramOutput {
     }
 }
 
-/// Replaces the duration in the last line of a run by `{time}`.
+/// Replaces the duration at the end of each summary line, such as `apply: …`, with `{time}`.
 fn without_duration(text: &str) -> String {
     let mut lines: Vec<String> = text.split('\n').map(ToOwned::to_owned).collect();
     for line in &mut lines {
@@ -195,7 +195,7 @@ fn without_duration(text: &str) -> String {
     lines.join("\n")
 }
 
-/// Compares the text with the snapshot of this name.
+/// Asserts that `text` matches the snapshot called `name`.
 #[track_caller]
 pub(crate) fn assert_snapshot(name: &str, text: impl std::fmt::Display) {
     settings().bind(|| insta::assert_snapshot!(name, text.to_string()));

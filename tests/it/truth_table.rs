@@ -12,7 +12,7 @@ use std::path::Path;
 
 const TABLE: &str = include_str!("../../mesos-iac/core/src/converge/refreshes.md");
 
-/// Resource that writes a file. Its change or its refresh fails if the test has created a marker file; see
+/// Resource that writes a file. A test can make its `apply` or `refresh` fail by creating a marker file; see
 /// [`must_fail`].
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.file", key = name)]
@@ -31,7 +31,7 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-/// Returns whether the test has set up this step to fail.
+/// Returns whether `step` must fail, which a test requests by creating the marker file `/tmp/STEP`.
 fn must_fail(system: &dyn System, step: &str) -> Result<bool> {
     Ok(system.entry(&path(&format!("/tmp/{step}")))?.is_some())
 }
@@ -76,7 +76,7 @@ impl Restart for TestFile {}
 impl Reload for TestFile {}
 impl Rerun for TestFile {}
 
-/// Declaration of a [`TestFile`] by its name and text.
+/// Declaration of a [`TestFile`]. The fields are the file's name and text.
 struct Declaration(&'static str, String);
 
 impl Declare for Declaration {
@@ -104,7 +104,8 @@ struct RefreshKind {
     is_immediate: bool,
 }
 
-/// Role with two resources, `cause` and `target`. When `cause` changes, `target` is refreshed.
+/// Role in which a change of the resource `cause` refreshes the resource `target`. The role also declares `root`
+/// (needed by `cause`), `other` (needed by `target`) and the unrelated `apart`.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "refreshes")]
 struct Definition {
@@ -177,7 +178,8 @@ impl TestHost {
         self.system.write_file(&file, &FileWrite::new(b"edited")).unwrap();
     }
 
-    /// Makes a step fail, such as `cause` or `refresh-target`.
+    /// Makes `step` fail. A step is either the change of a resource, such as `cause`, or a refresh, such as
+    /// `refresh-target`.
     fn make_fail(&self, step: &str) {
         let marker = path(&format!("/tmp/{step}"));
         self.system.write_file(&marker, &FileWrite::new(b"")).unwrap();
@@ -232,9 +234,9 @@ impl TestHost {
         self.run(|event, _| is_change_of_cause(event))
     }
 
-    /// Simulates a run that is killed after refreshing the target but before recording the refresh. The simulation
-    /// copies the journal at the event for which the predicate `refreshes` is true. It kills the run at the first event
-    /// for which the predicate `ends` is true, and then replaces the journal with the copy.
+    /// Simulates a run that is killed after it refreshes the target but before it records the refresh. Copies the
+    /// journal when an event matches `refreshes`. Kills the run at the first event that matches `ends`, and then
+    /// restores the copied journal.
     fn run_killed_after_refresh(&self, refreshes: impl Fn(&Event) -> bool, ends: impl Fn(&Event) -> bool) -> String {
         let journal = self.state.path().join("journal");
         let mut content = None;

@@ -1,4 +1,4 @@
-//! `apply --confirm`: the changes of an unconfirmed run are reverted.
+//! Tests that `apply --confirm` reverts the changes of a run that is not confirmed.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo, undo_log};
 use mesos_iac::plan::{lasting, lasting_text, plan};
@@ -165,7 +165,7 @@ fn revert_restores_everything_except_packages() {
         restarted.map(|times| times + 1),
         "sshd reads its old file again"
     );
-    // Repeating the revert, as after an interruption, must leave the same state.
+    // An interrupted revert is repeated, so a second revert must leave the same state.
     undo(&steps, &system, UndoOptions::default());
     assert_eq!(revertible_state(&system), before);
 }

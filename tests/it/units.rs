@@ -1,4 +1,4 @@
-//! Invalid settings of systemd units, which compilation rejects.
+//! Tests that compiling a cluster rejects invalid settings of systemd units.
 
 use crate::compile::compile_errors;
 use mesos_iac::prelude::*;

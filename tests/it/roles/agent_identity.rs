@@ -1,5 +1,5 @@
-//! Changes to the identity of a Mesos agent, such as its attributes and resources. A change that would kill the agent's
-//! tasks requires the user's consent.
+//! Tests changes to the identity of a Mesos agent. The identity includes the agent's attributes and resources. A change
+//! that would kill the agent's tasks requires the user's consent.
 
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::model::Ledger;
@@ -34,7 +34,8 @@ fn catalog(agent: MesosAgent) -> Catalog {
     cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
 }
 
-/// Applies the role. Returns the outcomes of all resources except unchanged ones, as `kind[key]: outcome`.
+/// Applies the `agent` role to `system`. Returns one `kind[key]: outcome` line per resource, and omits unchanged
+/// resources.
 fn apply(system: &FakeSystem, agent: MesosAgent) -> Vec<String> {
     let mut outcomes = Vec::new();
     let mut handle = |event| {
@@ -54,7 +55,8 @@ fn apply(system: &FakeSystem, agent: MesosAgent) -> Vec<String> {
     outcomes
 }
 
-/// Plans the agent's role. Returns the planned changes of the agent's identity as text, or the error.
+/// Plans the `agent` role and describes the result for the identity resource: "unchanged", the planned changes, or the
+/// error.
 fn plan_identity(system: &FakeSystem, agent: MesosAgent) -> String {
     let plan = plan(&catalog(agent), &PlanningSystem(system), &Ledger::default());
     let entry = plan
@@ -160,8 +162,8 @@ fn identity_includes_default_role_and_work_dir() {
     assert_eq!(apply(&system, moved()), [""; 0]);
 }
 
-/// The role normally writes one flag file per resource. Mesos accepts a disk with a source only in JSON, so with such a
-/// disk the role writes all resources to a single file. The identity check must be able to read that file.
+/// The role normally writes one flag file per agent resource. A disk that has a source can only be written as JSON, so
+/// the role then puts all resources in a single file. The identity check must be able to read that file.
 #[test]
 fn agent_with_disks_stays_unchanged() {
     let version = Version::new(1, 11, 0);
@@ -181,8 +183,8 @@ fn agent_with_disks_stays_unchanged() {
     assert_eq!(apply(&system, agent()), [format!("{IDENTITY_RESOURCE}: changed")]);
 }
 
-/// Covers hosts that were set up without mesos-iac. The current identity is read from the flag files. If there are no
-/// flag files, the user has to confirm the identity with `.told_before()`.
+/// On a host that was set up without mesos-iac, the agent's current identity is read from the flag files. If there are
+/// no flag files, the user has to confirm the identity with `.told_before()`.
 #[test]
 fn unknown_identity_is_not_assumed_unchanged() {
     let version = Version::new(1, 11, 0);
@@ -261,7 +263,7 @@ fn agent_gets_a_new_id_with_consent() {
     );
     assert_eq!(system.entry(&path(LATEST_AGENT_LINK)).unwrap(), None);
 
-    // Simulate the restart, in which the agent gets a new ID. The next run must then change nothing.
+    // Simulate an agent restart, which gives the agent a new ID. The next run must then change nothing.
     system.write_symlink(&path(LATEST_AGENT_LINK), "S1").unwrap();
     assert_eq!(apply(&system, consenting()), [""; 0]);
     // Without `.tasks_may_be_lost()`, the next change is rejected again.
@@ -287,7 +289,7 @@ fn added_attribute_keeps_tasks_in_new_versions() {
     );
     assert_eq!(apply(&system, more()), [""; 0]);
 
-    // Adding an attribute is rejected with the policy `equal`, and in Mesos versions before 1.5.
+    // Adding an attribute is rejected if the policy is `equal` or if Mesos is older than 1.5.
     let equal = more().flag(agent::RECONFIGURATION_POLICY, ReconfigurationPolicy::Equal);
     let older = Version::new(1, 4, 0);
     for (version, agent) in [

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// Expected number of table rows for each published cluster in `capabilities.md`, as (cluster number, rows).
+/// Expected size of the table in `capabilities.md`. Each pair holds the number of a published cluster and its row
+/// count.
 const ROW_COUNTS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 
 /// Numbers of the table rows whose features are not supported.
@@ -15,7 +16,7 @@ const UNSUPPORTED: [&str; 0] = [];
 /// Numbers of the table rows whose features are only partly supported. Each of these rows must name the missing part.
 const PARTLY_SUPPORTED: [&str; 0] = [];
 
-/// Prefix with which a table cell introduces an unsupported feature.
+/// Text that precedes an unsupported feature in a table cell.
 const UNSUPPORTED_PREFIX: &str = "not supported: ";
 
 /// Appends the content of all Rust files below a directory to `text`.
@@ -37,7 +38,7 @@ fn every_supported_feature_names_its_tests() {
     read_sources(&repository().join("tests/it"), &mut tests);
     read_sources(&repository().join("mesos-iac/src"), &mut tests);
     read_sources(&repository().join("mesos-iac/core/src"), &mut tests);
-    // Include the testbed tests, whose functions have a different signature.
+    // Rows may also name testbed tests. Those take a `&Suite`, so `is_a_test` accepts two signatures.
     read_sources(&repository().join("tests/testbed"), &mut tests);
     let is_a_test = |name: &str| {
         ["()", "(suite: &Suite) -> String"]

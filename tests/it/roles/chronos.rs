@@ -28,7 +28,7 @@ fn single_host_cluster(role: impl Role) -> Cluster {
         .unwrap()
 }
 
-/// Returns all files of the host with their paths and modes.
+/// Returns the path, mode and content of each file on the cluster's first host, as one string.
 fn files(cluster: &Cluster) -> String {
     let compiled = cluster.compile().expect("the cluster compiles");
     let mut files: Vec<_> = compiled.hosts[0].catalog.all::<File>().collect();
@@ -131,8 +131,8 @@ fn frameworks_use_tls_if_mesos_does() {
     assert!(errors.contains("unsupported TLS in Mesos 0.22.1"), "{errors}");
 }
 
-/// The roles must reject TLS with System V init scripts. TLS is configured through a file of environment variables, and
-/// the packaged init scripts may not read that file.
+/// The roles must reject TLS if the service starts through a System V init script. TLS is configured in a file of
+/// environment variables, and the packaged scripts might not read that file.
 #[test]
 fn tls_is_rejected_if_scripts_ignore_variables() {
     let (with_tls, plain) = (mesos().tls(tls()), mesos());
@@ -163,8 +163,8 @@ fn tls_is_rejected_if_scripts_ignore_variables() {
     marathon(Version::new(0, 8, 2)).build().unwrap().compile().unwrap();
 }
 
-/// The generated unit passes each value as a separate argument, so Chronos would misread a value that is empty or
-/// starts with `-`.
+/// The generated systemd unit passes a flag and its value as separate arguments, so Chronos would misread a value that
+/// is empty or starts with `-`.
 #[test]
 fn values_that_look_like_flags_are_rejected() {
     for value in ["", "-x"] {

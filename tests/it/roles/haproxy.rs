@@ -1,4 +1,5 @@
-//! Marathon addresses and credentials that the role `HaProxy` configures for its bridge.
+//! Tests that the `HaProxy` role passes Marathon's addresses and credentials to the bridge between Marathon and
+//! HAProxy.
 
 use mesos_iac::File;
 use mesos_iac::bridge::BridgeConfig;
@@ -19,7 +20,8 @@ fn marathon_host(address: &str, secret: &str) -> Hosts {
         .role(marathon.credentials(Secret::from_env(secret)))
 }
 
-/// Returns the bridge's configuration on the host `proxy`, and the bridge's credential files with their modes.
+/// Returns the HAProxy bridge's configuration and credential files on the host `proxy`. Each file is shown as
+/// `path mode owner content`.
 fn bridge_files(cluster: ClusterBuilder) -> (BridgeConfig, Vec<String>) {
     let compiled = cluster.build().unwrap().compile().unwrap();
     let catalog = &compiled.host("proxy").unwrap().catalog;

@@ -26,7 +26,7 @@ struct Site {
     flash: bool,
 }
 
-/// Returns a cluster of three masters with ZooKeeper and two agents.
+/// Returns a cluster of three masters and two agents. The masters also run ZooKeeper.
 fn cluster(mesos: &Mesos) -> ClusterBuilder {
     let agent = mesos
         .agent()
@@ -48,7 +48,7 @@ fn cluster(mesos: &Mesos) -> ClusterBuilder {
         .hosts(hosts("a[1-2]").appliance("agent").addrs(["198.18.0.11", "198.18.0.12"]))
 }
 
-/// Returns the path and content of each managed file of a host as one text. Omits ZooKeeper's files.
+/// Returns the path and content of each managed file on `host`, as one string. Omits ZooKeeper's files.
 fn files(cluster: &Cluster, host: &str) -> String {
     let compiled = cluster.compile().expect("the cluster compiles");
     let host = compiled.host(host).expect("the host exists");
@@ -291,8 +291,8 @@ fn zookeeper_password_is_only_in_private_files() {
         .clone();
     assert!(zk.content().unwrap().is_secret());
     assert_eq!(zk.attributes().mode, Some(Mode::SECRET));
-    // `mesos-init-wrapper` puts the values of the variables on the command line. The variables must therefore point to
-    // the file `/etc/mesos/zk` instead of containing the ZooKeeper URL with its password.
+    // `mesos-init-wrapper` copies the variables in `/etc/default` to the command line. To keep the password off the
+    // command line, they must point to the file `/etc/mesos/zk` instead of containing the ZooKeeper URL.
     let variables = text(&with_digest, "m1", "/etc/default/mesos-master");
     assert!(variables.contains("ZK=file:///etc/mesos/zk\n"), "{variables}");
     let variables = text(&with_digest, "a1", "/etc/default/mesos-slave");

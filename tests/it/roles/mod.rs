@@ -1,4 +1,4 @@
-//! Roles of the library: the files that they write, and the settings that they reject.
+//! Tests which files the built-in roles write and which settings they reject.
 
 mod agent_identity;
 mod capabilities;

@@ -53,8 +53,8 @@ fn clusters() -> Vec<Cluster> {
     clusters
 }
 
-/// Returns the path and content of each managed file below these directories. Identical files of several hosts appear
-/// once.
+/// Returns the path and content of each managed file under the directories in `below`. A file that is identical on
+/// several hosts appears once.
 fn managed_files(cluster: &Cluster, below: &[&str]) -> BTreeSet<(String, String)> {
     let compiled = cluster.compile().expect("the cluster compiles");
     let files = compiled.hosts.iter().flat_map(|host| host.catalog.all::<File>());
@@ -64,8 +64,8 @@ fn managed_files(cluster: &Cluster, below: &[&str]) -> BTreeSet<(String, String)
         .collect()
 }
 
-/// Creates a root directory that contains these files, systemd's target units, and an empty executable for each command
-/// that the units run.
+/// Creates a temporary root directory for `systemd-analyze`. It contains `files`, systemd's target units, and a stub
+/// for each program that the units in `files` run.
 fn create_root(files: &BTreeSet<(String, String)>) -> tempfile::TempDir {
     let root = tempfile::tempdir().unwrap();
     let write = |path: &str, text: &str, mode: u32| {

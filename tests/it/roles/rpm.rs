@@ -1,4 +1,4 @@
-//! The roles on hosts with rpm packages.
+//! Tests the roles on distributions that use RPM packages.
 
 use super::{problems, text};
 use crate::examples::{photon_agents, stacki_mesos};
@@ -33,7 +33,8 @@ fn catalog(cluster: ClusterBuilder) -> Catalog {
     cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
 }
 
-/// Compares the first host with a snapshot. The cluster must be idempotent and free of lint findings.
+/// Asserts that the first host matches the snapshot `name`, and that the cluster is idempotent and has no lint
+/// findings.
 fn assert_snapshot_and_validity(name: &str, cluster: Cluster) {
     let compiled = cluster.compile().unwrap();
     assert_eq!(lint::check(&cluster, &compiled).found, []);

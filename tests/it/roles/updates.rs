@@ -1,4 +1,4 @@
-//! Rolling updates of the roles on fake hosts. The testbed covers real daemons and failed drains.
+//! Tests rolling updates of the roles on fake hosts. Real daemons and failed drains are tested in `tests/testbed`.
 
 use super::problems;
 use base64::Engine as _;
@@ -18,8 +18,8 @@ use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// Returns a cluster with agents, masters and ZooKeeper servers, declared in the reverse of their update order. A
-/// different `edition` changes the configuration of every role.
+/// Returns a cluster with agents, masters and ZooKeeper servers, declared in the reverse of their update order.
+/// Changing the number `edition` changes the configuration of every role.
 fn definition(edition: u32, agent: fn(MesosAgent) -> MesosAgent) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).open_files(20_000 + edition);
     let group = |name: &str, network: u8, count: u8| {
@@ -32,7 +32,8 @@ fn definition(edition: u32, agent: fn(MesosAgent) -> MesosAgent) -> ClusterBuild
         .hosts(group("z", 3, 3).set_each(ZooKeeperHost::ID, [1, 2, 3]).role(zookeeper))
 }
 
-/// Returns a fake cluster whose hosts run edition 1, while the definition already has edition 2.
+/// Returns a fake cluster that is ready for an update: its hosts run `edition` 1 of the configuration, but its
+/// definition is at `edition` 2.
 fn outdated_cluster() -> FakeCluster {
     let cluster = |edition| {
         definition(edition, |agent| agent.max_unavailable(MaxUnavailable::Percent(50)))
@@ -174,14 +175,15 @@ fn check_warns_if_drain_requires_tls() {
     );
 }
 
-/// Answers HTTP requests on the loopback interface. `respond` gets the head and the body of each request.
+/// Answers the HTTP requests to `listener` in a background thread. `respond` receives the head and body of a request,
+/// and returns the status and body of the response.
 fn serve(listener: TcpListener, respond: impl Fn(&str, &str) -> (u16, String) + Send + 'static) {
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let mut reader = BufReader::new(&stream);
             let lines = reader.by_ref().lines().map_while(Result::ok);
             let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-            // Skip connections without a request, which only test whether the port is open.
+            // Skip connections that send no request. They only test whether the port is open.
             if head.is_empty() {
                 continue;
             }
@@ -309,8 +311,8 @@ fn master_outside_the_quorum_fails_health_check() {
     }
 }
 
-/// Applies the first definition to fake hosts, and then the second definition. Returns one `HOST:BATCH` entry for each
-/// host that the second run updated, in update order.
+/// Applies `editions[0]` to fake hosts, and then `editions[1]`. Returns a `HOST:BATCH` entry for each host that the
+/// second run updated, in update order.
 fn batches_of_update(editions: [Hosts; 2]) -> String {
     let [old, new] = editions.map(|hosts| Cluster::new("updates").hosts(hosts).build().unwrap());
     let mut fake = FakeCluster::new(&old).unwrap();
@@ -350,8 +352,8 @@ fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
         let calls = ["DRAIN_AGENT", "REACTIVATE_AGENT"];
         log.extend(calls.into_iter().find(|call| body.contains(call)));
         let drain = (log.last() == Some(&"DRAIN_AGENT")).then_some("DRAINED");
-        // Send the same JSON for every path. It contains the fields of all endpoints that the health check and the
-        // drain read.
+        // Send the same JSON for every path. It combines all the fields that the health check and the drain read from
+        // different endpoints.
         let answer = serde_json::json!({
             "slave/registered": 1, "slaves": [{"id": "S0", "drain_info": {"state": drain}}],
             "id": "S0", "pid": "slave(1)@127.0.0.1:1", "hostname": "a", "master_hostname": "127.0.0.1",

@@ -224,8 +224,8 @@ fn set_each_requires_one_value_per_host() {
     );
 }
 
-/// If the ZooKeeper servers have no IDs, Mesos and Marathon cannot find any server. The compiler must report only the
-/// missing IDs, not these follow-up errors.
+/// If the ZooKeeper servers have no IDs, Mesos and Marathon cannot find any server. Compiling the cluster must report
+/// only the missing IDs, not the follow-up errors of Mesos and Marathon.
 #[test]
 fn missing_ids_hide_errors_that_follow_from_them() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());

@@ -69,7 +69,7 @@ const fn peer(sources: &'static [&'static str], early: Option<&'static str>) -> 
     }
 }
 
-/// Returns a cluster in which `a` uses the value of `b`.
+/// Returns a cluster in which host `a` uses the value that host `b` exposes.
 fn consumer_and_provider(is_secret: bool) -> Cluster {
     cluster_of_peers([
         peer(&["b"], Some("/own")),

@@ -1,4 +1,5 @@
-//! Observed values, which a host reads during a run, such as the content of a file or the output of a command.
+//! Tests observed values. An observed value is data that a host reads during a run, such as a file's content or a
+//! command's output.
 
 mod between_hosts;
 mod conditions;
@@ -33,7 +34,7 @@ impl Declares for Observer {
     }
 }
 
-/// Returns a cluster with the single host `web`.
+/// Returns a cluster with the single host `web`, whose resources come from `declare`.
 fn cluster(declare: impl Fn(&mut Cx<'_>) -> Result<()> + Send + Sync + 'static) -> Cluster {
     let body = SharedDeclaration(Arc::new(declare));
     Cluster::new("values")
