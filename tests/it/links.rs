@@ -1,4 +1,4 @@
-//! Tests resources that have different paths but reach the same file through a symbolic link. If the definition
+//! Tests conflicts in which a symbolic link makes the paths of two resources lead to the same file. If the definition
 //! declares the link, compilation fails. If the link exists only on the host, the run detects the conflict before it
 //! overwrites the file.
 
@@ -17,7 +17,7 @@ use std::os::unix::fs::symlink as link;
 use std::path::PathBuf;
 use tempfile::TempDir;
 
-/// Resource that creates a symbolic link that the compiler does not know about, as a Debian package can.
+/// Resource that imitates a Debian package by creating a symbolic link. The compiler does not know about the link.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.conf-package", key = path)]
 struct LinkCreatingPackage {
@@ -46,7 +46,7 @@ fn link_creating_package() -> LinkCreatingPackage {
     }
 }
 
-/// Sandbox with real files and links, and the catalog to apply.
+/// Simulated host that applies a catalog to real files and links in a sandbox directory.
 struct TestHost {
     directory: TempDir,
     catalog: Catalog,
@@ -62,7 +62,7 @@ impl TestHost {
         }
     }
 
-    /// Returns the path of a host's file within the sandbox directory, and creates its parent directory.
+    /// Maps a path on the host to its location in the sandbox directory. Creates the parent directory of that location.
     fn real_path(&self, path: &str) -> PathBuf {
         let real_path = self.directory.path().join("a").join(path);
         std::fs::create_dir_all(real_path.parent().unwrap()).unwrap();
@@ -233,7 +233,8 @@ fn plan_follows_links_that_will_be_created() {
     assert!(matches!(outcomes["file[/etc/real/x]"], Outcome::Failed(_)));
     assert!(!host.real_path("etc/real/x").exists());
 
-    // On the host, the link points to `old`, but the run will point it to `/etc/real`. The plan must use the new target.
+    // On the host, `/etc/link` points to `old`, but the run will point it to `/etc/real`. The plan must use the new
+    // target.
     let mut host = TestHost::new(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x").content("new\n"));

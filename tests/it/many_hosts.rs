@@ -1,4 +1,4 @@
-//! Commands for several hosts: how hosts are selected, what is reported once, and when a run stops.
+//! Tests how commands for several hosts select the hosts, merge identical output, and stop after a failure.
 
 use crate::support::Lab;
 use std::net::TcpListener;
@@ -19,7 +19,7 @@ fn apply_groups_hosts_with_the_same_change() {
     assert_eq!(changed_lines.count(), 5, "{verbose:?}");
 }
 
-/// Returns a lab in which the run fails on the first host.
+/// Returns a test directory in which `apply` fails on the first host.
 fn broken_lab() -> Lab {
     let lab = Lab::new("stacki_mesos");
     std::fs::create_dir_all(lab.path("hosts/backend-0-0/etc/mesos/zk/directory")).unwrap();
@@ -107,7 +107,8 @@ fn explain_hints_at_an_if_statement_in_the_role() {
         ran.expect(i32::from(host != "login"))
     };
     explain("login", "file[/etc/notice]");
-    // The role uses a Rust `if` to omit this file on other hosts, so `explain` has no recorded condition to show.
+    // The role declares this file only on `login`, using a plain Rust `if`. `explain` therefore has no recorded
+    // condition to show for other hosts.
     let elsewhere = explain("files", "file[/etc/notice]").stderr;
     for part in [
         "no recorded condition excludes it",

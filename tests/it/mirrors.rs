@@ -1,4 +1,4 @@
-//! The command `mirror`, and definitions that use a mirror's lock file without its packages.
+//! Tests the `mirror` command. Also tests that a definition needs only a mirror's lock file, not the package files.
 //! `tests/testbed/families/mirror.rs` tests mirrors on real hosts.
 
 #[path = "../testbed/deb.rs"]
@@ -116,7 +116,8 @@ fn mirror_names_each_difference_from_the_lock() {
     lab.run(&["mirror", "verify", "packages"]).expect(0);
 }
 
-/// Returns the text of a lock file that lists a made-up package. Each entry of `versions` gives a format and a version.
+/// Returns the text of a lock file that lists a made-up package. Each entry of `versions` is a package format, such as
+/// `deb`, and a version.
 fn fake_lock(name: &str, versions: &[(&str, &str)]) -> String {
     let package = |(format, version): &(&str, &str)| {
         let (architecture, relations) = match *format {
@@ -235,8 +236,8 @@ fn sandbox_needs_only_the_lock_file() {
     }
 }
 
-/// Compiles a Mesos master that is installed from `source`. Returns the pinned package version and the names of the
-/// version-related lints that report a finding. If compilation fails, returns the errors instead.
+/// Compiles a Mesos master that is installed from `source`. Returns the pinned package version, followed by the names
+/// of any version lints that the cluster triggers. If compilation fails, returns the errors instead.
 fn pinned_version_and_lints(source: Source) -> String {
     let mesos = Mesos::new(Version::new(0, 22, 1), MesosLayout::mesosphere().source(source));
     let zookeeper = host("zk")

@@ -1,4 +1,4 @@
-//! Resources that need a program which is not installed on the host yet.
+//! Tests resources that need a program before the host has it installed.
 
 use crate::compile::compile;
 use mesos_iac::Ledger;

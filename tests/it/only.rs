@@ -1,4 +1,4 @@
-//! Partial runs with `--only`.
+//! Tests partial runs with `--only`.
 
 use crate::progress::{installed_lab, parse_json_lines, run};
 use crate::support::{Lab, assert_snapshot};

@@ -1,4 +1,5 @@
-//! Dependencies on whole roles and stages: the resulting order, the number of edges, and the effect of failures.
+//! Tests dependencies on whole roles and stages. Covers the order of resources, the number of graph edges, and the
+//! effect of failures.
 
 use crate::compile::{Recipe, Test, compile, compile_errors, edges, order};
 use mesos_iac::converge::{Event, Outcome, RefreshOutcome};
@@ -57,7 +58,7 @@ fn on_one_host(host: impl Into<Hosts>) -> Cluster {
     Cluster::new("x").hosts(host).build().unwrap()
 }
 
-/// Returns whether the resource named by `then` depends on the one named by `first`, directly or indirectly.
+/// Returns whether the resource `then` depends on the resource `first`, directly or indirectly.
 fn comes_before(compiled: &Compiled, first: &str, then: &str) -> bool {
     let catalog = &compiled.hosts[0].catalog;
     let (first, then): (ResourceId, ResourceId) = (first.parse().unwrap(), then.parse().unwrap());
@@ -358,7 +359,8 @@ fn stage_of_another_host_is_rejected() {
     assert!(text.contains("[foreign-handle] a1: file[/b]"), "{text}");
 }
 
-/// Declares a stage with a file whose directory is missing, and resources that depend on the stage.
+/// Compiles a definition in which one stage fails because the directory of a file is missing. A second stage depends on
+/// the failing stage.
 fn failing_stage() -> Compiled {
     compile(|cx| {
         let base = cx.stage("base", |cx| {

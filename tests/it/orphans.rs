@@ -1,4 +1,5 @@
-//! Resources that were removed from the definition: how they are listed, pruned and forgotten.
+//! Tests how orphans are listed, pruned and forgotten. An orphan is a managed resource that was removed from the
+//! definition.
 
 use crate::compile::compile;
 use crate::support::{Lab, ProgramOutput, assert_snapshot};
@@ -21,7 +22,7 @@ fn lab_before_master_change() -> Lab {
     lab
 }
 
-/// Runs a command with the inputs of [`NEW_MASTER_INPUTS`].
+/// Runs a command with [`NEW_MASTER_INPUTS`] in the sandboxes of `backend-0-1` and `backend-0-2`.
 fn run_with_new_master(lab: &Lab, arguments: &[&str]) -> ProgramOutput {
     let mut all = arguments.to_vec();
     all.extend([
@@ -92,7 +93,7 @@ fn forget_rejects_unknown_resources() {
     );
 }
 
-/// Role whose resources become orphans when `is_removed` is set, except for the file `/etc/stays`.
+/// Role that declares only the file `/etc/stays` if `is_removed` is set. Its other resources then become orphans.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "tenant")]
 struct Tenant {
@@ -109,7 +110,7 @@ impl Declares for Tenant {
             cx.add(file("/etc/adopted").content("adopted\n"));
             cx.add(package("nginx"));
             cx.add(service("nginx").enabled().running());
-            // This command must not be reported later, because commands never become orphans.
+            // Commands never become orphans, so this command must not appear in the list of orphans.
             cx.add(command(["true"]).name("once").only_if(["true"]));
         }
         Ok(())
@@ -294,9 +295,9 @@ fn owner_of_remaining_directory_is_kept() {
     assert_eq!((summary.pruned, summary.failed), (5, 0), "{orphans:?}");
 }
 
-/// Applies a catalog with a service and its unit file, and then prunes both. The actions in `before`, such as starting
-/// the unit, are performed before the first run. The first run creates the unit file if `creates_unit_file` is set;
-/// otherwise the file already exists.
+/// Applies a catalog with a service and its unit file, and then prunes both. `before` lists actions to perform on the
+/// unit beforehand, such as starting it. If `creates_unit_file` is set, the first run creates the unit file. Otherwise
+/// the file already exists.
 ///
 /// Returns the outcome of the service, the state of the unit, and whether the unit file still exists.
 fn apply_and_prune_service(before: &[UnitAction], creates_unit_file: bool) -> (OrphanOutcome, UnitState, bool) {
@@ -379,7 +380,7 @@ fn prune_keeps_a_service_that_already_existed() {
     }
 }
 
-/// Returns the catalog of a role with the declarations of `recipe`.
+/// Compiles a role that declares the resources in `recipe`, and returns the catalog.
 fn catalog_of(recipe: fn(&mut Cx<'_>)) -> Catalog {
     compile(recipe).hosts.remove(0).catalog
 }
@@ -408,8 +409,8 @@ fn partly_applied_service_is_still_pruned() {
     assert_eq!(summary.pruned, 1, "{orphans:?}");
 }
 
-/// Applies the recipe `before`, and then the recipe `after` with `--prune`. Asserts that there is exactly one orphan,
-/// and that another resource has taken over its management.
+/// Applies the recipe `before`, and then the recipe `after` with `--prune`. Asserts that the only orphan is kept
+/// because another resource now manages the same object.
 #[track_caller]
 fn assert_taken_over(system: &dyn System, before: fn(&mut Cx<'_>), after: fn(&mut Cx<'_>)) {
     let mut store = Store::in_memory();

@@ -25,8 +25,8 @@ fn list_output_matches_snapshots() {
     }
     assert_output("list_attributes_all", &["list", "attributes", "--all"], 0);
     assert_output("list_hosts_all", &["list", "hosts", "--all"], 1);
-    // The definition reads only one attribute of the ZooKeeper role, but the list must show all attributes of that
-    // role.
+    // The definition reads only one attribute of the ZooKeeper role, but `list attributes` must show all attributes of
+    // that role.
     let with_zookeeper = Lab::new("stacki_appliances").run(&["list", "attributes"]).expect(0);
     assert!(with_zookeeper.stdout.contains("zookeeper.observer"), "{with_zookeeper}");
     assert_output(

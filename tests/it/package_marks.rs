@@ -1,4 +1,4 @@
-//! Packages that were first installed as a dependency of another package, and the effect of apt pins on plans.
+//! Tests packages that were first installed as a dependency of another package. Also tests how apt pins affect plans.
 
 use crate::compile::compile;
 use mesos_iac::Ledger;

@@ -1,4 +1,4 @@
-//! Plans predict the changes and the failures of a run.
+//! Tests that a plan predicts the changes and the failures of a run.
 
 use crate::compile::compile;
 use mesos_iac::Ledger;

@@ -1,4 +1,5 @@
-//! Plans of packages: exact versions, their dependencies, and changes that are unknown until a package is installed.
+//! Tests how package changes are planned. Covers exact versions, dependencies, and changes that are unknown until a
+//! package is installed.
 
 use crate::compile::compile;
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, RefreshOutcome, converge};
@@ -58,7 +59,7 @@ fn independent_packages_share_a_transaction() {
             cx.add(package(name));
         }
         let conf = cx.add(file("/etc/apt.conf").content("x\n").after(resource::<Package>("mesos")));
-        // Both packages depend on the file, so they share the second transaction.
+        // The next two packages must wait for the file, so they are installed together in a second transaction.
         cx.add(package("chronos").after(conf));
         cx.add(package("haproxy").after(conf));
     });
@@ -184,7 +185,7 @@ fn changed_repository_makes_versions_unknown() {
         doubt_and_reason(find_planned(&plan, "package[zookeeper]")),
         (Doubt::How, source.to_owned())
     );
-    // The plan for a package with a pinned version stays exact, although the repository changes.
+    // A pinned package still has an exact plan, even though the repository changes.
     let exact = Planned::WouldChange(version_diff(None, "3.8.0-9"));
     assert_eq!(find_planned(&plan, "package[libzookeeper]"), &exact);
 }
@@ -242,7 +243,7 @@ fn plan_is_unknown_for_contents_of_new_package() {
     ] {
         assert_eq!(doubt_and_reason(find_planned(&plan, id)), because, "{id}");
     }
-    // No package provides this unit.
+    // No package provides `other.service`, so the plan predicts a failure.
     let missing = "unknown unit `other.service`: it does not exist on the host";
     assert_eq!(find_planned(&plan, "service[other]"), &Planned::Failed(missing.into()));
 

@@ -1,5 +1,5 @@
-//! Output of runs in which hosts depend on each other. Covers waits, batches, unfinished work, and the status lines
-//! that are redrawn on a terminal.
+//! Tests the output of runs in which hosts depend on each other. Covers waiting hosts, batches, unfinished work, and
+//! the status lines that are redrawn on a terminal.
 
 use crate::support::{Lab, ProgramOutput, assert_snapshot, example};
 use mesos_iac::state::Hold;
@@ -12,7 +12,7 @@ pub(crate) fn run(lab: &Lab, arguments: &str) -> ProgramOutput {
     lab.run(&arguments.split(' ').chain(["--sandbox", "hosts"]).collect::<Vec<_>>())
 }
 
-/// Returns a lab whose sandboxes already have release 1 of the app. The host `app-2` is the leader.
+/// Returns a test directory whose sandboxes already have release 1 of the app. The host `app-2` is the leader.
 pub(crate) fn installed_lab() -> Lab {
     let lab = Lab::new("coordinated");
     run(&lab, "apply").expect(0);
@@ -257,8 +257,8 @@ fn terminal_shows_status_lines_then_erases_them() {
         })
     };
     assert!(screen.frames.iter().any(is_expected), "{:#?}", screen.frames);
-    // A dumb terminal cannot redraw status lines, so the program prints a new line each time a host waits. The results
-    // must be the same as on the terminal above.
+    // A dumb terminal cannot redraw status lines, so the program prints a new line each time a host waits. The other
+    // lines must match the final screen of the `xterm` run.
     let plain = update_on_terminal("dumb", 24, 100);
     assert!(
         !plain.contains('\u{1b}') && plain.contains("waiting  for its turn"),

@@ -1,4 +1,4 @@
-//! Failed resources and refreshes are retried as often as the definition allows.
+//! Tests that failed resources and refreshes are retried as often as the definition allows.
 
 use mesos_iac::UnitAction;
 use mesos_iac::converge::{Control, ConvergeOptions, Event, Outcome, RefreshOutcome, Summary, converge};
@@ -59,7 +59,7 @@ fn catalog(limit: u32, pause: Duration) -> Catalog {
     cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
 }
 
-/// Returns a host on which the service runs.
+/// Returns a fake host on which `a.service` is running.
 fn host_with_running_service() -> FakeSystem {
     let system = FakeSystem::new();
     system.control_unit("a.service", UnitAction::Start).unwrap();

@@ -1,5 +1,5 @@
-//! Parsing of Ansible inventories. `tests/inventories/compare.py --record` records the expected results with a real
-//! Ansible.
+//! Tests the parsing of Ansible inventories. The expected results come from a real Ansible. To record them, run
+//! `tests/inventories/compare.py --record`.
 
 use super::describe_errors;
 use super::listing::listing;

@@ -1,4 +1,4 @@
-//! Stacki's host and attribute tables.
+//! Tests the import of Stacki's host tables and attribute tables.
 
 use super::{attribute_values, describe_errors};
 use crate::support::assert_snapshot;

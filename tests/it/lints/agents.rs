@@ -1,4 +1,4 @@
-//! Lints for Mesos agents, systemd units and ports.
+//! Tests the lints for Mesos agents, systemd units and ports.
 
 use super::{ByHand, Case, by_hand, lab, one};
 use mesos_iac::prelude::*;
@@ -23,7 +23,7 @@ fn upstart_agent_on(os: Os) -> ClusterBuilder {
     Cluster::new("lab").hosts(host("a").addr("10.0.0.2").os(os).role(mesos.agent()))
 }
 
-/// Returns a cluster with one Mesos agent, in which Mesos accepts only TLS connections.
+/// Returns a cluster with one Mesos agent that accepts only TLS connections.
 fn cluster_with_tls(init: Init, configure: fn(MesosAgent) -> MesosAgent) -> ClusterBuilder {
     let path = |name| AbsPath::new(format!("/etc/ssl/{name}")).unwrap();
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().init(init))
@@ -32,7 +32,7 @@ fn cluster_with_tls(init: Init, configure: fn(MesosAgent) -> MesosAgent) -> Clus
     Cluster::new("lab").hosts(host("a").addr("10.0.0.2").role(configure(mesos.agent())))
 }
 
-/// Returns a cluster with a Mesos agent in this layout.
+/// Returns a cluster with one Mesos agent that is installed according to `layout`.
 fn cluster_with_layout(layout: MesosLayout) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(0, 22, 1), layout).zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap());
     Cluster::new("lab").hosts(host("a").addr("10.0.0.2").role(mesos.agent()))
@@ -47,15 +47,15 @@ fn pinned_agent(version: &'static str) -> ByHand {
         .file("/etc/mesos/zk", ZK)
 }
 
-/// Returns an agent that uses the Docker containerizer and has this executor registration timeout.
+/// Returns a role for a Mesos agent that uses the Docker containerizer. `timeout` is the executor registration timeout.
 fn agent_with_docker(timeout: &str) -> ByHand {
     agent()
         .file("/etc/mesos-slave/containerizers", "docker,mesos\n")
         .file("/etc/mesos-slave/executor_registration_timeout", format!("{timeout}\n"))
 }
 
-/// Returns a role with a hand-written systemd unit for the agent, as on Photon OS. The arguments are additional lines
-/// to insert before and after `ExecStart`.
+/// Returns a role with a hand-written systemd unit for the Mesos agent, as on Photon OS. The arguments are additional
+/// lines to insert before and after `ExecStart`.
 fn agent_unit(before: &str, after: &str) -> ByHand {
     let text = format!(
         "[Unit]\nAfter=network.target docker.service\n\n[Service]\n{before}ExecStart=/usr/sbin/mesos-slave \

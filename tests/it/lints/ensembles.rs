@@ -1,4 +1,4 @@
-//! Lints for ZooKeeper.
+//! Tests the lints for ZooKeeper.
 
 use super::{ByHand, Case, by_hand, lab, one};
 use mesos_iac::prelude::*;

@@ -1,4 +1,4 @@
-//! Lints for the flags of Mesos.
+//! Tests the lints for Mesos flags.
 
 use super::{ByHand, Case, by_hand, one};
 use mesos_iac::prelude::*;
@@ -20,7 +20,8 @@ fn agent() -> ByHand {
         .file("/etc/mesos/zk", zk)
 }
 
-/// Returns a cluster whose systemd unit starts the Mesos agent directly with these flags, without `mesos-init-wrapper`.
+/// Returns a cluster in which a systemd unit starts the Mesos agent with `flags`. The unit does not use
+/// `mesos-init-wrapper`.
 fn cluster_with_agent_unit(version: &'static str, flags: &str) -> ClusterBuilder {
     let text = format!(
         "[Service]\nExecStart=/usr/sbin/mesos-agent --master=zk://10.0.0.1:2181/mesos {flags}\nRestart=always\n\
@@ -119,7 +120,7 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::UNKNOWN_FLAG,
-            // `--reconfiguration_policy` exists only since Mesos 1.5.
+            // `--reconfiguration_policy` was added in Mesos 1.5.
             bad: || {
                 one(agent()
                     .pinned("mesos", "1.4.1-2.0.1")

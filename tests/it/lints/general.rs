@@ -1,4 +1,4 @@
-//! Lints that apply to any cluster, with or without Mesos.
+//! Tests the lints that apply to any cluster, with or without Mesos.
 
 use super::{Case, by_hand, one, with_files};
 use mesos_iac::prelude::*;

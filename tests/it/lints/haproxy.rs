@@ -1,4 +1,4 @@
-//! Lints for HAProxy and the programs that write its configuration.
+//! Tests the lints for HAProxy and for the programs that write its configuration.
 
 use super::{Case, with_files};
 use mesos_iac::prelude::*;
@@ -41,8 +41,8 @@ fn app_with_vhost(id: &str, name: &str) -> App {
     app(id).cmd("x").label("HAPROXY_0_VHOST", name)
 }
 
-/// Returns a cluster with two apps that request the same service port and the same host name. The second app has the
-/// label `HAPROXY_0_ENABLED`.
+/// Returns a cluster with two apps that request the same service port and the same host name. `enabled` is the value of
+/// the second app's `HAPROXY_0_ENABLED` label.
 fn cluster_with_conflicting_apps(haproxy: HaProxy, enabled: &str) -> ClusterBuilder {
     let rival = |id| app_on_port(id, 10_000).label("HAPROXY_0_VHOST", "x.org");
     cluster_with_apps(haproxy, [rival("/a"), rival("/b").label("HAPROXY_0_ENABLED", enabled)])

@@ -1,4 +1,4 @@
-//! The role library passes all lints. `tests/it/examples.rs` verifies the same for the examples.
+//! Tests that the role library passes all lints. `tests/it/examples.rs` tests that the examples pass them too.
 
 use super::findings;
 use mesos_iac::prelude::*;
@@ -16,7 +16,8 @@ fn findings_text(cluster: Result<Cluster>) -> String {
     lines.join("\n")
 }
 
-/// Checks the same cluster in each Mesos layout. The cluster has two agents, and three masters that also run ZooKeeper.
+/// Runs the lints on the same cluster once for each Mesos layout. The cluster has two agents and three masters. The
+/// masters also run ZooKeeper.
 #[test]
 fn mesos_and_zookeeper_roles_pass_all_lints() {
     for (version, layout) in [
@@ -121,8 +122,8 @@ fn different_package_versions_are_reported() {
     );
 }
 
-/// Pinning a version with `.pinned(…)` has no effect unless the software is installed from packages, so a lint must
-/// report such a pin. The lint must ignore a pin that is overridden by a later `.source(…)` call.
+/// `.pinned(…)` has an effect only if the software is installed from packages. A lint must report a pin for any other
+/// source, unless a later `.source(…)` call has discarded the pin.
 #[test]
 fn pins_without_packages_are_reported() {
     let mesos = Mesos::new(

@@ -1,4 +1,4 @@
-//! Lints for Marathon.
+//! Tests the lints for Marathon.
 
 use super::{ByHand, Case, by_hand, one};
 use mesos_iac::roles::lints;

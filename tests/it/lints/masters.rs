@@ -1,4 +1,4 @@
-//! Lints for Mesos masters, and for the ZooKeeper addresses used to find them.
+//! Tests the lints for Mesos masters and for their ZooKeeper URLs.
 
 use super::{ByHand, Case, by_hand, lab, one};
 use mesos_iac::prelude::*;
@@ -59,7 +59,7 @@ fn masters_with_zookeeper_url(zk: &str) -> ClusterBuilder {
     Cluster::new("lab").hosts(masters.role(ZooKeeper::new()).role(mesos.master()))
 }
 
-/// Returns three hosts with these IP addresses, each of which runs a master and a ZooKeeper server.
+/// Returns a cluster of three hosts with the given IP addresses. Each host runs a master and a ZooKeeper server.
 fn masters_with_addresses(addresses: [&'static str; 3]) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
     let masters = hosts("m[1-3]").addrs(addresses).set_each(ZooKeeperHost::ID, [1, 2, 3]);

@@ -25,7 +25,7 @@ struct Case {
     good: fn() -> ClusterBuilder,
 }
 
-/// A [`Case`] whose clusters are built.
+/// A [`Case`] that holds built clusters instead of functions that return builders.
 struct BuiltCase {
     lint: &'static Lint,
     bad: Cluster,
@@ -179,7 +179,8 @@ impl Declares for ByHand {
     }
 }
 
-/// Returns a cluster of Debian 12 hosts with these names, and with the addresses 198.18.0.1, 198.18.0.2 and so on.
+/// Returns a cluster with one Debian 12 host for each pair of name and role. The hosts get the addresses 198.18.0.1,
+/// 198.18.0.2 and so on.
 fn lab(hosts: impl IntoIterator<Item = (&'static str, ByHand)>) -> ClusterBuilder {
     let mut cluster = Cluster::new("lab");
     for (number, (name, role)) in hosts.into_iter().enumerate() {

@@ -1,4 +1,5 @@
-//! Lints for mistakes that surface only after `apply`: in a start script, on the master, or at the next deployment.
+//! Tests the lints for mistakes that surface only after `apply`: in a start script, on the Mesos master, or at the next
+//! deployment.
 
 use super::{ByHand, Case, by_hand, lab, one, with_files};
 use crate::compile::{Recipe, Test};

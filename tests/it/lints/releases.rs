@@ -1,4 +1,4 @@
-//! Lints for differences between releases, and for repositories that were shut down.
+//! Tests the lints for differences between software releases, and for package repositories that were shut down.
 
 use super::{ByHand, Case, by_hand, findings, finds, one, with_files};
 use mesos_iac::prelude::*;
@@ -49,7 +49,7 @@ pub(super) fn cases() -> Vec<Case> {
             bad: || one(agent("0.18.0-1.0")),
             good: || one(agent("0.19.0-1.0")),
         },
-        // The TLS variables have the prefix `LIBPROCESS_` only since Mesos 1.0.
+        // Before Mesos 1.0, the TLS variables did not have the prefix `LIBPROCESS_`.
         Case {
             lint: &lints::TLS_VARIABLE,
             bad: || one(agent("0.28.2-2.0.27").file("/etc/default/mesos", "LIBPROCESS_SSL_ENABLED=true\n")),

@@ -1,4 +1,4 @@
-//! Lints for secrets, passwords, firewalls and Docker's API.
+//! Tests the lints for secrets, passwords, firewalls and Docker's API.
 
 use super::{Case, by_hand, one, with_files};
 use mesos_iac::lint;

@@ -1,11 +1,11 @@
-//! Lints for services, timers and their unit files.
+//! Tests the lints for services, timers and their unit files.
 
 use super::Case;
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use std::time::Duration;
 
-/// Role that declares the systemd units of the named test case.
+/// Role that declares the systemd units for one test case. The field is the name of the case.
 #[derive(Role, Clone)]
 #[role(name = "units")]
 struct Units(&'static str);
