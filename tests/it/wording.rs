@@ -1,14 +1,14 @@
-//! Rejects wording that needs a second reading, and limits wording that often does.
+//! Checks the wording of the sources and docs. Unclear phrases are rejected, and doubtful ones are limited per folder.
 
 use crate::support::repository;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fmt, fs};
 
-/// Paths to skip. They include the programs of the first release, which must not change.
+/// Paths to skip. The programs of the first release are exempt because they must not change.
 const EXEMPT: [&str; 3] = ["tests/released/programs", "tests/it/wording.rs", "target"];
 
-/// Maximum number of findings in each folder. The maximum of all other folders is 0. Never raise a maximum.
+/// Maximum number of findings in each folder. Folders that are not listed allow none. Never raise a maximum.
 const MAXIMA: &[(&str, usize)] = &[
     (".", 1),
     ("docs", 11),
@@ -25,7 +25,7 @@ const MAXIMA: &[(&str, usize)] = &[
     ("tests/testbed/machines", 8),
 ];
 
-/// Findings in deeper folders count for their ancestor at this depth.
+/// Depth at which findings are grouped by folder. For example, a finding in `a/b/c/d` is counted under `a/b/c`.
 const FOLDER_DEPTH: usize = 3;
 
 /// Phrases that always have a plainer alternative.
@@ -102,7 +102,8 @@ const REJECTED_PHRASES: [&str; 70] = [
     "in the end",
 ];
 
-/// Phrases that are sometimes the plainest choice. They only count toward the maximum, like `is no` before a noun.
+/// Phrases that are sometimes the plainest choice. They are not rejected, but count toward the folder's maximum. The
+/// same applies to `is no` before a noun.
 const DISCOURAGED_PHRASES: [&str; 37] = [
     "nobody",
     "owe",
@@ -143,7 +144,7 @@ const DISCOURAGED_PHRASES: [&str; 37] = [
     "look for by",
 ];
 
-/// Words that must not begin a doc comment, which should state what the item is or does.
+/// Words that must not begin a doc comment. A doc comment should start by stating what the item is or does.
 const UNCLEAR_OPENINGS: [&str; 19] = [
     "What", "Whether", "Who", "Whom", "Whose", "Whoever", "Whatever", "How", "Where", "Why", "That", "Those", "Such",
     "So", "Says", "Say", "Tells", "Tell", "Told",
@@ -152,14 +153,14 @@ const UNCLEAR_OPENINGS: [&str; 19] = [
 /// Maximum length of a function's name. A longer name is a sentence, which belongs in a comment.
 const MAX_NAME_LENGTH: usize = 60;
 
-/// Length above which a function's name counts toward the maximum of its folder.
+/// Function names longer than this count toward the folder's maximum number of findings.
 const PREFERRED_NAME_LENGTH: usize = 45;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Severity {
     /// Fails the test in every folder.
     Rejected,
-    /// Counts toward the maximum of the folder.
+    /// Counts toward the folder's maximum number of findings.
     Discouraged,
 }
 
@@ -188,7 +189,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Returns the Rust sources and pages below a directory of the checkout `root`, as sorted paths from `root`.
+/// Recursively lists the Rust and Markdown files in `directory`. The paths are sorted and relative to `root`.
 fn list_text_files(root: &Path, directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(root.join(directory)).unwrap() {

@@ -1,4 +1,4 @@
-//! Marathon's rules for apps, each with an invalid app and a similar valid one.
+//! Tests of Marathon's validation rules for apps. Each rule is checked with an invalid app and a similar valid app.
 
 use crate::support::assert_snapshot;
 use mesos_iac::roles::Version;

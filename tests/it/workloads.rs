@@ -1,4 +1,5 @@
-//! Marathon apps: conflicts between apps, placement on Mesos agents, and the JSON for each version of Marathon.
+//! Tests of Marathon apps. They cover conflicts between apps, placement on Mesos agents, and the JSON rendered for each
+//! Marathon version.
 
 use crate::support::{assert_snapshot, repository};
 use crate::workload_rules::valid_app;
@@ -411,7 +412,7 @@ fn apps_are_ordered_by_dependencies() {
     let after: Vec<String> = entries[2].after.iter().map(|edge| edge.on.to_string()).collect();
     assert_eq!(after, ["marathon-app[/data/cache]", "marathon-app[/data/db]"]);
     assert_eq!(deployment.workloads[2].json["labels"]["mesos-iac.cluster"], "lab");
-    // The catalogs of the hosts do not contain the apps.
+    // The apps are only in the deployment's catalogs, so each host's catalog is empty.
     assert!(compiled.hosts.iter().all(|host| host.catalog.entries.is_empty()));
 }
 

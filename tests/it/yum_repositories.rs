@@ -1,4 +1,4 @@
-//! Yum repositories on fake hosts. `tests/testbed/yum.rs` installs a package with the real dnf.
+//! Tests of yum repositories on fake hosts. For a test with the real dnf, see `tests/testbed/yum.rs`.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::YumRepositoryBuilder;
@@ -54,7 +54,8 @@ fn yum_repository_writes_definition_and_key() {
         let entry = system.entry(&AbsPath::new(path).unwrap()).unwrap().unwrap();
         assert_eq!(entry.mode.unwrap().bits(), 0o644, "{path}");
     }
-    // `inverse()`, which prunes an orphan, and `.absent()` must each remove the files.
+    // Both ways of removing the repository must delete its files: declaring it `.absent()`, and applying its
+    // `inverse()`, as when an orphan is pruned.
     let absent = self::catalog(|cx| {
         cx.add(yum_repository("mesosphere").absent());
     });

@@ -1,4 +1,4 @@
-//! Directories that simulate hosts, and checks of what a killed run leaves in them.
+//! Simulates hosts with directories, and checks the files that a killed run leaves there.
 
 use crate::CALLS;
 use crate::lab::{DAEMONS, Edition, FILES, RECOVERED_PREFIX, SECRET, digest_of};
@@ -15,11 +15,11 @@ use tempfile::TempDir;
 /// A simulated host. Its files are in memory, to avoid waiting for a disk.
 pub(crate) struct Host(TempDir);
 
-/// A system call with which a run changes the disk. Each step is a point at which the run can be killed.
+/// A system call that changes the disk. A run can be killed at each of these steps.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub(crate) call: &'static str,
-    /// Position of this call among the run's system calls with the same name, such as 3 for the third `write`.
+    /// Occurrence number of this system call in the run. For example, 3 means the third `write` if `call` is `write`.
     pub(crate) nth: usize,
     /// True if the call writes a daemon's state file, which is how a restart is simulated.
     pub(crate) is_restart: bool,
@@ -39,7 +39,7 @@ impl Host {
         Self(tempfile::tempdir_in(place).unwrap())
     }
 
-    /// Creates a host in its initial state.
+    /// Creates a host with empty `etc` and `run` directories.
     pub(crate) fn new() -> Self {
         let host = Self::empty();
         for directory in ["etc", "run"] {
@@ -76,7 +76,8 @@ impl Host {
             .unwrap()
     }
 
-    /// Applies an edition without interruption. Returns how many pending restarts from earlier runs were carried out.
+    /// Applies an edition without interruption. Returns the number of restarts that this run performed because an
+    /// earlier run had left them pending.
     pub(crate) fn run(&self, edition: Edition) -> usize {
         let output = self.run_under_wrapper(edition, "env", &[]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -110,7 +111,8 @@ impl Host {
         steps
     }
 
-    /// Kills a run at the `nth` system call with this name. Returns `false` if the run finishes first.
+    /// Applies an edition, and kills the run when it makes the system call `call` for the `nth` time. Returns `false`
+    /// if the run finishes first.
     pub(crate) fn run_killed_at(&self, edition: Edition, call: &str, nth: usize) -> bool {
         let inject = format!("inject={call}:signal=KILL:when={nth}");
         let trace = format!("trace={call}");
@@ -163,8 +165,8 @@ impl Host {
         fs::read_to_string(self.0.path().join(format!("etc/daemon-{daemon}/{number}.conf"))).ok()
     }
 
-    /// Asserts that a killed run has left no partially written files, and no secrets in files that other users can
-    /// read.
+    /// Asserts that a killed run has left no file partially written, and that only the owner can read any file that
+    /// contains the secret.
     pub(crate) fn assert_no_damage(&self, editions: &[Edition], when: &str) {
         for daemon in 0..DAEMONS {
             for number in 0..FILES {
@@ -216,7 +218,7 @@ fn collect_files(root: &Path, below: &Path, files: &mut Files) {
     }
 }
 
-/// Totals of all killed runs.
+/// Counts of kills, recoveries and restarts, summed over all killed runs.
 #[derive(Default)]
 pub(crate) struct Totals {
     pub(crate) kills: usize,

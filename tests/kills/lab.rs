@@ -1,4 +1,5 @@
-//! Definition for the tests: sixty resources, including daemons that record which files they have read.
+//! Defines the cluster for the kill tests. It has sixty resources, including daemons that record a digest of the files
+//! they read.
 
 use mesos_iac::converge::{ConvergeOptions, Event, converge};
 use mesos_iac::prelude::*;
@@ -15,11 +16,11 @@ use std::str::FromStr;
 /// Text that must appear only in files with restricted permissions.
 pub(crate) const SECRET: &str = "open sesame";
 
-/// Number of daemons, and number of files per daemon.
+/// Number of daemons. Each daemon has `FILES` configuration files.
 pub(crate) const DAEMONS: usize = 6;
 pub(crate) const FILES: usize = 7;
 
-/// Version of the definition. In the second edition, the files with even numbers have different content.
+/// Version of the cluster definition. The two editions differ in the content of the even-numbered files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Edition {
     First,
@@ -170,7 +171,7 @@ impl Declares for Daemons {
     }
 }
 
-/// Returns the directory for the state of a host.
+/// Returns the state directory of the simulated host at `root`.
 pub(crate) fn state(root: &Path) -> PathBuf {
     root.join(".state")
 }
@@ -184,10 +185,11 @@ pub(crate) fn identity() -> HostIdentity {
     }
 }
 
-/// Prefix of each output line about a restart that an earlier run left pending.
+/// Prefix of the line printed for each restart that an earlier run left pending.
 pub(crate) const RECOVERED_PREFIX: &str = "recovered ";
 
-/// Applies an edition to the host in the directory `root`. Uses a single thread, so that the steps are always the same.
+/// Applies an edition to the simulated host at `root`. Uses a single thread, so that the system calls always occur in
+/// the same order.
 pub(crate) fn converge_at(root: &Path, edition: Edition) -> ExitCode {
     let cluster = Cluster::new("kills")
         .hosts(host("victim").addr("198.18.0.1").role(Daemons { edition }))

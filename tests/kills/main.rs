@@ -1,11 +1,11 @@
-//! Kills a run at every step. Run this test with `cargo test --test kills`; it needs `strace`.
+//! Tests recovery from a kill at every step of a run. Start it with `cargo test --test kills`; it needs `strace`.
 //!
-//! The runs apply a definition to a directory that simulates the root of a host. Each run is killed at a different
-//! system call that changes the disk, until a run completes. The test checks the files that the killed run has left,
-//! and then repeats the run. The result must be the same as without the kill, and every daemon must have read the
-//! current files. Another scenario kills a run that changes the definition, and then kills the run that reverts the
-//! change, because a daemon may have read content that no longer exists. `strace` kills the runs, so the product
-//! contains no code for this test.
+//! Each run applies a definition to a directory that simulates a host. `strace` kills the run at a system call that
+//! changes the disk, so the product needs no code for this test. The test checks the files left behind, and then
+//! repeats the run. The result must be the same as without the kill, and every daemon must have read the current files.
+//! The kill then moves to the next system call, until a run completes. A second scenario kills a run that applies an
+//! edited definition, and also the run that undoes the edit. In that case, a daemon may have read content that no
+//! longer exists.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -25,8 +25,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// System calls that change or sync the disk. `open` is not listed, because a kill right after `open` would leave an
-/// empty file, and a kill at the first write already tests that case.
+/// System calls that change or sync the disk. `open` is omitted: it only creates an empty file, and a kill at the first
+/// write already tests that state.
 pub(crate) const CALLS: [&str; 18] = [
     "write",
     "pwrite64",
@@ -127,12 +127,12 @@ fn sum_in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + S
     totals.into_inner().unwrap()
 }
 
-/// Number of steps between two kill points of the second run in `kill_change_and_its_revert`.
+/// Distance, in steps, between the points at which `kill_change_and_its_revert` kills its second run.
 const STRIDE: usize = 32;
 
-/// Kills two runs in a row. The first run applies the second edition, and is killed at each step of its restart phase.
-/// The second run returns to the first edition. It is killed at intervals of `STRIDE` steps, with an offset that
-/// rotates so that all steps are covered.
+/// Kills two consecutive runs and checks the recovery. The first run applies `Edition::Second`, and is killed at each
+/// step of its restart phase. The second run goes back to `Edition::First`, and is killed once every `STRIDE` steps.
+/// The starting offset shifts with each kill of the first run, so that all steps are covered.
 fn kill_change_and_its_revert(first: &Host) -> Totals {
     let expected = first.copy();
     let steps = expected.trace_steps(Edition::Second);

@@ -1,4 +1,4 @@
-//! Hosts that depend on each other, for tests of reports and of `--only`. All hosts can run in a sandbox.
+//! A cluster whose hosts depend on each other, used to test reports and `--only`. All hosts can run in a sandbox.
 
 use mesos_iac::kinds::File;
 use mesos_iac::prelude::*;
@@ -9,9 +9,11 @@ const RELEASE: Key<String> = Key::new("release");
 const PORT: Key<String> = Key::new("database_port");
 /// If true, the backup host waits until the database role has been applied.
 const AWAITS_SCHEMA: Key<bool> = Key::new("awaits_schema");
-/// If true, adds a certificate that restarts the app, a second rolling role, and an `ssh` restart after both updates.
+/// If true, the app hosts get three additions: a certificate whose change restarts the app, a rolling update of the
+/// cache, and an `ssh` restart after the app and cache updates.
 const HAS_NEIGHBORS: Key<bool> = Key::new("has_neighbors");
-/// If true, `ssh` also restarts when the certificate changes or a file is removed from an exclusive directory.
+/// If true, `ssh` has two more restart triggers: a changed certificate, and the removal of a file from an exclusive
+/// directory.
 const HAS_SSH_EXTRAS: Key<bool> = Key::new("has_ssh_extras");
 
 #[derive(Debug, Clone)]

@@ -1,8 +1,8 @@
 //! Compatibility tests: the public names, programs, state and saved plans of release 0.1.0 must keep working.
 //!
-//! `programs/` holds the examples of that release. Its example `stacki_mesos` wrote `lab/` and `plan.json`. None of
-//! these files is ever edited. On `backend-0-0` a restart is pending because a file could not be written; on
-//! `backend-0-1` a run was killed between a change and the restart that it requires.
+//! `programs/` holds the examples of release 0.1.0. The example `stacki_mesos` generated `lab/` and `plan.json`. Never
+//! edit these files. In `lab/`, the host `backend-0-0` has a pending restart because a file could not be written. On
+//! `backend-0-1`, a run was killed after a change but before the resulting restart.
 
 #![expect(
     clippy::unwrap_used,
@@ -32,7 +32,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use support::{Lab, repository};
 
-/// Copies a directory and makes the copy private to its owner, as state must be. Git does not record these modes.
+/// Copies a directory and gives only the owner access to the copy. A state directory must be private, but Git does not
+/// preserve permissions.
 fn copy_as_private(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     fs::set_permissions(to, fs::Permissions::from_mode(0o700)).unwrap();

@@ -1,7 +1,8 @@
-//! Names every item that release 0.1.0 made public. A program that imports one of these items must compile with every
-//! later release.
+//! Imports every item that was public in release 0.1.0. A program that uses these items must compile with every later
+//! release.
 //!
-//! An item that disappears fails to compile here. Items are only ever added to this list.
+//! If a later release removes one of the items, this file no longer compiles. Add items to this list, but never remove
+//! any.
 
 #![expect(unused_imports, reason = "the imports are the test")]
 

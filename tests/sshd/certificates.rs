@@ -1,4 +1,4 @@
-//! Login with user certificates.
+//! Tests of SSH login with user certificates.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::agent::Agent;
 use crate::sshd::{METHODS, Sshd, generate_key, on_ssh_thread, try_connect, user};
 
-/// A certificate authority, and a server that accepts its certificates and no other keys.
+/// A certificate authority and an SSH server. The server accepts only keys that this authority has certified.
 struct Authority {
     directory: TempDir,
     sshd: Sshd,
@@ -27,7 +27,7 @@ impl Authority {
         Self { directory, sshd }
     }
 
-    /// Generates a key, and a certificate in the same directory.
+    /// Generates a key and a certificate for it, side by side. Returns the path of the key.
     fn issue(&self, kind: &str, arguments: &[&str]) -> PathBuf {
         let key = self.sshd.path(&format!("certified_{kind}"));
         generate_key(kind, &key);

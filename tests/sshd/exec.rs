@@ -1,4 +1,4 @@
-//! Tests of commands: outputs, exit status and concurrency.
+//! Tests of remote commands, covering their output, exit status and concurrent execution.
 
 use std::time::Duration;
 
@@ -126,7 +126,7 @@ fn unread_input_does_not_block() {
             let captured = channel.capture(&input, MEGABYTE).await.unwrap();
             assert_eq!(captured.stdout, b"done\n", "{method:?}");
             assert!(captured.status.success(), "{method:?}");
-            // The connection can also run other commands afterwards.
+            // The unread input must not keep the session from running another command.
             assert_eq!(run(&session, "echo more").await.0, "more\n", "{method:?}");
         }
     });

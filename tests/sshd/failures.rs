@@ -1,5 +1,5 @@
-//! Tests of unreachable hosts and invalid servers. A failing connection must not block the thread that all SSH sessions
-//! share.
+//! Tests of unreachable hosts and misbehaving servers. A failing connection must not block the thread that all SSH
+//! sessions share.
 
 use std::io::{Read as _, Write as _};
 use std::net::SocketAddr;
@@ -201,7 +201,7 @@ fn dropped_session_closes_hanging_connection() {
         thread::spawn(move || forward_until(&mut client_copy, &mut server_copy, open_until));
         let (mut client, mut upstream) = (client, upstream);
         forward_until(&mut upstream, &mut client, open_until);
-        // Keep the socket open until the other side closes it.
+        // Keep the socket open until the client closes it.
         client.set_read_timeout(None)?;
         while client.read(&mut [0; 4096])? > 0 {}
         closed.store(true, Ordering::SeqCst);

@@ -20,8 +20,8 @@ fn describe_outcome(outcome: Result<(), TransportError>) -> &'static str {
     }
 }
 
-/// Connects with libssh2 and with OpenSSH, and returns the result, which must be the same for both. Asserts that no
-/// login is attempted if the host key is rejected.
+/// Connects with libssh2 and with OpenSSH, asserts that the outcomes are equal, and returns that outcome. Also asserts
+/// that no login is attempted if the host key is rejected.
 fn connect_with_both_clients(sshd: &Sshd, target: &Target, options: &SshOptions) -> &'static str {
     let [first, second] = METHODS.map(|method| {
         let before = sshd.log().matches("userauth-request").count();

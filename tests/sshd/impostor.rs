@@ -1,4 +1,4 @@
-//! Simulates invalid servers and slow networks.
+//! Simulates misbehaving servers and slow networks.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use rustix::net::sockopt::set_socket_recv_buffer_size;
 
-/// Listens on a free port and runs a function for each connection, on threads that run until the process ends.
+/// Listens on a free port and returns its address. Calls `handle` on a new thread for each connection. The listener
+/// runs until the process ends.
 pub(crate) fn listen(handle: impl Fn(TcpStream) -> io::Result<()> + Clone + Send + 'static) -> SocketAddr {
     serve(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap(), handle)
 }
@@ -23,7 +24,8 @@ fn serve(listener: TcpListener, handle: impl Fn(TcpStream) -> io::Result<()> + C
     address
 }
 
-/// Forwards connections to a server, with a limited speed in each direction and small buffers.
+/// Starts a slow proxy for `server` and returns the proxy's address. The proxy uses small buffers and limits the speed
+/// in each direction.
 pub(crate) fn slow_proxy(server: SocketAddr, bytes_per_millisecond: usize) -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     // Use a small buffer. Otherwise the kernel would accept megabytes before slowing down the sender.

@@ -205,7 +205,7 @@ fn ssh_config_provides_defaults() {
             .await
             .unwrap();
         assert!(session.exec("true").await.unwrap().wait().await.unwrap().success());
-        // The definition overrides the SSH configuration.
+        // A user set in the `Target` overrides the one in `ssh_config`.
         let session = Session::connect(Method::OpenSsh, &explicit, &sshd.options())
             .await
             .unwrap();

@@ -1,4 +1,5 @@
-//! Tests the SSH transport with real servers on the loopback interface, and with simulated invalid servers.
+//! Tests the SSH transport against real servers on the loopback interface, and against simulated servers that
+//! misbehave.
 
 #![expect(
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! OpenSSH servers that each serve a single test.
+//! Starts a separate OpenSSH server for each test.
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -114,7 +114,7 @@ impl Sshd {
         }
     }
 
-    /// Returns one of the host keys: `ed25519`, `ecdsa` or `rsa`.
+    /// Returns the server's host key of type `kind`, which is `ed25519`, `ecdsa` or `rsa`.
     pub(crate) fn host_key(&self, kind: &str) -> HostKey {
         public_key(&self.path(&format!("host_{kind}.pub")))
     }

@@ -1,4 +1,4 @@
-//! Tests of large transfers: in both directions, through a slow network, and across rekeying.
+//! Tests that large transfers arrive intact in both directions, even over a slow network or during rekeying.
 
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -12,7 +12,7 @@ use crate::sshd::{METHODS, Sshd, on_ssh_thread};
 
 const MEGABYTE: usize = 1 << 20;
 
-/// Returns pseudorandom bytes, so that a lost or repeated packet changes the data.
+/// Returns pseudorandom bytes. With uniform data, a lost or repeated packet could go unnoticed.
 fn random_bytes(length: usize, seed: u64) -> Vec<u8> {
     let mut state = seed | 1;
     (0..length)

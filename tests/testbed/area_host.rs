@@ -1,4 +1,4 @@
-//! A test host, with helpers that plan and apply the definitions of its test area.
+//! A test host, with helpers that plan and apply test definitions on it.
 
 use crate::areas::Area;
 use crate::bed::{Bed, host_name};
@@ -9,9 +9,9 @@ use std::path::Path;
 pub(crate) struct Host<'b> {
     pub(crate) bed: &'b Bed,
     pub(crate) name: &'static str,
-    /// Names of all hosts of the area.
+    /// Names of all hosts in this host's test area.
     names: Vec<&'static str>,
-    /// Name of the attribute that the tests pass to `--set` to select the definition of a test case.
+    /// Name of the attribute that selects the definition of a test case. The tests set it with `--set`.
     selector: &'static str,
     program: Program<'b>,
 }
@@ -38,7 +38,7 @@ impl<'b> Host<'b> {
         self.names.iter().map(|name| Self { name, ..self.clone() }).collect()
     }
 
-    /// Sets an environment variable of the program, such as the value of a secret.
+    /// Returns a copy of this host that runs the cluster program with an extra environment variable, such as a secret.
     #[allow(dead_code, reason = "not every suite has secrets")]
     pub(crate) fn with_variable(&self, name: &'static str, value: &str) -> Self {
         let program = self.program.clone().variable(name, value);
@@ -74,7 +74,8 @@ impl<'b> Host<'b> {
         self.bed.succeeds_on(self.name, script)
     }
 
-    /// Applies a definition, which must change the host, and verifies that the next plan and run change nothing.
+    /// Applies the definition named `case` and asserts that it changes the host. Then asserts that another plan and run
+    /// change nothing.
     #[track_caller]
     pub(crate) fn apply(&self, case: &str) -> Report {
         let report = self.program(case).report(&["apply", "--detailed-exitcode"], 2);

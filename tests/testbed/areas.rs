@@ -45,8 +45,8 @@ impl Area {
         self
     }
 
-    /// Returns the tests whose full names contain one of the words, or all tests if there are no words. Returns no
-    /// tests if the area runs only on request and was not requested.
+    /// Returns the tests whose full names contain one of `words`, or all tests if `words` is empty. An on-request area
+    /// returns no tests unless it was requested.
     fn select(&self, words: &[String], all_areas: bool) -> Vec<SelectedTest> {
         if !(self.runs_by_default || all_areas || words.iter().any(|word| word.starts_with(self.name))) {
             return Vec::new();
@@ -133,13 +133,13 @@ fn run_area_tests(host: &Host<'_>, tests: &[SelectedTest]) -> Vec<String> {
     failed
 }
 
-/// Builds an example program and returns the path of its stripped copy.
+/// Builds an example program and returns the path of a copy with its symbols stripped.
 pub(crate) fn program(example: &str) -> Result<PathBuf, String> {
     build(example).and_then(strip)
 }
 
-/// Returns a stripped copy of the program. The smaller file speeds up the tests, because the program is hashed on each
-/// run and uploaded to each host (unless `cargo agent` has built a separate agent).
+/// Creates a stripped copy of the program and returns its path. A smaller file speeds up the tests, because each run
+/// hashes the program. It is also uploaded to each host, unless `cargo agent` has built a separate agent.
 fn strip(program: PathBuf) -> Result<PathBuf, String> {
     let copy = program.with_extension("stripped");
     match Command::new("strip").arg("-o").args([&copy, &program]).status() {
@@ -148,8 +148,8 @@ fn strip(program: PathBuf) -> Result<PathBuf, String> {
     }
 }
 
-/// Builds the program with the definitions and returns its path. If `MESOS_IAC_TESTBED_PROGRAM` is set, returns that
-/// path without building.
+/// Builds the example program and returns its path. If `MESOS_IAC_TESTBED_PROGRAM` is set, returns the path in that
+/// variable without building.
 fn build(example: &str) -> Result<PathBuf, String> {
     if let Some(program) = std::env::var_os("MESOS_IAC_TESTBED_PROGRAM") {
         return std::fs::canonicalize(&program)

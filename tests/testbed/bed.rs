@@ -1,4 +1,4 @@
-//! Test hosts, created and removed by `testbed.sh`.
+//! Creates, controls and removes test hosts through `testbed.sh`.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -72,7 +72,7 @@ impl Bed {
     /// Creates hosts, each given as `NAME` or `NAME:SYSTEM`.
     ///
     /// # Errors
-    /// The script fails, or one of the hosts already exists.
+    /// `testbed.sh` fails, or one of the hosts already exists.
     pub(crate) fn create(hosts: &[&str]) -> Result<Self, String> {
         let names: Vec<&str> = hosts.iter().copied().map(host_name).collect();
         let script = Script(repository().join("tests/testbed/testbed.sh"));
@@ -151,7 +151,8 @@ impl Bed {
         self.script.run(arguments).unwrap_or_else(|why| panic!("{why}"));
     }
 
-    /// Resets hosts. Prints errors instead of panicking, because this function also runs while a failed test unwinds.
+    /// Resets hosts. Prints errors instead of panicking, because it may be called while a failed test is already
+    /// panicking.
     pub(crate) fn reset(&self, hosts: &[&str]) {
         if let Err(why) = self.script.run(&[&["reset"], hosts].concat()) {
             println!("  {why}");
@@ -179,7 +180,7 @@ impl Bed {
         process.unwrap_or_else(|| panic!("{host} is not running")).to_owned()
     }
 
-    /// Returns whether a host's SSH server accepts connections from the cluster programs.
+    /// Returns whether a host's SSH port is reachable from the network in which the cluster programs run.
     fn is_reachable(&self, host: &str) -> bool {
         let connect = format!("exec 3<>/dev/tcp/{}/22", self.address(host));
         let mut command = self.controller(Path::new("timeout"));

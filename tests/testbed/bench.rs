@@ -1,8 +1,8 @@
-//! Benchmark on test hosts. `bench.sh` creates the hosts and runs this program in their network.
+//! Benchmarks runs on test hosts. `bench.sh` creates the hosts and starts this program in their network.
 //!
-//! It measures the duration of whole processes: `apply` of the reference workload, and a baseline. For the baseline, this
-//! program connects to the same hosts with libssh2, logs in and runs `true`. Each result is the ratio of the `apply` duration
-//! to the baseline. Two more baselines run `systemctl` instead of `true`, to show how much of the time systemd takes.
+//! The benchmark times whole processes, and compares an `apply` of the reference workload with a baseline. The baseline
+//! connects to the same hosts with libssh2, logs in and runs `true`. Each result is the `apply` duration divided by the
+//! baseline duration. Two more baselines run `systemctl` instead of `true`, to show how much time is spent in systemd.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Number of measurements of the baseline, and also of an `apply` that changes nothing.
+/// Number of times that `compare` measures each command: the baseline, and an `apply` that changes nothing.
 const ROUNDS: usize = 15;
 
 /// Number of times that the subcommand `ratio` measures each of its two commands.
@@ -52,7 +52,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs a command, which must end with this status, and returns its duration.
+/// Runs a command and returns its duration. Fails unless the command exits with `status`.
 fn time_command(words: &[&str], status: i32) -> Result<Duration> {
     let (program, arguments) = words.split_first().ok_or("fleet: missing command")?;
     let mut command = Command::new(program);
@@ -142,7 +142,7 @@ fn print_ratio(label: &str, commands: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Measurements with the same label.
+/// A row of the result table: all measurements with one label.
 struct Row {
     label: String,
     /// Durations in seconds, sorted.
@@ -177,7 +177,8 @@ impl Row {
     }
 }
 
-/// Reads the recorded measurements and groups them by label, in the order of their first occurrence.
+/// Reads the recorded measurements and returns one row per label. Rows are in the order in which their labels first
+/// appear.
 fn read_rows(samples: &Path) -> Result<Vec<Row>> {
     let mut groups: Vec<(String, Vec<Duration>)> = Vec::new();
     for noted in std::fs::read_to_string(samples)?.lines() {

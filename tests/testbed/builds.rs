@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-/// Greeting in the edited definition of the lab.
+/// Greeting that is compiled into the edited variant of `definitions/lab.rs`.
 pub(crate) const EDITED_GREETING: &str = "edited";
 
 /// Example programs that run on hosts.
@@ -19,13 +19,14 @@ const EXAMPLES: [&str; 9] = [
     "web_shop",
     // The example `storage_profiles` with older versions of Mesos and Marathon, to test the upgrade.
     "testbed_storage_profiles_before",
-    // Programs that only the suite uses: a yum repository, and ZooKeeper with every setting.
+    // Programs written only for this test suite. One sets up a yum repository, and the other uses every ZooKeeper
+    // setting.
     "testbed_yum",
     "testbed_zookeeper",
 ];
 
 pub(crate) struct Builds {
-    /// Builds of [`EXAMPLES`] by name.
+    /// Path of each executable in [`EXAMPLES`], by name.
     pub(crate) examples: BTreeMap<&'static str, PathBuf>,
     /// Build of `examples/stacki_mesos.rs`.
     pub(crate) stacki: PathBuf,
@@ -45,7 +46,7 @@ pub(crate) struct Builds {
     pub(crate) haproxy: PathBuf,
     /// Build of `definitions/canary.rs`.
     pub(crate) canary: PathBuf,
-    /// Static agent without a cluster definition.
+    /// Statically linked agent that contains no cluster definition.
     pub(crate) agent: PathBuf,
     /// Statically linked build of `definitions/lab.rs`.
     pub(crate) static_lab: PathBuf,

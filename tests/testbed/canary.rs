@@ -1,4 +1,4 @@
-//! Searches output, processes and files for the values of secrets.
+//! Tests that secrets do not leak, by searching for their values in output, processes and files.
 
 use crate::bed::eventually;
 use crate::program::Program;
@@ -128,7 +128,8 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
 const ENABLE_CORE_DUMPS: &str =
     "printf '%s\\n' '* soft core unlimited' 'root soft core unlimited' >/etc/security/limits.d/canary.conf";
 
-/// Script that proves that core dumps work on the host. If core dumps were disabled, the test could never fail.
+/// Script that forces a core dump, to prove that the host can write one. If core dumps were disabled, the test could
+/// never fail.
 const DUMP_CORE: &str = "mkdir -p /run/canary && cd /run/canary && ulimit -c unlimited && { sh -c 'kill -ABRT $$'; true; } && \
                        ls core* && rm -r /run/canary";
 

@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Totals of all comparisons.
+/// Counts of resources and their outcomes, summed over all comparisons of a plan with its run.
 #[derive(Default)]
 pub(crate) struct Totals {
     catalogs: usize,
@@ -113,9 +113,9 @@ impl Comparison<'_> {
         }
     }
 
-    /// Compares the refreshes (restarts and reloads) of the run with the plan, and returns their number. Each refresh
-    /// that the plan marks as certain must have happened. Refreshes that the plan postpones or omits must not have
-    /// happened.
+    /// Checks the run's refreshes (restarts and reloads) against the plan, and returns the number of refreshes in the
+    /// run. Each refresh that the plan marks as certain must have happened. Refreshes that the plan postpones or omits
+    /// must not have happened.
     #[track_caller]
     fn check_refreshes(&self, plan: &Value) -> usize {
         let happened: BTreeMap<String, &Value> = self

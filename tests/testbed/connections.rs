@@ -1,5 +1,5 @@
-//! Tests many programs that open their first connections concurrently. OpenSSL initializes its global tables on first
-//! use, and static builds have crashed when several threads triggered that initialization at once.
+//! Tests that programs do not crash when they open their first connections concurrently. OpenSSL initializes its global
+//! tables on first use. Static builds have crashed when several threads triggered that initialization at once.
 
 use crate::program::FinishedRun;
 use crate::suite::{LAB, Suite};
@@ -8,11 +8,11 @@ use std::path::Path;
 
 const PROCESSES: usize = 10;
 
-/// Number of times that the test repeats. One round is not enough: even if a bug crashes one process in five, there is
-/// a 10 % chance that no process of a round crashes.
+/// Number of times that the test repeats. One round is not enough: it has a 10 % chance of missing a bug that crashes
+/// one process in five.
 const ROUNDS: usize = 5;
 
-/// Starts [`PROCESSES`] programs at the same time, each of which connects to all hosts, and returns how many fail.
+/// Starts [`PROCESSES`] copies of `program` at once, and returns how many fail. Each copy connects to all hosts.
 fn count_failed_programs(suite: &Suite, program: &Path) -> usize {
     // Use a long timeout, because a hundred concurrent key exchanges are slow on a small machine.
     let lab = suite

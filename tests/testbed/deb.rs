@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// Writes `NAME_VERSION.deb` to a directory. `fields` are further lines of its control file.
+/// Builds the package `NAME_VERSION.deb` in `directory`. `fields` contains extra lines for the package's control file.
 pub(crate) fn build(directory: &Path, name: &str, version: &str, fields: &str, compression: &str) {
     let temporary = tempfile::tempdir().unwrap();
     let tree = temporary.path().join("tree");

@@ -1,5 +1,5 @@
-//! A cluster with three secrets: from an environment variable, a file and a command. The suite checks that the values
-//! do not leak.
+//! A cluster with three secrets, which come from an environment variable, a file and a command. The test suite checks
+//! that their values do not leak.
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;

@@ -5,7 +5,7 @@ use mesos_iac::roles::haproxy::HaProxy;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Addresses of Marathon on the machine that runs the suite. The first one does not answer.
+/// Addresses of the simulated Marathon, on the machine that runs the tests. The first address does not answer.
 const MARATHONS: [&str; 2] = ["198.18.0.1:8079", "198.18.0.1:8080"];
 
 /// Defines the cluster.

@@ -1,5 +1,5 @@
-//! A cluster whose runs the suite interrupts. Each edition (a numbered version of the definition) changes a package and
-//! files, and restarts the service that reads the files.
+//! A cluster for tests that interrupt a run. The definition has numbered versions, called editions. Each edition
+//! changes a package and some files, and restarts the service that reads the files.
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
@@ -8,7 +8,8 @@ use std::process::ExitCode;
 #[derive(Attributes)]
 #[attributes(prefix = "kills")]
 struct Kills {
-    /// Edition of all files. Odd editions install a package, even ones remove it.
+    /// Version number that is written into every configuration file. Odd editions also install a package, and even ones
+    /// remove it.
     #[attr(default = 1)]
     edition: u32,
     /// Adds a command that never exits. The command also starts a process outside of its own process group.
@@ -25,7 +26,7 @@ struct Kills {
 /// Number of files that the service reads.
 const FILES: usize = 10;
 
-/// A service that copies its input files to `/run`, so that the suite can check what it has read.
+/// Unit file of a service that copies its input files to `/run`, so that tests can check what the service has read.
 const UNIT: &str = "[Unit]
 Description=Reads its files when it starts
 StartLimitIntervalSec=0

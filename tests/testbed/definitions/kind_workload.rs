@@ -1,4 +1,5 @@
-//! Workloads for `bench.sh kinds`. Each has 1,000 resources on the host `BENCH_HOST`, and `BENCH_GROUP` selects one:
+//! Workloads for `bench.sh kinds`. Each has 1,000 resources on the host `BENCH_HOST`. `BENCH_GROUP` selects the
+//! workload:
 //!
 //! - `files`: only `file` resources, which is the baseline;
 //! - `mix`: all of [`MIX`], as on a large host with applications and their databases;
@@ -13,10 +14,11 @@ use std::process::ExitCode;
 
 const RESOURCES: usize = 1000;
 
-/// A number of resources, and the function that declares the resource with a given index.
+/// A series of similar resources: their count, and a function that declares one of them, given its index.
 type Series = (usize, fn(&mut Cx<'_>, usize));
 
-/// A group of resources: its name, the number of copies to declare when the group is benchmarked alone, and its series.
+/// A group of resources, as `(name, copies, series)`. `copies` multiplies the resources when the group is benchmarked
+/// alone.
 type Group = (&'static str, usize, &'static [Series]);
 
 macro_rules! series {

@@ -1,4 +1,4 @@
-//! A host with resources of all kinds other than files, packages and services.
+//! A cluster that tests resource kinds beyond plain files, packages and services.
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
@@ -8,12 +8,12 @@ use std::time::Duration;
 #[derive(Attributes)]
 #[attributes(prefix = "kinds")]
 struct Kinds {
-    /// Public key for the signatures of the repository in `/srv/own`.
+    /// Public key that verifies the signatures of the apt repository in `/srv/own`.
     key: String,
-    /// Version of the package in this repository.
+    /// Version of the package `own-flags` to install from `/srv/own`.
     #[attr(default = "1.0".to_owned())]
     package_version: String,
-    /// Text written by the service that the timer starts.
+    /// Text that the service `own-job` writes each time its timer fires.
     #[attr(default = "first".to_owned())]
     edition: String,
     /// Digest of the archive `/srv/app.tgz`, or `none` if the archive does not exist. The host downloads the archive

@@ -13,7 +13,7 @@ const GREETING: &str = match option_env!("LAB_GREETING") {
 #[derive(Attributes)]
 #[attributes(prefix = "lab")]
 struct Lab {
-    /// Text of the greeting.
+    /// Text to write to `/etc/lab/greeting`.
     #[attr(default = GREETING.to_owned())]
     greeting: String,
     /// Duration in seconds of a slow step in the middle of the run. 0 omits the step.

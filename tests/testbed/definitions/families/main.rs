@@ -1,5 +1,5 @@
-//! Small definitions for the tests on other Linux families. `TESTBED_AREA` and `TESTBED_HOSTS` name the test area and
-//! its hosts. `--set families.case=NAME` selects the definition for all hosts.
+//! Small definitions for the tests on various Linux distribution families. `TESTBED_AREA` and `TESTBED_HOSTS` name the
+//! test area and its hosts. `--set families.case=NAME` selects the definition that all hosts use.
 
 #[path = "../ordinary/packages.rs"]
 mod apt_packages;
@@ -16,7 +16,7 @@ mod systems;
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
 
-/// A named definition of one test.
+/// A test case: its name, and the function that declares its resources.
 type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 
 const AREAS: &[(&str, &[Case])] = &[
@@ -40,7 +40,7 @@ const AREAS: &[(&str, &[Case])] = &[
 #[derive(Attributes)]
 #[attributes(prefix = "families")]
 struct Selection {
-    /// Name of the definition.
+    /// Name of the test case whose resources are declared.
     case: String,
 }
 

@@ -1,4 +1,5 @@
-//! Definitions: ACLs, capabilities, known hosts, assembled files, lookups, TLS material, schemas and server variables.
+//! Defines the test cases for ACLs, capabilities, known hosts, assembled files, lookups, TLS keys and certificates, and
+//! database schemas and variables.
 
 use super::Case;
 use mesos_iac::prelude::*;

@@ -1,4 +1,4 @@
-//! Definitions: memberships, SSH keys, passwords and sudo rules.
+//! Defines the test cases for group memberships, SSH keys, passwords and sudo rules.
 
 use super::Case;
 use mesos_iac::prelude::*;

@@ -1,4 +1,4 @@
-//! Definitions: directories, links, archives, units, scheduled jobs, kernel parameters and repositories.
+//! Defines the test cases for directories, links, archives, units, scheduled jobs, kernel parameters and repositories.
 
 use super::Case;
 use mesos_iac::installed_agent;
