@@ -1,5 +1,5 @@
 //! Tests of the examples on real hosts, with ZooKeeper, HAProxy and Docker from Debian. Mesos, Marathon and Chronos are
-//! simulated: their daemons record their arguments, and answer health checks and drains.
+//! fake daemons that record their arguments and respond to health checks and drain requests.
 
 use crate::bed::{Bed, eventually};
 use crate::fake_marathon::FakeMarathon;
@@ -13,7 +13,8 @@ use std::net::SocketAddr;
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
-/// First argument that makes this program simulate Marathon's API instead of running the suite.
+/// Command-line option that makes this program simulate Marathon's API instead of running the suite. It must be the
+/// first argument.
 pub(crate) const SIMULATE: &str = "--simulate-api";
 
 /// Simulates Marathon until the process is killed.
@@ -97,7 +98,7 @@ fn assert_default_settings_are_used(stage: &Stage<'_>, host: &str, id: u8) {
             "quorumPort=2888",
         ],
     );
-    // ZooKeeper rejects the command `dump`, which proves that it has read the list of allowed commands.
+    // If ZooKeeper rejects the command `dump`, it must have read the list of allowed commands.
     assert!(stage.query_zookeeper(host, "dump").contains("not in the whitelist"));
     assert!(
         stage
@@ -187,7 +188,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
 
 const ANSIBLE_HOSTS: [&str; 5] = ["master-1", "master-2", "master-3", "slave-1", "slave-2"];
 
-/// Script that turns off Docker's packet forwarding, which is not permitted inside a container.
+/// Script that turns off packet forwarding in Docker. Docker is not permitted to enable forwarding inside a container.
 const DISABLE_DOCKER_FORWARDING: &str = "mkdir -p /etc/docker && \
      echo '{\"ip-forward\": false, \"iptables\": false, \"bridge\": \"none\"}' >/etc/docker/daemon.json";
 
@@ -299,8 +300,8 @@ const PHOTON_HOSTS: [&str; 3] = ["photon-1", "photon-2", "photon-3"];
 pub(crate) fn photon_agents_start_without_packages(suite: &Suite) -> String {
     let stage = Stage::new(suite, "photon_agents", &PHOTON_HOSTS);
     for (host, number) in PHOTON_HOSTS.into_iter().zip(1..) {
-        // Imitate a Photon image. It has unconfigured Docker and Mesos binaries and the network interface that the
-        // definition expects, and it lacks Debian's tools.
+        // Imitate a Photon image: provide unconfigured Docker and Mesos binaries, and add the network interface that
+        // the definition expects. The host then identifies itself as Photon, which lacks Debian's tools.
         let image = format!(
             "{DISABLE_DOCKER_FORWARDING} && apt-get install -y docker.io >/dev/null && dpkg -x /srv/apt/mesos_1.11.0-fixture1_*.deb /run/x && \
              mkdir -p /usr/share/mesos && cp -r /run/x/usr/share/mesos/. /usr/share/mesos && cp /run/x/usr/sbin/mesos-slave /usr/sbin/ && \

@@ -11,7 +11,8 @@ use std::path::Path;
 use std::process::{Child, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
-/// First argument that makes this program simulate Marathon or its tasks instead of running the suite.
+/// Command-line option that makes this program simulate Marathon or its tasks instead of running the suite. It must be
+/// the first argument.
 pub(crate) const SIMULATE: &str = "--simulate";
 
 /// IP address at which the test hosts reach this test program.
@@ -20,7 +21,8 @@ const SUITE_ADDRESS: &str = "198.18.0.1";
 /// Ports of the simulated tasks.
 const TASK_PORTS: std::ops::RangeInclusive<u16> = 31000..=31004;
 
-/// Interval at which the bridge copies Marathon's tasks to HAProxy's configuration. It must match the definition.
+/// Interval at which the bridge copies Marathon's tasks to HAProxy's configuration. It must match the interval in the
+/// cluster definition.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Maximum time for a change to reach HAProxy: the update interval, plus timer inaccuracy, plus one bridge run.
@@ -29,7 +31,7 @@ const UPDATE_TIMEOUT: Duration = Duration::from_secs(8);
 /// Host that serves apps by port.
 const BY_PORT: &str = STAGE[8];
 
-/// Host that serves apps by host name.
+/// Host that routes requests to apps by their `Host` header.
 const BY_NAME: &str = STAGE[9];
 
 /// Simulates Marathon or its tasks until the process is killed.
@@ -117,7 +119,7 @@ fn request(bed: &Bed, host: &str, port: u16, name: &str) -> Option<String> {
     }
 }
 
-/// Sends several requests, each of which must be answered, and returns the distinct answers.
+/// Sends several requests, and returns the distinct answers. Panics if a request gets no answer.
 #[track_caller]
 fn collect_answers(bed: &Bed, host: &str, port: u16, name: &str) -> Vec<String> {
     let answer = |_| request(bed, host, port, name).unwrap_or_else(|| panic!("no answer from {host} on port {port}"));

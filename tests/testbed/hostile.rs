@@ -160,7 +160,7 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         .assert_output_contains("owned")
         .assert_safe_output();
 
-    // Text in the agent's refusals must be escaped too.
+    // If the agent refuses the run, the text of its refusal must be escaped too.
     install_fake_agent(suite, &encode_frames(&[json!({ "Refused": { "Kinds": ESCAPES } })]));
     lab(suite)
         .run(&["apply"], 4)
@@ -178,7 +178,7 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         .assert_output_contains("owned")
         .assert_safe_output();
 
-    // Let the agent report resource names with control characters, which no valid definition can contain.
+    // Make the agent report resource names that contain control characters. No valid definition can have such names.
     for key in [ESCAPES, "/etc/\u{1b}[2J", "/etc/\u{202e}x"] {
         let named = json!({ "Event": { "ResourceFinished": { "id": id(key), "outcome": "NoChange", "cause": null, "milliseconds": 0 } } });
         install_fake_agent(suite, &encode_frames(&[welcome.clone(), named, summary.clone()]));

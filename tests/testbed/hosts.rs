@@ -84,7 +84,7 @@ fn assert_nothing_to_do(suite: &Suite, transport: (&str, &str)) -> u64 {
     report.number("unchanged")
 }
 
-/// Returns the time at which each unit of each host became active, to detect restarts.
+/// Returns the time at which each unit became active on each host. Tests compare these times to detect restarts.
 fn unit_start_times(suite: &Suite) -> BTreeMap<String, String> {
     let mut starts = BTreeMap::new();
     for host in STACKI {
@@ -119,8 +119,8 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
             "file[/etc/mesos-slave/ip] content",
-            // `apply` changes `mesos-master` before `mesos-slave`, because on a slave host `mesos-master` depends on no
-            // file.
+            // `apply` changes `mesos-master` before `mesos-slave`. On a slave host, `mesos-master` does not have to
+            // wait for any file.
             "service[mesos-master] enabled",
             "service[mesos-slave] running"
         ]

@@ -1,5 +1,5 @@
-//! Tests that kill the agent or disconnect the network at random moments of a run. Repeating the run must complete the
-//! changes, and leave no temporary files or processes.
+//! Tests that kill the agent or disconnect the network at random moments of a run. The repeated run must complete the
+//! changes and leave no temporary files or stray processes behind.
 
 use crate::bed::{Bed, eventually, rounds};
 use crate::program::Program;
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Number of runs to kill.
 const KILLS: usize = 100;
-/// Number of runs to disconnect.
+/// Number of runs to interrupt by disconnecting the network.
 const CUTS: usize = 20;
 
 /// Script that checks a host after a completed run. It prints one line for each problem.
@@ -25,7 +25,7 @@ test ! -e /usr/sbin/policy-rc.d || echo 'services are still denied'
 true
 ";
 
-/// A host whose runs are interrupted. Each run applies another edition of the definition.
+/// A host on which the tests interrupt runs. Each run applies a new version (`edition`) of the definition.
 struct Victim<'b> {
     bed: &'b Bed,
     program: Program<'b>,
@@ -43,7 +43,7 @@ impl<'b> Victim<'b> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         // Seed from the clock, so that the delays differ between hosts and between runs of the suite.
         let state = u64::from(now.subsec_nanos()) | 1;
-        // Remove the agent and the state that earlier tests left on the host.
+        // Remove the agent binary and the state directory left on the host by earlier tests.
         suite.bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
         program.run(&["apply"], 0);
         Self {
@@ -71,7 +71,7 @@ impl<'b> Victim<'b> {
             .with(["--set", &format!("kills.edition={}", self.edition)])
     }
 
-    /// Returns the duration of an uninterrupted run.
+    /// Applies the next edition without interruption, and returns the duration of that run.
     fn measure_run(&mut self) -> Duration {
         let program = self.program_for_next_edition();
         let began = Instant::now();
@@ -155,7 +155,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     again.assert_output_contains("terminated processes of an interrupted run");
     program.run(&["apply", "--detailed-exitcode"], 0);
 
-    // Also kill a run during a guard command, before it has changed anything.
+    // Also kill a run while it waits for a guard command. At that point the run has not changed anything yet.
     let asking = program.clone().with(["--set", "kills.stray_guard=true"]);
     let run = asking.start(&["apply"]);
     eventually("start of the endless guard", Duration::from_secs(60), || count() == 2);
@@ -166,7 +166,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     assert_eq!(count(), 0);
     again.assert_output_contains("terminated processes of an interrupted run");
 
-    // If a run completes normally, daemons that its commands started must keep running.
+    // A command may start a daemon. If the run completes normally, the daemon must keep running.
     let daemon = program.clone().with(["--set", "kills.daemon=true"]);
     daemon
         .run(&["apply"], 0)
@@ -222,7 +222,7 @@ pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
     )
 }
 
-/// Runs a function on several hosts in parallel.
+/// Runs `work` on all `hosts` in parallel.
 fn on_each_host(suite: &Suite, hosts: &[&'static str], work: impl Fn(&mut Victim<'_>) + Sync) {
     let victims: Vec<Victim<'_>> = hosts.iter().map(|host| Victim::new(suite, host)).collect();
     thread::scope(|scope| {

@@ -7,7 +7,7 @@ use crate::suite::{LAB, Suite};
 use std::path::Path;
 use std::time::Duration;
 
-/// Script that creates two versions of a package with conffiles. Two of the conffiles are in a directory of their own.
+/// Script that creates two versions of a package with conffiles. Two of the conffiles are in `/etc/own-flags`.
 const CREATE_PACKAGES: &str = r"for version in 1.0 1.1; do
     tree=packages/own-flags_$version
     mkdir -p $tree/DEBIAN $tree/etc/own-flags
@@ -44,7 +44,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     bed.run_on(host, "rm -rf /var/lib/mesos-iac");
     let repository = PackageRepository::build(CREATE_PACKAGES);
     repository.copy_to(bed, host, "/srv/own");
-    // Put unmanaged files in the flag directory before `apply` installs the package that owns the directory.
+    // Put unmanaged files in `/etc/own-flags` before `apply` installs the package that owns this directory.
     bed.run_on(host, "mkdir -p /etc/own-flags/old.d && touch /etc/own-flags/old.d/x /etc/own-flags/zk.local && ln -sf /srv /etc/own-flags/link");
     // Make /proc/sys writable. The tested parameters affect only the container's own network.
     bed.run_on(host, "mount -o remount,rw /proc/sys");

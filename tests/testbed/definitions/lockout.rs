@@ -1,4 +1,4 @@
-//! A cluster whose settings can lock out SSH, with a firewall rule or with an invalid `sshd_config`.
+//! A cluster whose attributes can block SSH access, either through a firewall rule or through an invalid `sshd_config`.
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;

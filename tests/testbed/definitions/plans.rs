@@ -1,4 +1,5 @@
-//! A cluster for comparing plans with `apply`. Each host has either a random or a fixed catalog (list of resources).
+//! A cluster for comparing what `plan` predicts with what `apply` does. Each host has either a random or a fixed
+//! catalog (list of resources).
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
@@ -10,7 +11,7 @@ struct Plans {
     /// Seed of the random catalog, or 0 for the fixed catalog.
     #[attr(default = 0)]
     seed: u32,
-    /// Edition of the files in the fixed catalog.
+    /// Version number that the fixed catalog writes to `/etc/plain/plain.conf`.
     #[attr(default = 1)]
     edition: u32,
 }
@@ -89,9 +90,9 @@ fn declare_fixed_catalog(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Declares a random mix of packages, accounts, nested files and directories, services, and commands with different
-/// guards. The packages install units, conffiles, users and dependencies. The unit of each service comes from a package
-/// or from a declared file.
+/// Declares a random mix of packages, accounts, nested files and directories, services, and guarded commands. The
+/// packages install units, conffiles, users and dependencies. Each service gets its unit from a package or from a
+/// declared file.
 fn declare_random_catalog(cx: &mut Cx<'_>, dice: &mut Dice) {
     cx.add(directory("/etc/plans"));
     declare_random_packages(cx, dice);
@@ -157,8 +158,8 @@ fn declare_random_packages(cx: &mut Cx<'_>, dice: &mut Dice) {
     }
 }
 
-/// Declares random accounts, and returns the user names from which file owners are chosen. One of the names refers to a
-/// user that does not exist.
+/// Declares random accounts, and returns the user names that may be chosen as file owners. One of these users does not
+/// exist.
 fn declare_random_accounts(cx: &mut Cx<'_>, dice: &mut Dice) -> Vec<&'static str> {
     let mut owners = vec!["root", "daemon", "root", "plan-nobody"];
     for (name, uid) in [("plan-a", 4001), ("plan-b", 4002)] {
@@ -237,7 +238,7 @@ fn cluster() -> Result<Cluster> {
     Cluster::new("plans")
         .appliance(appliance("planned").role(SelectedCatalog))
         .hosts(hosts("lab-0-[0-9]").appliance("planned"))
-        // Allow the quorum lint, because the random packages do not form a working Mesos cluster.
+        // Suppress the quorum lint, because the random packages do not form a working Mesos cluster.
         .allow(
             &mesos_iac::roles::lints::MESOS_QUORUM,
             "random packages do not form a cluster",

@@ -13,13 +13,13 @@ struct Workload {
     /// Name of the cluster.
     #[attr(default = "MesosCluster")]
     mesos_cluster_name: String,
-    /// Address of ZooKeeper, which is not running.
+    /// Address of ZooKeeper. No server runs at this address.
     #[attr(default = "198.18.0.11")]
     zookeeper_ip: IpAddr,
     /// Revision number that each of the fifty files contains.
     #[attr(default = 1)]
     rev: u32,
-    /// If true, `apply` checks that the service keeps running after its start, which is the default behavior.
+    /// If true (the default), `apply` checks that the service keeps running after it starts.
     #[attr(default = true)]
     watch: bool,
 }

@@ -1,4 +1,4 @@
-//! The example `storage_profiles` before its upgrade, with the old release of Mesos.
+//! The cluster of the example `storage_profiles`, with the Mesos release that it runs before the upgrade.
 
 #[path = "../../../examples/storage_profiles.rs"]
 #[expect(dead_code, unreachable_pub, reason = "only the definition of the example is used")]

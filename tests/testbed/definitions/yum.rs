@@ -1,4 +1,4 @@
-//! A Debian host with a yum repository, and with `dnf` installed to read the repository.
+//! A Debian host with a yum repository. The host installs `dnf` to read the repository.
 
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
@@ -7,7 +7,7 @@ use std::process::ExitCode;
 #[derive(Attributes)]
 #[attributes(prefix = "yum")]
 struct Yum {
-    /// Public key for the packages in `/srv/yum`, or `none` before the packages exist.
+    /// Public key that verifies the packages in `/srv/yum`, or `none` if the packages do not exist yet.
     #[attr(default = "none".to_owned())]
     key: String,
     /// Declares the repository if true, and removes it otherwise.

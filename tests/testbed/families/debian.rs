@@ -1,4 +1,4 @@
-//! Tests on Debian releases other than 12, including tests with settings that Ubuntu has by default.
+//! Tests on Debian releases other than 12. Some tests imitate Ubuntu's default settings.
 
 use crate::bed::eventually;
 use crate::host::Host;

@@ -1,5 +1,5 @@
-//! Tests on two kinds of limited hosts: hosts that lack newer system calls and command-line options, as CentOS 7 does,
-//! and hosts that refuse to start the agent.
+//! Tests on limited hosts. Some hosts, like CentOS 7, lack newer system calls and command-line options. Others refuse
+//! to start the agent.
 
 use crate::Test;
 use crate::host::Host;
@@ -24,7 +24,7 @@ fn inject_errors(host: &Host<'_>, options: &str) {
     host.sh("apt-get -qq install strace && systemctl restart ssh");
 }
 
-/// Simulates an old version of a program that lacks `option`.
+/// Shadows `program` with a wrapper that rejects `option`, as an old version would.
 fn fake_old_tool(host: &Host<'_>, program: &str, option: &str) {
     let script = format!(
         r#"#!/bin/sh

@@ -2,7 +2,7 @@
 //! `testbed.sh install`. Arguments after `--` filter tests by name. `--list` prints all names, and `--all` includes the
 //! areas that are skipped by default.
 //!
-//! The definitions are in `../definitions/families`.
+//! The cluster definitions for these tests are in `../definitions/families`.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,

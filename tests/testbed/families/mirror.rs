@@ -59,7 +59,8 @@ impl<'h> Packages<'h> {
         Self { host, path }
     }
 
-    /// Creates a directory with a package and its dependency, each as rpm and deb, and runs `mirror lock` on it.
+    /// Creates a directory with a package and its dependency, both in rpm and deb format. Then runs `mirror lock` on
+    /// the directory.
     fn create_with_lock_file(host: &'h Host<'h>, name: &str, version: &str) -> Self {
         let packages = Self::copy(host, name, &format!("httpd-like-*{version}*"));
         let depends = format!("Depends: httpd-like-filesystem (= {version})\n");
@@ -108,7 +109,7 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     let (server, clients) = hosts.split_last().unwrap();
     let program = Packages::create_with_lock_file(first, "served", OLD).program("served");
     program.run(&["plan", "--detailed-exitcode"], 2);
-    // With `--parallel 1`, the mirror server must be applied before its clients, although the server is declared last.
+    // The mirror server is declared last. Even with `--parallel 1`, `apply` must configure it before its clients.
     program.run(&["apply", "--parallel", "1"], 0);
     assert_installed(&hosts, OLD);
     assert_eq!(first.sh(&format!("ls -A {POOL}")), "");
@@ -127,8 +128,8 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     }
     server.sh(&format!("rm {POOL}/own/file && rmdir {POOL}/own"));
 
-    // Publish the new version on the mirror. The test corrupts that version below, and dnf must then fail instead of
-    // using the intact copy from another repository.
+    // Publish the new version on the mirror, so that the test can corrupt it below. dnf must then fail instead of using
+    // the intact copy from another repository.
     let program = Packages::create_with_lock_file(first, "served", NEW).program("other-port");
     program.clone().limit(&[server.name]).run(&["apply"], 0);
     assert!(!inodes().contains(OLD));

@@ -1,4 +1,4 @@
-//! Applies one definition to Debian 12, Debian 13, a Rocky-like and an openSUSE-like host.
+//! Applies one definition to four hosts: Debian 12, Debian 13, and imitations of Rocky Linux and openSUSE.
 
 use crate::Test;
 use crate::host::Host;
@@ -8,7 +8,8 @@ pub(crate) const TESTS: &[Test] = &[(
     upgrade_keeps_edits_and_restarts_once,
 )];
 
-/// Script that creates an apt repository with two versions of the Debian counterpart of the rpm package `httpd-like`.
+/// Script that creates an apt repository with two versions of `apache2-like`, the Debian equivalent of the rpm package
+/// `httpd-like`.
 const DEBIAN_PACKAGES: &str = r#"set -e
 command -v dpkg-deb || exit 0
 mkdir -p /srv/own /tmp/tree/DEBIAN /tmp/tree/etc/apache2-like /tmp/tree/usr/lib/systemd/system

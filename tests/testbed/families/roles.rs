@@ -48,7 +48,7 @@ fn all_roles_converge_and_upgrade(host: &Host<'_>) {
     host.sh("systemctl is-active docker && grep journald /etc/docker/daemon.json");
     assert_eq!(host.program("1").report(&["plan"], 0).number("unknown"), 0);
 
-    // HAProxy must load the configuration files in the directory to which the Marathon bridge writes.
+    // The Marathon bridge writes configuration files to this directory, so HAProxy must load them.
     host.sh(r"printf 'frontend extra\n bind 127.0.0.1:9100\n monitor-uri /\n' >/etc/haproxy/marathon/extra.cfg");
     host.sh("systemctl reload haproxy");
     for port in [9089, 9100] {

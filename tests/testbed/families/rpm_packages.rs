@@ -126,8 +126,8 @@ fn unchanged_run_starts_no_package_tool(host: &Host<'_>) {
     assert_eq!(calls_of_unchanged_run(host), "");
 }
 
-/// Checks that the agent calls `rpm` if it cannot read the package database itself. The test fakes a Berkeley DB
-/// database with a placeholder file, because Debian's rpm cannot write Berkeley DB or ndb.
+/// Checks that the agent calls `rpm` if the agent cannot read the package database directly. A placeholder file fakes a
+/// Berkeley DB database, because Debian's rpm cannot write the Berkeley DB and ndb formats.
 fn other_database_format_is_read_with_rpm(host: &Host<'_>) {
     host.sh("mkdir /srv/rpmdb; mv /var/lib/rpm/* /srv/rpmdb; echo '%_dbpath /srv/rpmdb' >/etc/rpm/macros.zz; echo x >/var/lib/rpm/Packages");
     assert_eq!(calls_of_unchanged_run(host), "rpm\n");
@@ -271,7 +271,8 @@ fn assert_upgrade_does_not_restart(host: &Host<'_>) {
     );
 }
 
-/// The test simulates an old systemd by changing only the version that rpm's database records for systemd.
+/// To simulate an old systemd, the test lowers the systemd version in rpm's database. The installed files stay
+/// unchanged.
 fn old_systemd_is_hidden_from_rpm_scripts(host: &Host<'_>) {
     build_empty_package(host, "systemd", "219", "Provides: /usr/bin/systemctl");
     host.sh("rpm -U --justdb --oldpackage --nodeps --nosignature /tmp/RPMS/noarch/systemd-*");
@@ -317,7 +318,7 @@ fn apply_waits_for_other_package_tools(host: &Host<'_>) {
         wait_for("pgrep -fx 'sleep 999'");
         record_tool_calls(host, || {
             let running = host.program_with_resources("locked-like").start(&["apply"]);
-            // Wait until the run has retried the package manager, or until the package manager is blocked on the lock.
+            // Wait until `apply` has retried the package manager, or until the package manager blocks on its lock.
             wait_for("test $(grep -cv rpm /run/calls) -ge 3 || grep -e '->' /proc/locks");
             host.sh("test ! -e /usr/share/locked-like && kill $(pgrep -fx 'sleep 999')");
             running.wait().expect(0);
@@ -340,7 +341,7 @@ fn saved_plan_installs_the_planned_versions(host: &Host<'_>) {
     assert_eq!(host.version("tilde-like epoch-like httpd-like"), "1.0^git5 1.5 2.4.57");
 }
 
-/// Builds a package without files in `/tmp/RPMS/noarch`.
+/// Builds an empty package, and writes it to `/tmp/RPMS/noarch`.
 fn build_empty_package(host: &Host<'_>, name: &str, version: &str, preamble: &str) {
     host.sh(&format!(
         "cd /tmp; printf '%s\\n' 'Name: {name}' 'Version: {version}' 'Release: 1' 'Summary: x' 'License: MIT' 'BuildArch: noarch' \

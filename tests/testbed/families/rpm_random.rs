@@ -1,4 +1,4 @@
-//! Tests on rpm hosts that apply random sets of resources (catalogs), or kill runs at random moments.
+//! Randomized tests on rpm hosts. They apply random sets of resources (catalogs), or kill runs at random moments.
 
 use crate::Test;
 use crate::bed::rounds;
@@ -64,7 +64,7 @@ const DRIFTS: [&str; 5] = [
     "echo edited >/etc/httpd-like/plain.conf",
 ];
 
-/// Returns a number below `limit` that depends only on the seed.
+/// Returns a pseudorandom number below `limit`. The same seed always gives the same number.
 fn random(seed: impl Hash, limit: usize) -> usize {
     let mut hasher = DefaultHasher::new();
     seed.hash(&mut hasher);
@@ -87,17 +87,18 @@ fn plan_matches_apply(host: &Host<'_>) {
 /// Resources of three consecutive runs, which install, upgrade and remove the package `victim`.
 const STEPS: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data=absent"];
 
-/// Script that prints all state that the package `victim` can affect when it is installed, upgraded or removed.
+/// Script that prints every part of the host's state that installing, upgrading or removing the package `victim` can
+/// change.
 const PRINT_STATE: &str = "rpm -qa 'victim*' | sort; rpm -V --nomtime victim victim-data; grep -r '' /var/lib/victim /etc/victim.conf | sort
     find /usr/share/victim* /etc/victim* /var/tmp/rpm-tmp* /var/lib/mesos-iac/rpm* | sort | sed 's/0-..$/0/' | uniq -c; pgrep -l 'dnf|zypper|rpm'; true";
 
-/// Commands that kill the whole run, only the package tools, or only the agent. The shell function `processes`
-/// must list the agent first, as the oldest process of the run.
+/// Command that kills all processes of the run. The next two commands kill only the package tools or only the agent.
+/// They expect the shell function `processes` to list the agent first, because the agent is the oldest process.
 const KILL_ALL: &str = "kill -9 $(processes)";
 const KILL_TOOL: &str = "kill -9 $(processes | sed 1d)";
 const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";
 
-/// Applies each of [`STEPS`] without a kill, and returns the state of the host after each step.
+/// Applies each of [`STEPS`] without interruption, and returns the state of the host after each step.
 fn expected_states(host: &Host<'_>) -> [String; 3] {
     host.reset_packages_to("");
     host.sh("rm -rf /var/lib/victim /etc/victim*; echo edited >/etc/victim.conf");

@@ -38,7 +38,7 @@ fn fake_selinux(host: &Host<'_>) {
     host.sh("echo 1 >/run/fake-fs/selinux/enforce");
 }
 
-/// Verifies the type in the label of each path. An empty type means that the path has no label.
+/// Asserts that the label of each path has the expected SELinux type. An empty type means that the path has no label.
 #[track_caller]
 fn assert_types(host: &Host<'_>, expected: &[(&str, &str)]) {
     for (path, expected) in expected {
@@ -78,7 +78,8 @@ fn new_paths_get_labels_of_policy(host: &Host<'_>) {
     );
 }
 
-/// Script that creates an archive with too many files for a single `matchpathcon` call, and serves the archive once.
+/// Script that creates an archive and serves it for one HTTP request. The archive has too many files for a single
+/// `matchpathcon` call.
 const SERVE_ARCHIVE: &str = r#"set -e
 mkdir -p /tmp/tree/bin /tmp/tree/lib
 cd /tmp/tree

@@ -1,4 +1,5 @@
-//! The example `server_roles` on a Debian host and a Rocky host. `server-roles.sh` imitates the packages and download sites.
+//! Tests the example `server_roles` on a Debian host and a Rocky host. `server-roles.sh` provides fake packages and
+//! download sites.
 
 use crate::Test;
 use crate::bed::eventually;

@@ -1,4 +1,5 @@
-//! Life cycles: ACLs, capabilities, known hosts, assembled files, lookups, TLS material, schemas and server variables.
+//! Life cycle tests for ACLs, capabilities, known hosts, assembled files, lookups, TLS keys and certificates, database
+//! schemas and database server variables.
 
 use crate::areas::{Area, Test};
 use crate::host::Host;
@@ -106,8 +107,8 @@ fn tls(host: &Host<'_>) {
     }
     .verify(host);
 
-    // Declare a path as a `file`, and then as a private key instead. Pruning the orphaned `file` resource must not
-    // delete the key.
+    // Declare `spare.key` first as a `file`, and then as a private key. The `file` resource is now orphaned, but
+    // pruning it must not delete the key.
     host.sh("rm /srv/tls/spare.key");
     host.apply("key-as-file");
     host.sh("openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-384 >/srv/tls/spare.key");

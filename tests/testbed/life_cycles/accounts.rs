@@ -1,4 +1,4 @@
-//! Life cycles: memberships, SSH keys, passwords and sudo rules.
+//! Life cycle tests for group memberships, SSH keys, passwords and sudo rules.
 
 use crate::areas::{Area, Test};
 use crate::firewalls::assert_lockout_is_reverted;

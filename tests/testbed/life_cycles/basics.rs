@@ -1,4 +1,4 @@
-//! Life cycles: directories, links, archives, units, scheduled jobs, kernel parameters and repositories.
+//! Life cycle tests for directories, links, archives, units, scheduled jobs, kernel parameters and repositories.
 
 use crate::areas::{Area, Test};
 use crate::life_cycle::{LifeCycle, Pruning};

@@ -1,7 +1,8 @@
-//! Life cycles: Docker and Podman.
+//! Life cycle tests for Docker and Podman.
 //!
-//! Test hosts have no keyrings, no cgroup controllers and a read-only `/proc/sys`, so the engines are configured to use none
-//! of them. Podman then has only the network of the host, and neither engine enforces limits.
+//! Test hosts lack kernel keyrings and cgroup controllers, and their `/proc/sys` is read-only. Docker and Podman are
+//! configured to work without these features. As a result, Podman supports only host networking, and neither engine
+//! enforces resource limits.
 
 use crate::areas::Area;
 use crate::host::Host;
@@ -196,7 +197,7 @@ fn interrupted_replacement_is_cleaned_up(host: &Host<'_>) {
     assert_eq!(ids(), old);
 }
 
-/// Loads the test image, and creates the empty directory `/srv/state`, which the containers of the test mount.
+/// Installs Docker, loads the test image, and creates an empty `/srv/state` for the test containers to mount.
 fn prepare_state_directory(host: &Host<'_>) {
     install_docker(host, "");
     build_image(host, "docker");
@@ -327,8 +328,8 @@ fn only_symlinks_owned_by_root_are_followed(host: &Host<'_>) {
     host.apply("docker-link");
 }
 
-/// Script that sets up a registry with one image. The registry requires the login `robot:s3cr3t-t0ken`. `publish TEXT`
-/// replaces the image.
+/// Script that writes a registry server for one image, and defines the shell function `publish TEXT`, which replaces
+/// that image. The registry requires the login `robot:s3cr3t-t0ken`.
 const REGISTRY: &str = r#"set -e; mkdir -p /srv/registry; cd /srv/registry
 publish() {
     echo $1 >stamp; tar -cf layer stamp; gzip -kf layer

@@ -1,4 +1,4 @@
-//! Life cycles: databases.
+//! Life cycle tests for PostgreSQL and MariaDB.
 
 use crate::areas::Area;
 use crate::host::Host;
@@ -102,8 +102,8 @@ fn postgres_keeps_data_and_md5_passwords(host: &Host<'_>) {
     pruned.assert_output_contains("cannot prune the database `data`: it is not empty");
     host.sh(&script("pg 'TABLE orders' data"));
 
-    // Create a user whose name contains a line break and tabs. Resources read a listing of all users, and must not
-    // parse the rest of this name as a separate row.
+    // Create a user whose name contains a line break and tabs. When a resource parses the list of all users, it must
+    // not mistake the text after the line break for another user.
     host.sh(&script(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.assert_converged("postgres-password");
     host.sh(&script(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));

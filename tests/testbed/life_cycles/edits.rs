@@ -1,4 +1,4 @@
-//! Life cycles: edits that manage only a part of a file.
+//! Life cycle tests for resources that manage only part of a file.
 
 use crate::areas::{Area, Test};
 use crate::life_cycle::{LifeCycle, Pruning};

@@ -1,4 +1,4 @@
-//! Life cycles: nftables, firewalld and ufw.
+//! Life cycle tests for nftables, firewalld and ufw.
 
 use crate::areas::{Area, Test};
 use crate::bed::eventually;
@@ -166,8 +166,8 @@ fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
 fn firewalld_life_cycle_while_running(host: &Host<'_>) {
     install(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld && firewall-cmd --add-service dhcpv6-client");
-    // The drift script leaves the zone unchanged, because repairing a zone reloads firewalld. That reload would restore
-    // the removed `https` service, and so hide a failure to repair the service.
+    // The drift script changes only rules, because repairing a zone would reload firewalld. The reload would restore
+    // the removed `https` service even if the repair of that rule were broken.
     let both = |script: fn(&str) -> String| script("firewall-cmd") + " && " + &script("firewall-cmd --permanent");
     LifeCycle {
         case: "firewalld",

@@ -1,4 +1,4 @@
-//! Definitions: Docker and Podman.
+//! Test definitions for Docker and Podman.
 
 use super::Case;
 use mesos_iac::ContainerBuilder;
@@ -117,7 +117,8 @@ pub(super) const CASES: &[Case] = &[
 
 const IMAGE: &str = "localhost/web:1";
 
-/// Script of the test container. It logs its starts and stops in the volume, and serves the volume over HTTP.
+/// Script of the test container. It appends a line to `/data/log` when it starts or stops, and serves `/data` over
+/// HTTP.
 const SERVER_SCRIPT: &str = "trap 'echo stop >>/data/log; exit' TERM; echo start $(cat /config) $TOKEN >>/data/log; \
                       httpd -f -p 8000 -h /data & wait";
 
@@ -149,7 +150,7 @@ fn probe(name: &str, script: &str) -> ContainerBuilder {
         .health_retries(2)
 }
 
-/// Declares the container `main`, which runs `script` and restarts if `config` changes, and its sidecar.
+/// Declares the container `main` and its sidecar. `main` runs `script`, and restarts if `config` changes.
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
 fn declare_sidecar(cx: &mut Cx<'_>, config: &str, script: &str) -> Result<()> {
     let config = cx.add(file("/srv/state/config").content(config));
@@ -159,7 +160,7 @@ fn declare_sidecar(cx: &mut Cx<'_>, config: &str, script: &str) -> Result<()> {
     Ok(())
 }
 
-/// Declares a container that runs `script` from a mounted file when it starts.
+/// Writes `script` to a file, and declares a container that runs the file at startup.
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
 fn declare_reader(cx: &mut Cx<'_>, script: &str, seconds_to_wait: u64) -> Result<()> {
     let script = cx.add(file("/srv/state/script").content(script));
@@ -173,7 +174,8 @@ fn job(script: &str) -> ContainerBuilder {
     job.command(["sh", "-c", script]).volume("/srv/state:/state")
 }
 
-/// Declares a container that logs each of its runs, and exits with the status in `/srv/state/status`.
+/// Declares a one-shot container. Each run appends `version` to a log, and exits with the status stored in
+/// `/srv/state/status`.
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
 fn declare_migration(cx: &mut Cx<'_>, version: &str) -> Result<()> {
     let version = cx.add(file("/srv/state/version").content(format!("{version}\n")));

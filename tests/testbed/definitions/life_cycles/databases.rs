@@ -1,4 +1,4 @@
-//! Definitions: databases. Resources are deliberately declared in the wrong order, to test their automatic
+//! Test definitions for databases. Resources are deliberately declared in the wrong order, to test their automatic
 //! dependencies.
 #![expect(clippy::unnecessary_wraps, reason = "all cases have one signature")]
 

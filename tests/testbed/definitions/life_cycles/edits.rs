@@ -1,12 +1,12 @@
-//! Definitions: edits that manage only a part of a file.
+//! Test definitions for resources that manage only part of a file.
 
 use super::Case;
 use mesos_iac::prelude::*;
 
 const SSHD_CONFIG: &str = "/etc/ssh/sshd_config";
 const VERIFY_SSHD: [&str; 4] = ["/usr/sbin/sshd", "-t", "-f", "{}"];
-/// Validation command that rejects a file whose size setting is `huge`. The error message is assembled at run time. A
-/// test that looks for the message therefore cannot match the text of the command line by accident.
+/// Validation command that rejects a file whose size setting is `huge`. `awk` assembles the error message at run time,
+/// so a test that searches for the message cannot accidentally match the command line.
 const VERIFY_SIZE: [&str; 3] = [
     "awk",
     r#"/huge/ { print "invalid size", $NF >"/dev/stderr"; exit 1 }"#,

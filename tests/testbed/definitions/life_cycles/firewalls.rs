@@ -1,9 +1,9 @@
-//! Definitions: nftables, firewalld and ufw.
+//! Test definitions for nftables, firewalld and ufw.
 
 use super::Case;
 use mesos_iac::prelude::*;
 
-/// Returns nftables rules that accept new connections to these TCP ports only.
+/// Returns nftables rules that accept new TCP connections to `ports` and drop all other new connections.
 fn rules_accepting(ports: &str) -> String {
     format!(
         "set recent {{ type ipv4_addr; flags dynamic; timeout 1h; }}

@@ -1,4 +1,4 @@
-//! Definitions: Git checkouts, Python packages and npm packages.
+//! Test definitions for Git checkouts, Python packages and npm packages.
 
 use super::Case;
 use mesos_iac::prelude::*;

@@ -1,4 +1,4 @@
-//! Definitions: HTTP requests, downloads and assertions.
+//! Test definitions for HTTP requests, downloads and assertions.
 
 use super::Case;
 use mesos_iac::prelude::*;

@@ -1,4 +1,4 @@
-//! Definitions: settings of the machine.
+//! Test definitions for system settings such as mounts, host names and locales.
 
 use super::Case;
 use mesos_iac::prelude::*;

@@ -1,5 +1,6 @@
-//! Small definitions for the life cycles of resource kinds. `TESTBED_AREA` and `TESTBED_HOSTS` name the test area and its
-//! hosts. `--set test.case=NAME` selects the definition for all hosts; the case `empty` declares nothing.
+//! Small definitions that test the life cycle of each resource kind. `TESTBED_AREA` names the test area, and
+//! `TESTBED_HOSTS` lists its hosts. `--set test.case=NAME` selects the definition for all hosts. The case `empty`
+//! declares nothing.
 
 mod access;
 mod accounts;
@@ -19,7 +20,7 @@ mod trees;
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
 
-/// A named definition of one test.
+/// A test case: its name and the function that declares its resources.
 type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 
 const MODULES: &[(&str, &[Case])] = &[
@@ -40,7 +41,7 @@ const MODULES: &[(&str, &[Case])] = &[
 #[derive(Attributes)]
 #[attributes(prefix = "test")]
 struct Selection {
-    /// Name of the definition.
+    /// Name of the selected test case.
     case: String,
 }
 

@@ -1,10 +1,10 @@
-//! Definitions: options of packages, diversions, debconf and alternatives.
+//! Test definitions for package options, dpkg diversions, debconf and alternatives.
 
 use super::Case;
 use mesos_iac::prelude::*;
 use std::time::Duration;
 
-/// Defines a case that declares these resources.
+/// Defines a test case that declares the given resources.
 macro_rules! case {
     ($name:literal: $($resource:expr),+) => {
         ($name, |cx| {

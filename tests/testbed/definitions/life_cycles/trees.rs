@@ -1,4 +1,4 @@
-//! Definitions: copies, trees and attributes of files.
+//! Test definitions for copies, directory trees and file attributes.
 
 use super::Case;
 use mesos_iac::prelude::*;

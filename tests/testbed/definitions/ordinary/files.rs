@@ -19,7 +19,7 @@ pub(super) const CASES: &[Case] = &[
     }),
     ("many", |cx| {
         cx.add(directory("/srv/many"));
-        // Record the agent's limit on open files, which this command inherits.
+        // Record the agent's limit on open files. This command inherits the limit from the agent.
         cx.add(command(["sh", "-c", "ulimit -Hn >/srv/file-limit"]).creates("/srv/file-limit"));
         for number in 0..600 {
             cx.add(file(format!("/srv/many/{number}")).content("x\n"));

@@ -27,11 +27,11 @@ const AREAS: [(&str, &[Case]); 5] = [
 #[derive(Attributes)]
 #[attributes(prefix = "ordinary")]
 struct Selection {
-    /// Name of the definition.
+    /// Name of the selected test case.
     case: String,
 }
 
-/// Declares the selected case.
+/// Role that declares the resources of the selected test case.
 #[derive(Role, Clone)]
 #[role(name = "ordinary")]
 struct Ordinary;

@@ -1,5 +1,5 @@
-//! Two hosts that reboot. Only the test cases `reboot-…` declare a reboot, which the tests trigger by creating a file
-//! on the host. In `reboot-rolling`, the second host acts as a load balancer and drains the first.
+//! Two hosts for the reboot tests. Only the test cases `reboot-…` declare a reboot. A test triggers the reboot by
+//! creating a file on the host. In `reboot-rolling`, the second host acts as a load balancer and drains the first.
 
 use super::Selection;
 use mesos_iac::prelude::*;

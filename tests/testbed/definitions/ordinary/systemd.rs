@@ -69,7 +69,7 @@ fn declare_service(cx: &mut Cx<'_>, service: impl Declare) -> Result<()> {
     Ok(())
 }
 
-/// Declares a long-running service.
+/// Declares a unit file that runs `command`, and enables and starts its service.
 fn declare_service_with_unit(cx: &mut Cx<'_>, name: &str, command: &[&str]) -> Result<()> {
     let unit = cx.add(unit_file(name).exec_start(command).wanted_by("multi-user.target"));
     cx.add(service(name).enabled().running().restart_on(unit));
