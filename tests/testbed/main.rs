@@ -1,11 +1,10 @@
-//! Tests on real hosts, which are containers. Run them with `cargo test --test testbed`, as root on a Debian machine
-//! with the packages that `testbed.sh install` installs. Arguments after `--` select the tests whose names contain one
-//! of them; `--list` lists all tests.
+//! Tests on real hosts, which run as containers. First run `testbed.sh install` to install the required packages, then
+//! `cargo test --test testbed` as root on Debian. Arguments after `--` filter tests by name; `--list` lists all tests.
 //!
 //! The suite builds the cluster programs, creates the hosts with `testbed.sh`, runs the tests, and always removes the
 //! hosts at the end. Each test prints a line with its measurements. A failed test does not stop the others. Two groups
-//! of tests run in parallel, each on its own hosts. Tests of timeouts run afterwards, one at a time. The cluster
-//! programs run in an isolated environment, from which they reach only the hosts.
+//! of tests run in parallel, each on its own hosts. Tests that depend on timeouts run afterward, one at a time. The
+//! cluster programs are isolated and can reach only the test hosts.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -61,7 +60,7 @@ macro_rules! tests {
     };
 }
 
-/// Tests on the hosts of `stacki_mesos` and of the lab. The order matters: later tests use what earlier ones install.
+/// Tests that run on the `STACKI` and `LAB` hosts. The order matters: later tests use what earlier ones install.
 const LAB_TESTS: &[Test] = tests![
     hosts:
         first_apply_starts_the_cluster,
@@ -131,7 +130,8 @@ const STAGE_TESTS: &[Test] = tests![
         haproxy_serves_apps_while_marathon_is_down;
 ];
 
-/// Tests that run last, one at a time, because a busy machine would disturb their timeouts.
+/// Tests that depend on timeouts. They run last, one at a time, because load from other tests would disturb their
+/// timing.
 const EXCLUSIVE_TESTS: &[Test] = tests![
     hostile:
         other_agent_protocol_is_rejected,
@@ -197,8 +197,8 @@ thread_local! {
     static CURRENT_TEST: Cell<&'static str> = const { Cell::new("") };
 }
 
-/// Messages of failed tests. The messages are repeated after the last test, because often only the end of a long log is
-/// read or kept.
+/// Panic messages of the failed tests. They are printed again after the last test, because often only the end of a long
+/// log is read or kept.
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 fn record_panic(panic: &PanicHookInfo<'_>) {

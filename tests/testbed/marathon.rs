@@ -6,13 +6,15 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 
-/// Answers of the simulated Marathon.
+/// Settings that determine how the simulated Marathon server responds.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Answers {
-    /// Tasks in the text format of `GET /v2/tasks`. `None` simulates a Marathon without a leader, which answers 503.
+    /// Task list in the text format of `GET /v2/tasks`. With `None`, the server responds with status 503, as Marathon
+    /// does when it has no leader.
     pub(crate) tasks: Option<String>,
-    /// Body of `GET /v2/apps` as JSON, without tasks. If it contains `"version":"0.7"`, the server lists tasks only as
-    /// text. Otherwise the server rejects requests for text, as Marathon 1.10 and later do.
+    /// JSON body of the response to `GET /v2/apps`, without tasks. If the body contains `"version":"0.7"`, the server
+    /// lists tasks only as plain text. Otherwise the server rejects requests for plain text, as Marathon 1.10 and later
+    /// do.
     pub(crate) apps: String,
     /// Leader address that `GET /v2/leader` returns. With `None`, the server answers 404.
     pub(crate) leader: Option<String>,
@@ -77,7 +79,7 @@ fn is_marathon_0_7(apps: &str) -> bool {
     apps.contains(r#""version":"0.7""#)
 }
 
-/// A service port of an app, with the host and port of each of its tasks.
+/// An app's service port, paired with the host and port of each task that serves it.
 type Service<'a> = (u16, Vec<(&'a str, u16)>);
 
 /// Builds a JSON response in which each app contains its tasks. If `tasks` is not a valid task list, returns `tasks`
@@ -93,8 +95,8 @@ fn embed_tasks_in_apps(apps: &str, tasks: &str) -> String {
             let (host, port) = server.rsplit_once(':')?;
             Some((host, port.parse().ok()?))
         });
-        // Convert the name back to an app ID. The task list writes `/` as `_`, and a line break as the two characters
-        // `\n`.
+        // Convert the app name back to an app ID. In the task list, `_` replaces `/`, and the two characters `\n`
+        // replace a line break.
         let id = format!("/{}", app.replace('_', "/").replace("\\n", "\n"));
         services.entry(id).or_default().push((port, servers.collect()));
     }

@@ -1,5 +1,5 @@
 //! Tests the rolling updates of the role library on hosts that already run an example. ZooKeeper is real. Mesos and
-//! Marathon are fixtures that answer health checks and drains.
+//! Marathon are simulated by fixtures that respond to health checks and drain requests.
 
 use crate::bed::eventually;
 use crate::program::Report;
@@ -12,7 +12,7 @@ const SCHEDULE: &str = "/run/mesos-fixture/state/mesos-master.schedule";
 const OPERATOR_SCHEDULE: &str =
     r#"{"windows":[{"machine_ids":[{"hostname":"other"}],"unavailability":{"start":{"nanoseconds":1}}}]}"#;
 
-/// Sends a GET request to a simulated daemon. Returns the response, or an empty string if the daemon does not listen.
+/// Sends a GET request to a simulated daemon. Returns the response, or an empty string if the daemon is not listening.
 fn http_get(stage: &Stage<'_>, host: &str, port: u16, path: &str) -> String {
     let address = stage.address(host);
     let request =
@@ -97,8 +97,8 @@ pub(crate) fn assert_rolling_update_of_cluster(stage: &Stage<'_>, masters: [&'st
     assert_eq!(stage.run_on(masters[1], &format!("cat {SCHEDULE}")), OPERATOR_SCHEDULE);
 }
 
-/// Stops one master and breaks one agent. Asserts that each failure stops the rolling update of its role, and that a
-/// later run completes the update of the agents.
+/// Stops one Mesos master and breaks one Mesos agent. Asserts that each failure stops the rolling update of the
+/// affected role, and that a later run finishes updating the agents.
 pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3], agents: [&str; 2]) {
     stage.run_on(masters[2], "systemctl stop mesos-master");
     add_stray_flag(stage, masters[0], "mesos-master");

@@ -1,4 +1,4 @@
-//! Tests of hosts that do not match the definition. They must not be changed.
+//! Tests that `apply` does not change a host whose operating system or address differs from the definition.
 
 use crate::program::Program;
 use crate::suite::{LAB, Suite, TRANSPORTS};
@@ -6,7 +6,7 @@ use crate::suite::{LAB, Suite, TRANSPORTS};
 /// Test host for which the tests declare a wrong operating system or address.
 const HOST: &str = LAB[9];
 
-/// Asserts that the host with this name is rejected and not changed, while another host converges.
+/// Asserts that the host `name` is rejected with `reason` and stays unchanged, while another host converges.
 #[track_caller]
 fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
     let other = LAB[1];
@@ -34,15 +34,15 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
             .assert_output_contains(reason)
             .assert_output_contains("correct the definition, or the host");
     }
-    // No file may have changed, except for the uploaded agent and the logs in which the system records logins.
+    // No file may have changed, except for the uploaded agent and the system logs, which record each login.
     let script = "find /etc /usr /opt /srv /root /home /var -newer /run/before ! -type d \
         ! -path '/var/lib/mesos-iac/*' ! -path '/var/log/*'; test ! -e /etc/lab || echo /etc/lab";
     assert_eq!(suite.bed.run_on(HOST, script), "", "files on {HOST} were changed");
 }
 
 pub(crate) fn host_with_other_os_is_not_changed(suite: &Suite) -> String {
-    // Give the address of `HOST` to the host `foreign`. Two hosts must not share an address, so `HOST` gets a dummy
-    // address.
+    // Declare the host `foreign` with the real address of `HOST`. Two hosts must not share an address, so declare
+    // `HOST` itself with a dummy address.
     let inputs = format!(
         "[host.foreign]\naddress = \"{}\"\n[host.{HOST}]\naddress = \"198.18.99.99\"\n",
         suite.bed.address(HOST)

@@ -1,9 +1,9 @@
-//! Signed apt repositories with packages that tests build.
+//! Builds signed apt repositories that contain test packages.
 
 use crate::bed::Bed;
 use std::process::Command;
 
-/// Script that builds a package from each directory in `packages`, and then a signed repository of these packages.
+/// Script that builds a package from each directory in `packages`, and then puts all packages into a signed repository.
 const BUILD: &str = r#"set -e
 mkdir -p gnupg repository
 chmod 0700 gnupg
@@ -36,8 +36,8 @@ pub(crate) struct PackageRepository {
 }
 
 impl PackageRepository {
-    /// Builds a repository from the packages that `script` prepares. For each package, the shell script must create a
-    /// directory in `packages` that contains `DEBIAN/control`.
+    /// Builds a repository from the packages that the shell script `script` prepares. For each package, the script must
+    /// create the file `packages/NAME/DEBIAN/control`.
     pub(crate) fn build(script: &str) -> Self {
         let place = tempfile::tempdir().unwrap();
         let output = Command::new("sh")

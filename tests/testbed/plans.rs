@@ -1,4 +1,4 @@
-//! Tests that compare plans with the changes of `apply`.
+//! Tests that compare plans with the changes that `apply` really makes.
 
 use crate::bed::{Bed, rounds};
 use crate::comparison::{Comparison, Totals};
@@ -37,7 +37,7 @@ fn plans_program(suite: &Suite) -> Program<'_> {
         .agent(&suite.builds.agent)
 }
 
-/// Removes the state and the agent of earlier runs.
+/// Removes the stored state and the uploaded agent that earlier runs left on `host`.
 fn remove_state(bed: &Bed, host: &str) {
     bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
 }
@@ -80,7 +80,8 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
     totals.into_inner().unwrap().to_string()
 }
 
-/// Returns three commands that simulate manual changes. The test runs them before it plans this seed's catalog.
+/// Picks three drift commands based on `seed`. The test runs them before it plans the catalog generated from the same
+/// seed.
 fn select_drifts(seed: u32) -> impl Iterator<Item = &'static str> {
     let at = move |step: u32| (seed.wrapping_mul(2_654_435_761) >> (step * 7 + 3)) as usize % DRIFTS.len();
     (0..3).map(move |step| DRIFTS[at(step)])
@@ -142,7 +143,7 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
     )
 }
 
-/// Script that creates a repository with the package `tree`. Its version is newer than in any other repository.
+/// Script that creates a repository with a version of the package `tree` that is newer than in any other repository.
 const NEWER_TREE: &str = "set -e
 mkdir -p /srv/newer/tree/DEBIAN
 printf 'Package: tree\nVersion: 99-newer\nArchitecture: all\nMaintainer: nobody <nobody@example.org>\nDescription: a newer one\n' \
@@ -171,8 +172,8 @@ printf '[Unit]\nDescription=plain, edition 1\nStartLimitIntervalSec=0\n\n[Servic
 systemctl daemon-reload
 systemctl enable --quiet --now plain.service";
 
-/// Script that lists all files with their sizes, change times, modes and owners. It skips uploaded agents, and the
-/// directories that logging and logins write to.
+/// Script that lists all files with their sizes, change times, modes and owners. It skips the uploaded agents, and the
+/// directories that change because of logging or logins.
 const LIST_FILES: &str = "find / -xdev '(' -path /var/lib/mesos-iac/agents -o -path /var/log -o -path /root -o -path /tmp ')' -prune \
     -o -type f -printf '%p %s %C@ %m %u\n' | sort";
 

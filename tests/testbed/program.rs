@@ -10,7 +10,7 @@ use std::process::Child;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// A cluster program and the options for each of its runs.
+/// A cluster program, together with the options that are passed to it on every run.
 #[derive(Clone)]
 pub(crate) struct Program<'b> {
     bed: &'b Bed,
@@ -47,14 +47,14 @@ impl<'b> Program<'b> {
         self.with(["--limit", &list])
     }
 
-    /// Replaces the selection of an earlier [`Self::limit`].
+    /// Replaces the host list that an earlier call to [`Self::limit`] set.
     pub(crate) fn replace_limit(mut self, hosts: &str) -> Self {
         let position = self.options.iter().position(|option| option == "--limit");
         hosts.clone_into(&mut self.options[position.expect("the program has a limit") + 1]);
         self
     }
 
-    /// Connects to hosts with one of the [`TRANSPORTS`](crate::suite::TRANSPORTS).
+    /// Sets the SSH transport and the login user, given as an entry of [`TRANSPORTS`](crate::suite::TRANSPORTS).
     pub(crate) fn with_transport(self, (transport, login): (&str, &str)) -> Self {
         self.with(["--transport", transport, "--user", login])
     }
@@ -86,12 +86,13 @@ impl<'b> Program<'b> {
         self
     }
 
-    /// Starts the program. The first word is the subcommand.
+    /// Starts the program without waiting for it. `words` is the subcommand, followed by its arguments.
     pub(crate) fn start(&self, words: &[&str]) -> Running {
         let (subcommand, arguments) = words.split_first().expect("a subcommand");
         let mut command = self.bed.controller(&self.file);
         command.arg(subcommand).args(&self.options);
-        // Pass the testbed's SSH files, unless the test sets `HOME` to use its own files in `~/.ssh`.
+        // Pass the testbed's key, known-hosts file and SSH configuration. Skip them if the test sets `HOME`, because
+        // such a test provides its own files in `~/.ssh`.
         if self.variables.iter().all(|(name, _)| *name != "HOME") {
             command.arg("--identity").arg(&self.identity);
             command.arg("--known-hosts").arg(&self.known_hosts);
@@ -107,13 +108,13 @@ impl<'b> Program<'b> {
         Running::new(command.spawn().unwrap())
     }
 
-    /// Runs the program, which must end with this exit status.
+    /// Runs the program, and asserts that it exits with `status`.
     #[track_caller]
     pub(crate) fn run(&self, words: &[&str], status: i32) -> FinishedRun {
         self.start(words).wait().expect(status)
     }
 
-    /// Runs the program, which must end with this exit status, and returns its report.
+    /// Runs the program with `--format json`, asserts that it exits with `status`, and returns the parsed report.
     #[track_caller]
     pub(crate) fn report(&self, words: &[&str], status: i32) -> Report {
         self.start(&[words, &["--format", "json"]].concat())
@@ -152,7 +153,7 @@ impl Running {
         self.child.try_wait().unwrap().is_some()
     }
 
-    /// Sends SIGKILL, unless the program has ended.
+    /// Sends SIGKILL if the program is still running, and returns its exit status and output.
     #[allow(dead_code, reason = "not every suite kills programs")]
     pub(crate) fn kill(mut self) -> FinishedRun {
         self.child.kill().unwrap();
@@ -193,7 +194,7 @@ impl Running {
     }
 }
 
-/// Reads an output on a separate thread, so that a full pipe does not block the program.
+/// Reads the program's stdout or stderr on a separate thread, so that a full pipe does not block the program.
 fn read_in_background(output: Option<impl Read + Send + 'static>) -> JoinHandle<String> {
     let mut output = output.expect("outputs are piped");
     std::thread::spawn(move || {
@@ -303,7 +304,8 @@ impl Report {
         of_host.filter_map(move |line| line["event"].get(event))
     }
 
-    /// Returns the events that start and end each host's turn in a rolling update, in order, as `EVENT ROLE HOST`.
+    /// Returns the events that mark the start and end of each host's turn in a rolling update. The events are in report
+    /// order, formatted as `EVENT ROLE HOST`.
     pub(crate) fn turn_events(&self) -> Vec<String> {
         let describe = |line: &Value| {
             ["TurnStarted", "TurnFinished"].into_iter().find_map(|event| {
@@ -314,7 +316,8 @@ impl Report {
         self.0.iter().filter_map(describe).collect()
     }
 
-    /// Returns the changed resources of a host, in order, each as `kind[key]` with the changed properties.
+    /// Returns the resources that changed on `host`, in order. Each entry is `kind[key]`, followed by the names of the
+    /// changed properties.
     pub(crate) fn changed_resources(&self, host: &str) -> Vec<String> {
         self.filter_map_events(host, "ResourceFinished", |event| {
             let changes = event["outcome"]["Changed"]["changes"].as_array()?;

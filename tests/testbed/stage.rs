@@ -1,4 +1,4 @@
-//! Hosts that run the examples, and checks of their daemons.
+//! Runs the examples on test hosts, and checks the daemons that the examples start.
 
 use crate::bed::eventually;
 use crate::program::{Program, Report};
@@ -55,7 +55,7 @@ impl<'s> Stage<'s> {
             .with_executable(&self.suite.builds.examples[example]);
     }
 
-    /// Returns the name of the test host to which the example's host `host` is mapped.
+    /// Translates a host name of the example into the name of the corresponding test host.
     pub(crate) fn test_host(&self, host: &str) -> &'static str {
         let place = self.hosts.iter().position(|name| *name == host);
         STAGE[place.unwrap_or_else(|| panic!("the example has no host {host}"))]
@@ -83,7 +83,7 @@ impl<'s> Stage<'s> {
         assert_eq!((again.number("changed"), again.number("refreshes")), (0, 0));
     }
 
-    /// Waits until a simulated daemon runs with these arguments.
+    /// Asserts that a simulated daemon was started with `arguments`. Waits about ten seconds at most for that start.
     pub(crate) fn assert_started_with(&self, host: &str, daemon: &str, arguments: &[String]) {
         let expected = arguments.join("\n") + "\n";
         let mut argv = String::new();
@@ -114,7 +114,7 @@ impl<'s> Stage<'s> {
         self.run_on(from, &format!("bash -c '{question}' 2>/dev/null || true"))
     }
 
-    /// Waits until one of these ZooKeeper servers is the leader and all others follow, and returns the leader.
+    /// Waits until one of these ZooKeeper servers is the leader and all others are followers. Returns the leader.
     pub(crate) fn wait_for_leader(&self, servers: &[&'static str]) -> &'static str {
         let mut modes = Vec::new();
         eventually("one leader and followers", ELECTION_TIMEOUT, || {
@@ -147,7 +147,7 @@ impl<'s> Stage<'s> {
         self.run_on(host, &environment)
     }
 
-    /// Runs a command of ZooKeeper's own client on a host and returns its output.
+    /// Runs `command` in ZooKeeper's command-line client on `host`, and returns the output.
     pub(crate) fn zookeeper_cli(&self, host: &str, command: &str) -> String {
         self.run_on(
             host,

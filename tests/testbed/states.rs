@@ -1,4 +1,4 @@
-//! Tests of the state that hosts keep between runs, and of its lock.
+//! Tests of the state that each host stores between runs, and of the lock that protects this state.
 
 use crate::bed::eventually;
 use crate::program::Program;
@@ -7,8 +7,8 @@ use std::time::Duration;
 
 const STATE: &str = "/var/lib/mesos-iac";
 
-/// Waits until the run executes `sleep` with this duration. The duration distinguishes this process from the short
-/// sleeps of an upload.
+/// Waits until `host` runs `sleep` with exactly `seconds` as its argument. Matching the argument excludes the short
+/// sleeps that occur during an agent upload.
 fn wait_for_sleep(suite: &Suite, host: &str, seconds: u32) {
     let asleep = format!("pgrep --full --exact 'sleep {seconds}'");
     eventually("the slow step", Duration::from_secs(20), || {
@@ -120,7 +120,7 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     );
     assert_rejected_unless_overridden(suite, &lab, host, "it belongs to the host", &["--renamed-from", other]);
 
-    // Simulate state that a newer release wrote, and then damaged state.
+    // Simulate a ledger in the format of a newer release.
     exec(&format!(
         "cp -a {STATE} /run/state && sed -i 's/\"format\":1/\"format\":2/' {STATE}/ledger.json"
     ));
@@ -129,7 +129,8 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
         "rm -rf {STATE} && cp -a /run/state {STATE} && rm -rf /run/state"
     ));
     lab.run(&["apply", "--detailed-exitcode"], 0);
-    // `plan` and `apply` report damaged state. `apply` still runs, and moves the damaged ledger to `ledger.json.damaged`.
+    // Damage the ledger. Both `plan` and `apply` report the damage. `apply` still runs, and moves the ledger to
+    // `ledger.json.damaged`.
     exec(&format!("truncate -s 40 {STATE}/ledger.json"));
     lab.run(&["plan"], 4).assert_output_contains("ledger.json: unreadable");
     lab.run(&["apply"], 4)

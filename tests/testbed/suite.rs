@@ -39,7 +39,7 @@ impl Suite {
     /// Builds the programs and creates the hosts.
     ///
     /// # Errors
-    /// This machine lacks a requirement, or a build fails.
+    /// This machine does not meet a requirement of the tests, such as root privileges or Debian 12, or a build fails.
     pub(crate) fn prepare() -> Result<Self, String> {
         let owner = std::fs::metadata("/proc/self").map_err(|error| format!("cannot read /proc: {error}"))?;
         if owner.uid() != 0 {
@@ -67,7 +67,8 @@ impl Suite {
         })
     }
 
-    /// Returns the program of `examples/stacki_mesos.rs`, with the addresses of the test hosts and the static agent.
+    /// Returns the program built from `examples/stacki_mesos.rs`, set up to use the test hosts and the statically
+    /// linked agent.
     pub(crate) fn stacki(&self) -> Program<'_> {
         let zookeeper = format!("zookeeper_ip={}", self.bed.address(STACKI[0]));
         Program::new(&self.bed, &self.builds.stacki)
@@ -76,7 +77,8 @@ impl Suite {
             .agent(&self.builds.agent)
     }
 
-    /// Returns the program of `definitions/lab.rs`, with the addresses of the test hosts and the static agent.
+    /// Returns the program built from `definitions/lab.rs`, set up to use the test hosts and the statically linked
+    /// agent.
     pub(crate) fn lab(&self) -> Program<'_> {
         self.lab_program(&self.builds.lab)
     }

@@ -1,11 +1,11 @@
-//! Tests of SSH host keys. The program must not log in to a host with an unexpected key.
+//! Tests of SSH host keys. If a host presents an unexpected key, the program must not log in.
 
 use crate::program::Program;
 use crate::suite::{LAB, Suite, TRANSPORTS};
 
 const HOST: &str = LAB[0];
 
-/// The host's sshd log from a given point onward. It records every login attempt.
+/// The entries that sshd has logged on `HOST` since the call to `start`. They include every login attempt.
 struct SshdLog<'s> {
     suite: &'s Suite,
     cursor: String,
@@ -65,7 +65,8 @@ pub(crate) fn changed_host_key_prevents_login(suite: &Suite) -> String {
     format!("changed key: exit 5 over both transports, {connections} connections, {logins} login attempts")
 }
 
-/// Returns the program for the subcommand `trust`, which takes hosts as arguments instead of `--limit`.
+/// Returns a program for running the subcommand `trust`. The program has no `--limit` option, because `trust` takes its
+/// hosts as arguments.
 fn trust_program<'s>(suite: &'s Suite, (transport, _): (&str, &str), known_hosts: &str) -> Program<'s> {
     suite.lab().with(["--transport", transport]).known_hosts(known_hosts)
 }

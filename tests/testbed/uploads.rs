@@ -1,4 +1,4 @@
-//! Tests of uploading the agent, and of errors that prevent it.
+//! Tests the upload of the agent, including the errors that make an upload fail.
 
 use crate::builds::EDITED_GREETING;
 use crate::suite::{LAB, Suite, TRANSPORTS};
@@ -6,7 +6,7 @@ use mesos_iac::fleet::{AgentProgram, Elf};
 use std::path::Path;
 use std::process::Command;
 
-/// Directory on a host to which the agent is uploaded by default.
+/// Default directory for uploaded agents on a host.
 const AGENT_DIRECTORY: &str = "/var/lib/mesos-iac/agents";
 
 /// Removes all agents from a host.
@@ -17,8 +17,8 @@ fn remove_agents(suite: &Suite, host: &str) {
     );
 }
 
-/// Asserts that a directory contains exactly `count` files, and that each file is an agent whose content matches the
-/// digest in its name.
+/// Asserts that `directory` contains exactly `count` agent files, and that each file is named after the SHA-256 digest
+/// of its content.
 #[track_caller]
 fn assert_agents(suite: &Suite, host: &str, directory: &str, count: usize) {
     let script =
@@ -35,8 +35,8 @@ fn is_static(program: &Path) -> bool {
     Elf::parse(&std::fs::read(program).unwrap()).unwrap().is_static
 }
 
-/// Copies a program by running `cp`, so that this process never opens the copy for writing. A child process of a
-/// concurrent test could inherit such a descriptor, and starting the copy would then fail with "text file busy".
+/// Copies a program by running `cp`, so that this process never opens the copy for writing. Otherwise a child process
+/// of a concurrent test could inherit the open file descriptor, and starting the copy would fail with "text file busy".
 fn copy_program(from: &Path, to: &Path) {
     let copied = Command::new("cp")
         .args(["--remove-destination", "--"])
@@ -219,7 +219,8 @@ pub(crate) fn upload_ignores_login_messages(suite: &Suite) -> String {
         let lab = suite.lab().limit(&[host]).with_transport(transport);
         lab.run(&["apply"], 0).assert_safe_output();
         lab.run(&["apply", "--detailed-exitcode"], 0).assert_safe_output();
-        // Confirm that the login really prints the messages: the subcommand `run` shows them.
+        // Confirm that a login really prints the welcome message. The subcommand `run` includes that message in its
+        // output.
         lab.run(&["run", "--", "echo", "through"], 0)
             .assert_output_contains("through")
             .assert_output_contains("Welcome")

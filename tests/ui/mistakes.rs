@@ -1,5 +1,5 @@
-//! Compiler messages for invalid definitions and derives. They are compared completely, so they depend on the release
-//! of rustc.
+//! Tests the compiler messages for invalid definitions and derives. The full text of each message is compared, so the
+//! test depends on the rustc version.
 
 /// Release of rustc that produced the expected messages.
 const RUSTC: &str = "1.95";

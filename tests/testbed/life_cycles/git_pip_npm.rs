@@ -33,8 +33,8 @@ pub(crate) const AREAS: &[Area] = &[
 
 const INSTALL: &str = "apt-get install -y -qq --no-install-recommends";
 
-/// Runs a script as the owner of the repositories. In the script, `commit TEXT` writes TEXT to the file `version` and
-/// commits it.
+/// Runs a script as `nosudo`, the user who owns the Git repositories. The script can call `commit TEXT`, which writes
+/// TEXT to the file `version` and commits that file.
 #[track_caller]
 fn run_as_owner(host: &Host<'_>, script: &str) -> String {
     host.sh(&format!(
@@ -103,7 +103,7 @@ fn checkout_keeps_local_changes(host: &Host<'_>) {
     host.sh("grep -x four /srv/shop/version && grep -x mine /srv/shop/untracked");
 }
 
-/// A file server for `/srv/origin` that requires the login `robot:s3cr3t-t0ken`.
+/// Perl script that serves the files in `/srv/origin` over HTTP. It requires the login `robot:s3cr3t-t0ken`.
 const HTTP_SERVER: &str = r#"use IO::Socket::INET;
 my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1:8000", Listen => 9, ReuseAddr => 1);
 while (my $client = $server->accept) {

@@ -1,4 +1,4 @@
-//! Life cycles: HTTP requests, downloads and assertions.
+//! Life cycle tests for HTTP requests, downloads and assertions.
 
 use crate::areas::Area;
 use crate::host::Host;
@@ -22,8 +22,8 @@ pub(crate) const AREAS: &[Area] = &[Area::new(
     ],
 )];
 
-/// An HTTP server that reads, writes and deletes the files in /srv/www. The path `/private` requires the login
-/// `anna:correct-horse` and the header `X-Tenant: shop`.
+/// Perl script for an HTTP server that reads, writes and deletes the files in `/srv/www`. The path `/private` requires
+/// the login `anna:correct-horse` and the header `X-Tenant: shop`.
 const SERVER: &str = r#"
 use IO::Socket::INET;
 my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1:8080", Listen => 9, ReuseAddr => 1) or die;

@@ -1,11 +1,12 @@
-//! The steps that every resource kind must pass on a host.
+//! Shared steps of the life cycle tests: apply a definition, repair drift, and prune. Every resource kind must pass
+//! these steps on a host.
 
 use crate::host::Host;
 use std::collections::BTreeSet;
 
 /// A life cycle test: a definition, a script that verifies the declared state, and a script that simulates drift.
 pub(crate) struct LifeCycle<'a> {
-    /// Name of the definition.
+    /// Name of the test case, which selects the definition to apply.
     pub(crate) case: &'a str,
     /// Script that succeeds only if the host has the declared state.
     pub(crate) is_applied: &'a str,
@@ -14,9 +15,9 @@ pub(crate) struct LifeCycle<'a> {
     pub(crate) pruning: Pruning<'a>,
 }
 
-/// The result of `apply --prune` after the resources were removed from the definition.
+/// Expected result of running `apply --prune` after the resources have been removed from the definition.
 pub(crate) enum Pruning<'a> {
-    /// Pruning undoes the changes of the resources. The field is a script that verifies the result.
+    /// Pruning undoes the changes that the resources made. The field is a script that verifies the result.
     Undoes(&'a str),
     /// Pruning leaves the host unchanged. The output must give a reason for each resource kind, and each reason must
     /// contain the text in this field.
@@ -24,8 +25,8 @@ pub(crate) enum Pruning<'a> {
 }
 
 impl LifeCycle<'_> {
-    /// Plans and applies the definition, causes drift, plans and applies again, and finally prunes the resources. The
-    /// drift must affect every kind that the first run changes.
+    /// Plans and applies the definition, causes drift, plans and applies again, and finally prunes the resources. Each
+    /// resource kind that the first `apply` changes must be affected by the drift.
     #[track_caller]
     pub(crate) fn verify(&self, host: &Host<'_>) {
         self.verify_except(host, &[]);
@@ -62,7 +63,8 @@ impl LifeCycle<'_> {
         }
     }
 
-    /// Returns the kinds that the plan lists, and the kinds that the run changes.
+    /// Runs `plan` and `apply`, and asserts that the host reaches the declared state. Returns the resource kinds in the
+    /// plan, and those that `apply` changed.
     #[track_caller]
     fn plan_and_apply(&self, host: &Host<'_>) -> (BTreeSet<String>, BTreeSet<String>) {
         let case = self.case;
@@ -78,7 +80,8 @@ impl LifeCycle<'_> {
     }
 }
 
-/// Causes drift with a script, and asserts that a plan finds the drift of this kind and that a run repairs it.
+/// Runs the script `drift`. Then asserts that `plan` detects drift in a resource of the given `kind`, and that `apply`
+/// repairs the drift.
 #[track_caller]
 pub(crate) fn assert_drift_is_repaired(host: &Host<'_>, case: &str, kind: &str, drift: &str) {
     host.sh(drift);

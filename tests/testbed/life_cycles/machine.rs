@@ -1,4 +1,4 @@
-//! Life cycles: settings of the machine.
+//! Life cycle tests for system settings, such as mounts, the host name and locales.
 
 use crate::areas::{Area, Test};
 use crate::host::Host;
@@ -134,8 +134,8 @@ fn swap_life_cycle(host: &Host<'_>) {
 }
 
 fn settings_survive_a_reboot(host: &Host<'_>) {
-    // A reboot resets the name of a test host and empties `/run`. This check therefore passes after the reboot only if
-    // `apply` has saved the settings in `/etc`.
+    // A reboot resets the hostname of a test host and empties `/run`. The script below still succeeds after a reboot
+    // only if `apply` has saved the settings in `/etc`.
     let is_applied = "test $(uname -n) = db-2.example.org && test $(stat -c %a%U /run/queue) = 750deploy &&
         findmnt -O noexec,size=8192k '/srv/my scratch' && findmnt -O ro /srv/view && test /srv/view -ef /usr/share &&
         findmnt --fstab -t tmpfs /srv/spare && ! findmnt /srv/spare";
@@ -209,8 +209,9 @@ fn kernel_module_life_cycle(host: &Host<'_>) {
     .verify(host);
 }
 
-/// Script that attaches two image files as the loop devices `/dev/first` and `/dev/second`. It configures LVM to write
-/// metadata without activating volumes, because test hosts share the kernel's device mapper with this machine.
+/// Script that attaches two image files as the loop devices `/dev/first` and `/dev/second`. It also configures LVM to
+/// write metadata without activating volumes, because the test hosts share the kernel's device mapper with the machine
+/// that runs the tests.
 const PREPARE_LVM: &str = r"set -e
 apt-get -qq --no-install-recommends install lvm2 xfsprogs
 echo 'global { activation = 0 } devices { obtain_device_list_from_udev = 0 }' >/etc/lvm/lvmlocal.conf

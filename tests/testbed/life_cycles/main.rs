@@ -1,8 +1,10 @@
-//! Tests the life cycle of resource kinds on test hosts. Run `cargo test --test life_cycles` as root on Debian, after
-//! `testbed.sh install`. Arguments after `--` filter tests by name; `--list` prints all names.
+//! Tests the life cycle of resource kinds on test hosts. To run the tests, first run `testbed.sh install`, then
+//! `cargo test --test life_cycles` as root on Debian. Arguments after `--` filter tests by name; `--list` prints all
+//! names.
 //!
-//! Each module has its own areas and hosts. Its definitions are in the file of the same name in
-//! `../definitions/life_cycles`. The name of an area is that of its module, optionally followed by `-` and a suffix.
+//! Each module has its own areas, which are groups of tests that share hosts. An area is named after its module, with
+//! an optional `-suffix`. The definitions that a module applies are in the file of the same name in
+//! `../definitions/life_cycles`.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,

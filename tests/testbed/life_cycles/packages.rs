@@ -1,4 +1,4 @@
-//! Life cycles: options of packages, diversions, debconf and alternatives.
+//! Life cycle tests for package options, dpkg diversions, debconf answers and `update-alternatives`.
 
 use crate::areas::{Area, Test};
 use crate::host::Host;
@@ -29,8 +29,9 @@ const RPM_TESTS: &[Test] = &[
     ("upgrade", rpm_upgrade_life_cycle),
 ];
 
-/// Shell functions for the tests. `deb NAME VERSION FIELDS [SCRIPT]` builds a package with a configuration file, and
-/// with a `postinst` script that records whether services may start. `publish` writes the index of the repository.
+/// Shell functions for the tests. `deb NAME VERSION FIELDS [SCRIPT]` builds a package that contains a configuration
+/// file and a `postinst` script. That script records whether services are allowed to start. `publish` writes the
+/// repository index.
 const TOOLS: &str = r#"
 deb() {
     tree=$(mktemp -d); mkdir -p $tree/DEBIAN $tree/etc /srv/own; chmod 755 $tree
@@ -64,7 +65,8 @@ fn reset_and_run(host: &Host<'_>, script: &str) {
     ));
 }
 
-/// Returns a script that succeeds if the test packages have exactly these states and versions.
+/// Returns a script that succeeds if the test packages match `packages` exactly. That argument lists each package's
+/// dpkg state, name and version, as in `ii app 2,rc web 2`.
 fn has_packages_script(packages: &str) -> String {
     format!(
         "test \"$(dpkg -l | awk '$2 ~ /^(app|web|local|library|extra|web-extra|rival)$/ {{ print $1, $2, $3 }}' | paste -sd,)\" = '{packages}'"

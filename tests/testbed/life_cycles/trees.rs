@@ -1,4 +1,4 @@
-//! Life cycles: copies, trees and attributes of files.
+//! Life cycle tests for file copies, directory trees and file attributes.
 
 use crate::areas::{Area, Test};
 use crate::life_cycle::{LifeCycle, Pruning};

@@ -1,4 +1,5 @@
-//! Tests `launch` and `terminate` without real hosts. Logins always fail, so even a successful `launch` exits with 5.
+//! Tests `launch` and `terminate` without real hosts. SSH logins always fail here, so `launch` exits with code 5
+//! (unreachable) even if it creates the machines.
 
 use crate::project::Project;
 use crate::support::{assert_snapshot, repository, write_program};
@@ -145,7 +146,7 @@ fn lost_records_are_rejected() {
     );
 }
 
-/// Process of a fake OpenStack Heat server. It is killed on drop.
+/// Child process that runs a fake OpenStack Heat server. Dropping this value kills the process.
 struct FakeHeat(Child);
 
 impl Drop for FakeHeat {

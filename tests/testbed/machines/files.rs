@@ -1,10 +1,10 @@
-//! Validates the generated files with the tools that read them.
+//! Validates the files that `launch` generates, using the real tools that read those files.
 
 use crate::project::{Project, tool};
 use crate::support::{assert_snapshot, repository};
 
-/// Returns a project in which `launch --write-only` has written the files for a provider. The link `out` points to the
-/// directory of these files.
+/// Returns a project in which `launch --write-only` has written the files for `provider`. The symbolic link `out` in
+/// the project points to the output directory.
 fn project_with_files(provider: &str, image: &str) -> Project {
     let project = Project::new();
     let options = format!("--inputs $TESTS/sizes.toml --set machine.provider={provider} --set machine.image={image}");

@@ -1,13 +1,13 @@
-//! Tests the first login to new hosts. A host gets its seed (the first-boot data, which includes an initial host key)
-//! from cloud-init or from the script of a kickstart file.
+//! Tests the first login to new hosts. A new host is configured from a seed: first-boot data that includes an initial
+//! host key. Either cloud-init or a kickstart script installs the seed.
 
 use crate::bed::Bed;
 use crate::project::{Project, tool};
 use crate::support::{repository, write_program};
 use std::sync::{Mutex, PoisonError};
 
-/// Wrapper for `ssh` that kills the cluster program at the end of connection number `$KILL_AFTER`. The program never
-/// sees the exit status of that connection.
+/// Wrapper script for `ssh` that counts connections. When the count reaches `$KILL_AFTER`, the script kills the cluster
+/// program before the program can read the exit status of `ssh`.
 const KILLING_SSH: &str = r#"#!/bin/sh
 /usr/bin/ssh "$@"; status=$?
 echo >>connections
@@ -15,7 +15,8 @@ echo >>connections
 exit $status
 "#;
 
-/// Runs a test with a new host named `first`. Prefix a command with `$ON_HOST` to run it on that host without SSH.
+/// Creates a host named `first`, and runs `test`. The test can prefix a shell command with `$ON_HOST` to run the
+/// command on that host without SSH.
 fn with_host(attributes: &str, test: impl FnOnce(&Project)) {
     static HOST: Mutex<()> = Mutex::new(());
     let _exclusive = HOST.lock().unwrap_or_else(PoisonError::into_inner);
@@ -60,7 +61,7 @@ fn seeded_key_is_required_first_and_rejected_later() {
             "cannot change the image",
         );
 
-        // Run cloud-init again, as at the next boot. It must not restore the initial host key from the seed.
+        // Run cloud-init again to simulate the next boot. This run must not restore the initial host key from the seed.
         project
             .sh("$ON_HOST sh -c 'cloud-init init && systemctl restart ssh'")
             .expect(0);

@@ -3,8 +3,8 @@
 use crate::project::Project;
 use crate::support::repository;
 
-/// Script that prints what the lab and `launch` have left behind: mounts, network namespaces, cgroups, processes or
-/// files.
+/// Script that prints which kinds of leftovers the lab and `launch` have left: mounts, network namespaces, cgroups,
+/// processes or files.
 const LIST_LEFTOVERS: &str = r#"name=mesos-iac-$(printf %s "$MESOS_IAC_LAB_DIR/cluster-fleet" | sha256sum | cut -c 1-8)
 if grep -q "$MESOS_IAC_LAB_DIR" /proc/self/mounts; then echo mounts; fi
 if ls /run/netns | grep -q "$name"; then echo namespaces; fi
@@ -64,7 +64,8 @@ fn terraform_launches_and_terminates_five_hosts() {
     assert_eq!(project.sh(LIST_LEFTOVERS).expect(0).stdout, "");
 }
 
-/// Follows the steps of a new user: the lab builds its image, and the hosts download packages through the lab's proxy.
+/// Starts from scratch, as a new user would: the lab builds its own image, and the hosts download packages through the
+/// lab's proxy.
 #[test]
 fn directory_example_converges_in_a_new_lab() {
     let LabProject { project, .. } = &mut LabProject::new("node");
@@ -76,7 +77,8 @@ fn directory_example_converges_in_a_new_lab() {
             .sh("directory_service apply --lab --detailed-exitcode")
             .expect(status);
     }
-    // Retry the lookup, because an LDAP client that started before its server waits ten seconds to reconnect.
+    // Retry the user lookup. If the LDAP client starts before the LDAP server, the client waits ten seconds before it
+    // reconnects.
     let look_up = "timeout 60 sh -c 'until id retail; do sleep 1; done'";
     project.expect(
         &format!("directory_service lab exec agent -- {look_up}"),

@@ -1,5 +1,6 @@
-//! Tests `launch` and `terminate` with real tools and test hosts. Run `cargo test --test machines` as root on Debian 12,
-//! after `testbed.sh install` and `machines/tools.sh`. `-- --include-ignored` adds the slow tests.
+//! Tests `launch` and `terminate` with real tools and test hosts. First run `testbed.sh install` and
+//! `machines/tools.sh`, then `cargo test --test machines` as root on Debian 12. Append `-- --include-ignored` to also
+//! run the slow tests.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,

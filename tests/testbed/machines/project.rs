@@ -1,4 +1,4 @@
-//! The working directory of a user who launches machines.
+//! Test fixture that simulates the working directory from which a user runs `launch`.
 
 use crate::support::{ProgramOutput, example, repository};
 use std::path::{Path, PathBuf};
@@ -18,7 +18,8 @@ pub(crate) fn tool(path: &str) -> PathBuf {
 /// A temporary directory that serves as the user's working directory and home directory. It contains an SSH key.
 pub(crate) struct Project {
     directory: TempDir,
-    /// Command prefix that selects the network namespace. The default is offline, so no tool can reach a cloud.
+    /// Command prefix that selects the network namespace. The default namespace has no network access, so no tool can
+    /// reach a cloud provider.
     pub(crate) network: Vec<String>,
     pub(crate) variables: Vec<(&'static str, String)>,
 }
@@ -49,8 +50,8 @@ impl Project {
         std::fs::write(self.path(relative), content).unwrap();
     }
 
-    /// Runs a shell command, in which `fleet` is the program of `definitions/machines.rs`, and `$TESTS` is the directory
-    /// of this file. Asserts that the output has no private key.
+    /// Runs a shell command, and asserts that its output contains no private key. In the command, `fleet` runs the
+    /// program built from `definitions/machines.rs`, and `$TESTS` is the directory of this source file.
     #[track_caller]
     pub(crate) fn sh(&self, command: &str) -> ProgramOutput {
         let inherited = std::env::var_os("PATH").unwrap();
@@ -71,7 +72,7 @@ impl Project {
             .output()
             .unwrap();
         let ran = ProgramOutput::new(&output, self.directory.path().to_str().unwrap());
-        // Check for leaked keys: the Base64 body of every OpenSSH private key starts with this prefix.
+        // Check for leaked keys. The Base64 body of every OpenSSH private key starts with `b3BlbnNzaC1rZXktdjE`.
         assert!(
             ![&ran.stdout, &ran.stderr]
                 .iter()
@@ -81,7 +82,7 @@ impl Project {
         ran
     }
 
-    /// Asserts that a command has this exit code, and that one of its outputs contains the text.
+    /// Runs a shell command. Asserts that the command exits with `status`, and that stdout or stderr contains `text`.
     #[track_caller]
     pub(crate) fn expect(&self, command: &str, status: i32, text: &str) {
         let ProgramOutput { stdout, stderr, .. } = self.sh(command).expect(status);
@@ -91,7 +92,7 @@ impl Project {
         );
     }
 
-    /// Asserts that only the user can read the machine directory and its files.
+    /// Asserts that only the owner has access to the `.machines` directory and its files.
     #[track_caller]
     pub(crate) fn assert_private(&self) {
         assert_eq!(self.sh("find .machines ! -type l -perm /077").expect(0).stdout, "");

@@ -31,7 +31,7 @@ pub(crate) const TESTS: &[Test] = &[
 
 const TIME_LIMIT: Duration = Duration::from_secs(60);
 
-/// Gives each host its token, and removes the results of earlier tests.
+/// Writes a different token to each of the two peer hosts, removes the files of earlier tests, and returns both hosts.
 fn prepare_peers<'b>(host: &Host<'b>) -> [Host<'b>; 2] {
     [0, 1].map(|index| {
         let peer = host.all().remove(index);
@@ -77,7 +77,7 @@ fn hosts_swap_secrets_without_parallelism(host: &Host<'_>) {
         let ran = program.run(&["apply", "--parallel=1", "--format=json", option], 0);
         assert_eq!(first.sh("cat /etc/peer-token"), "xyzzy-1");
         assert_eq!(second.sh("cat /etc/peer-token"), "xyzzy-0");
-        // Search for the token as plain text and in base64, which is its encoding in the agent protocol.
+        // Search for the token both as plain text and as Base64, because the agent protocol sends it in Base64.
         for secret in ["xyzzy", "eHl6enkt"] {
             assert!(!ran.stdout.contains(secret) && !ran.stderr.contains(secret));
             assert!(!first.succeeds(&format!("grep -r --exclude-dir=agents {secret} /var/lib/mesos-iac")));
@@ -88,7 +88,7 @@ fn hosts_swap_secrets_without_parallelism(host: &Host<'_>) {
 
 fn value_exchange_needs_one_login_per_host(host: &Host<'_>) {
     const COUNT_LOGINS: &str = "journalctl --sync; journalctl --identifier sshd --output cat | grep -c '^Accepted '";
-    // Do a first run before counting, because uploading the agent may need additional logins.
+    // Run `apply` once before counting logins, because uploading the agent may need additional logins.
     let program = program_for_both_peers(host, "tokens");
     drop(prepare_peers(host));
     program.run(&["apply"], 0);
@@ -140,8 +140,8 @@ fn fail_fast_stops_the_other_host(host: &Host<'_>) {
     let running = start_run_that_awaits_token(&first, &second, &["apply", "--fail-fast", "--format=json"]);
     first.sh("kill -9 $(cat /run/agent); rm /run/gate");
     let report = running.wait().expect(5).report();
-    // Expect `NotReached`, which shows that `--fail-fast` stopped the host. Without the option, the file that needs the
-    // peer's token would be skipped instead.
+    // The outcome `NotReached` shows that `--fail-fast` stopped the second host. Without that option, the file that
+    // needs the peer's token would be reported as skipped.
     let events = report.events(second.name, "ResourceFinished");
     assert_eq!(events.filter(|event| event["outcome"] == "NotReached").count(), 2);
 }

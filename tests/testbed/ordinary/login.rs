@@ -55,7 +55,7 @@ fn ssh_keygen(arguments: &[&str], key: &Path) {
     assert!(status.success());
 }
 
-/// Creates a directory for keys.
+/// Creates a directory for SSH keys in the testbed's temporary directory, and returns its path.
 fn create_key_directory(host: &Host<'_>, name: &str) -> PathBuf {
     let directory = host.bed.path(name);
     std::fs::create_dir(&directory).unwrap();
@@ -254,7 +254,8 @@ fn ssh_config_leads_through_a_jump_host(host: &Host<'_>) {
         .assert_output_contains("cannot use the SSH configuration");
 }
 
-/// Runs the program inside the host, because `connect = 'local'` changes the machine that runs the program.
+/// Runs the program inside the test host, because with `connect = 'local'` the program modifies the machine that it
+/// runs on.
 fn local_run_reads_password_without_echo(host: &Host<'_>) {
     add_admin(host, "carl");
     let stripped = host.bed.path("stripped");

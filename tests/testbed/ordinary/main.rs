@@ -1,7 +1,9 @@
-//! Tests that ordinary hosts converge to their definition. Run `cargo test --test ordinary_hosts` as root on Debian,
-//! after `testbed.sh install`. Arguments after `--` filter tests by name; `--list` prints all names.
+//! Tests that ordinary hosts converge to their definition. First run `testbed.sh install`, then
+//! `cargo test --test ordinary_hosts` as root on Debian. Arguments after `--` filter tests by name; `--list` prints all
+//! names.
 //!
-//! Each area has its own host, and areas run at the same time. The definitions are in `../definitions/ordinary`.
+//! The tests are grouped into areas, which run in parallel on separate hosts. The definitions that the tests apply are
+//! in `../definitions/ordinary`.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -125,8 +125,8 @@ open(my $lock, ">", "/var/cache/apt/archives/lock") or die;
 fcntl($lock, F_SETLK, $all) or die;
 $| = 1; print "locked\n"; close STDOUT;
 select(undef, undef, undef, 0.05) until (-s "/run/refusals") >= 2' </dev/null 2>/dev/null &) | grep -q locked"#;
-    // This wrapper counts the lock failures of apt-get by appending one byte to a file for each failure. The lock is
-    // released after two failures.
+    // This wrapper appends one byte to `/run/refusals` each time apt-get fails to get the lock. The Perl script above
+    // releases the lock after two failures.
     const COUNTING_APT_GET: &str = r#"#!/bin/sh
 /usr/bin/apt-get.real "$@" 2>/run/apt-errors
 status=$?
@@ -168,7 +168,7 @@ pub(crate) fn held_package_error_suggests_unhold(host: &Host<'_>) {
     host.sh("apt-mark unhold own-versioned && apt-get -qq remove own-versioned >/dev/null");
 }
 
-/// Perl script for an HTTP proxy that serves the files in `/srv`, whichever host name is requested.
+/// Perl script for an HTTP proxy that ignores the requested host name and serves the files in `/srv`.
 const PROXY: &str = r#"use IO::Socket::INET;
 my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1", LocalPort => 3128, Listen => 9, ReuseAddr => 1) or die;
 fork && exit;

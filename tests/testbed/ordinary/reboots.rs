@@ -1,5 +1,5 @@
 //! Tests reboots of hosts. The test of `connect = 'local'` runs the program inside a test host, so that a bug cannot
-//! reboot this machine.
+//! reboot the machine that runs the test suite.
 
 use crate::Test;
 use crate::bed::eventually;
@@ -65,8 +65,8 @@ fn rolling_update_continues_after_reboot(host: &Host<'_>) {
     let expected = [&["DrainStarted"][..], &turn, &["DrainFinished"], &turn].concat();
     let events: Vec<_> = ran.stdout.split('"').filter(|word| expected.contains(word)).collect();
     assert_eq!(events, expected, "{}", ran.stdout);
-    // Compare modification times to check that the drain ended after the reboot. The last write to the balancer's state
-    // file marks the end of the drain. The times are comparable because the hosts share a clock.
+    // Check that the drain ended after the reboot, by comparing the modification times of two files. The balancer's
+    // state file is last written when the drain ends. Both hosts share a clock, so the times are comparable.
     let modified = |node: &Host<'_>, path| node.sh(&format!("date -r {path} +%s%N")).trim().parse::<u64>().unwrap();
     assert!(modified(host, "/etc/boots") <= modified(balancer, "/etc/state-of-node-1"));
     assert_eq!(balancer.sh("cat /etc/state-of-node-1"), "ready");

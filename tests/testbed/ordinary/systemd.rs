@@ -45,7 +45,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("units_are_as_declared_after_reboot", units_are_as_declared_after_reboot),
 ];
 
-/// Installs a unit file in the directory that packages use.
+/// Writes a unit file to `/usr/lib/systemd/system`, as a package would, and reloads systemd.
 fn install_packaged_unit(host: &Host<'_>, name: &str, text: &str) {
     host.sh(&format!(
         "mkdir -p /usr/lib/systemd/system; printf '{text}' >/usr/lib/systemd/system/{name}; systemctl daemon-reload"
@@ -80,7 +80,7 @@ fn own_unit_file_replaces_packaged_one(host: &Host<'_>) {
 fn timer_starts_changed_job(host: &Host<'_>) {
     host.apply("job-1");
     host.apply("job-2");
-    // Start the job by hand instead of waiting for the timer. Starting a job does not reload unit files, so the new
+    // Start the job directly instead of waiting for the timer. `systemctl start` does not reload unit files, so the new
     // version of the job runs only if `apply` has reloaded systemd.
     host.sh("systemctl start job && test -e /run/job-2 && test ! -e /run/job-1");
 }

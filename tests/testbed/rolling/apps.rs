@@ -1,5 +1,5 @@
-//! Tests the example `rolling_apps` while a client sends requests continuously. Availability is read from HAProxy and
-//! from the apps, never from the reports of mesos-iac.
+//! Tests the example `rolling_apps` while a client sends requests continuously. To measure availability, the tests
+//! query HAProxy and the apps directly, and never rely on the reports of mesos-iac.
 
 use crate::Test;
 use crate::bed::eventually;
@@ -29,7 +29,7 @@ pub(crate) const TESTS: &[Test] = &[
 const SLOW_START: &str = r"mkdir -p /etc/systemd/system/app.service.d && cd /etc/systemd/system/app.service.d &&
     printf '[Unit]\nStartLimitIntervalSec=0\n[Service]\nExecStartPre=sleep 0.15\n' >slow.conf";
 
-/// Indexes of the session count and the status in the output of HAProxy's `show stat`.
+/// Column indexes in the output of HAProxy's `show stat`: first the session count, then the status.
 const SESSIONS_COLUMN: usize = 4;
 const STATUS_COLUMN: usize = 17;
 
@@ -40,8 +40,7 @@ struct Site<'b> {
 }
 
 impl<'b> Site<'b> {
-    /// Creates a `Site` for the balancer and its app hosts. Installs release 1, unless an earlier test left all apps
-    /// working.
+    /// Creates a `Site` for the balancer and its app hosts. Installs release 1 if any app is not yet serving requests.
     fn new(balancer: &Host<'b>) -> Self {
         enter_network(balancer);
         let site = Self {
@@ -84,7 +83,7 @@ impl<'b> Site<'b> {
         reply
     }
 
-    /// Returns a column of HAProxy's statistics for all apps.
+    /// Returns column `index` of HAProxy's statistics table, with one cell per app.
     fn statistics_column(&self, index: usize) -> Vec<String> {
         let table = self.ask_haproxy("show stat app 4 -1\n");
         let cells = table.lines().skip(1).filter_map(|line| line.split(',').nth(index));
@@ -122,7 +121,8 @@ impl<'b> Site<'b> {
         assert_eq!(self.unavailable_apps(), BTreeSet::new());
     }
 
-    /// Starts a request that occupies an app until [`finish_request`]. HAProxy cannot retry this request on another app.
+    /// Starts a request that stays open on an app until [`finish_request`] is called. HAProxy cannot retry this request
+    /// on another app.
     fn start_request(&self) -> TcpStream {
         let mut stream = connect(&self.balancer, 80).unwrap();
         stream
@@ -144,8 +144,8 @@ impl<'b> Site<'b> {
             }
         };
         let (mut previous, mut most) = (BTreeSet::new(), 0);
-        // Count only apps that are unavailable in two consecutive samples. A sample checks the apps one by one, so a
-        // single sample could list apps that were never down at the same time.
+        // Count an app only if it is unavailable in two consecutive samples. Each sample checks the apps one by one, so
+        // a single sample could list apps that were never down at the same time.
         let sample = || {
             let current = self.unavailable_apps();
             most = most.max(current.intersection(&previous).count());
@@ -169,7 +169,7 @@ fn finish_request(stream: TcpStream) {
 fn no_request_fails_during_a_release(balancer: &Host<'_>) {
     let site = Site::new(balancer);
     site.run_under_load(2, || {
-        // The balancer must drain the app, although `--limit` excludes the balancer.
+        // The balancer must drain `app-3`, even though `--limit` excludes the balancer from the run.
         site.program("2").run(&["apply", "--limit", "app-3"], 0);
         site.program("3").run(&["apply"], 0);
     });
@@ -216,8 +216,8 @@ fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
         site.refresh_haproxy(action);
         assert_eq!(site.statistics_column(STATUS_COLUMN)[0], "MAINT");
     }
-    // Remove `app-4` from HAProxy, so that the next run must add the server and reload HAProxy before it can drain the
-    // server.
+    // Remove `app-4` from the HAProxy configuration. The next run must then add `app-4` again and reload HAProxy before
+    // draining that server.
     balancer.sh("sed -i /app-4/d /etc/haproxy/haproxy.cfg");
     site.refresh_haproxy("reload");
     site.program("5").run(&["apply"], 0);
@@ -225,8 +225,8 @@ fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
     site.assert_serves("5");
 }
 
-/// Kills rolling updates at pseudorandom moments, and checks that the limit on unavailable apps still holds. Set
-/// `KILL_SEED` to test other moments.
+/// Kills rolling updates at pseudorandom moments, and checks that the number of unavailable apps stays within the
+/// limit. Set the environment variable `KILL_SEED` to choose different moments.
 fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
     const KILLS_PER_LIMIT: u32 = 25;
     let site = Site::new(balancer);
@@ -240,15 +240,16 @@ fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
             locked_runs: 0,
         };
         site.run_under_load(limit, || {
-            // Time a complete update, and scale the maximum delay before a kill to that time. The kills are then spread
-            // over the update of one host, even on a slow machine.
+            // Measure a complete update, and derive the longest delay before a kill from that duration. This spreads
+            // the kills over the time it takes to update one host, even on a slow machine.
             let started = Instant::now();
             update.finish_current_release();
             let longest = (started.elapsed() / 4).min(Duration::from_secs(2));
             let (mut kills, mut in_turn) = (0, 0);
             for random in delays.by_ref().take(200) {
                 let delay = longest * u32::try_from(random % 1000).unwrap() / 1000;
-                // Kill some runs right after their start, while they resume the interrupted update of a host.
+                // Kill some runs right after they start, while they are resuming a host update that the previous kill
+                // interrupted.
                 let is_early = random % 7 == 0 && !site.unavailable_apps().is_empty();
                 if update.apply_and_kill_after(delay, is_early) {
                     kills += 1;

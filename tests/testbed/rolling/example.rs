@@ -1,4 +1,4 @@
-//! Helpers that run example programs on test hosts, and that connect to these hosts as clients during a run.
+//! Helpers for running example programs on test hosts, and for connecting to those hosts as a client during a run.
 
 use crate::host::Host;
 use crate::program::Program;
@@ -12,8 +12,8 @@ use std::time::Duration;
 /// Time limit for every wait in these tests. It is so long that only a failing test reaches it.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(120);
 
-/// Builds an example and returns its program. `names` lists the example's hosts, which are mapped to the test hosts in
-/// order.
+/// Builds an example and returns its program. `names` lists the host names that the example uses. The first name maps
+/// to the first test host, and so on.
 pub(crate) fn example<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Program<'b> {
     let table = |(name, host): (_, Host<'_>)| format!("[host.{name}]\naddress = \"{}\"\n", host.bed.address(host.name));
     let inputs: String = names.iter().zip(host.all()).map(table).collect();
@@ -21,8 +21,8 @@ pub(crate) fn example<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Pro
     Program::new(host.bed, &crate::areas::program(example).unwrap()).with(["--inputs", &inputs])
 }
 
-/// Installs a dummy package that claims to provide the packages in `provided`, so that apt does not install them as
-/// dependencies. The real packages are slow to install, and the tests do not need them.
+/// Installs a dummy package that claims to provide the packages in `provided`. This keeps apt from installing the real
+/// packages, which are slow to install and which the tests do not need.
 pub(crate) fn fake_dependencies(host: &Host<'_>, provided: &str) {
     let directory = host.bed.path(host.name);
     crate::deb::build(

@@ -1,5 +1,6 @@
-//! Runs the examples for observed values and rolling updates on test hosts. Run `cargo test --test rolling` as root on
-//! Debian, after `testbed.sh install`. Arguments after `--` filter tests by name; `--list` prints all names.
+//! Tests the examples that demonstrate observed values and rolling updates on test hosts. First run
+//! `testbed.sh install`, then `cargo test --test rolling` as root on Debian. Arguments after `--` filter tests by name;
+//! `--list` prints all names.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,

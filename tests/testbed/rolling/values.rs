@@ -1,5 +1,5 @@
-//! Tests the examples that read values from hosts during a run. The tests share their hosts, so that PostgreSQL is
-//! installed only twice.
+//! Tests the examples that read values from hosts during a run. All tests use the same hosts, so PostgreSQL has to be
+//! installed on only two hosts.
 
 use crate::Test;
 use crate::bed::eventually;
@@ -16,7 +16,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("migration_runs_once_before_apps", migration_runs_once_before_apps),
 ];
 
-/// Removes the state that the previous example has stored on the hosts, and returns all hosts of the area.
+/// Removes the state that the previous example stored on the hosts. Returns all hosts that these tests use.
 fn clear_state_of_all_hosts<'b>(host: &Host<'b>) -> Vec<Host<'b>> {
     for host in host.all() {
         host.sh("rm -rf /var/lib/mesos-iac");
@@ -56,7 +56,8 @@ fn agents_join_fake_k3s_with_its_token(server: &Host<'_>) {
 
 fn nginx_has_one_worker_per_core(host: &Host<'_>) {
     let hosts = clear_state_of_all_hosts(host);
-    // Make the second host appear to have one core by setting the CPU affinity of its SSH server, which logins inherit.
+    // Make the second host appear to have one core: pin its SSH server to one CPU. Every login session inherits that
+    // CPU affinity.
     let set_cores = |list: &str| hosts[1].sh(&format!("taskset -pc {list} $(systemctl show -P MainPID ssh)"));
     let all_cores = host.sh("awk '/^Cpus_allowed_list/ { printf \"%s\", $2 }' /proc/self/status");
     set_cores(all_cores.split([',', '-']).next().unwrap());
@@ -120,8 +121,8 @@ fn migration_runs_once_before_apps(database: &Host<'_>) {
 
     query(database, "ALTER TABLE orders DROP COLUMN quantity");
     program.run(&["apply"], 0);
-    // A run without changes also proves that the migration is not repeated: repeating it would fail, because the column
-    // that it adds already exists.
+    // This check also proves that the migration is not repeated. A second migration would fail, because the new column
+    // already exists.
     assert_converged(&program);
     expect_release("2");
 }

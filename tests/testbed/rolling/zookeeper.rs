@@ -11,11 +11,11 @@ use std::sync::Mutex;
 const HOSTS: [&str; 3] = ["zk-1", "zk-2", "zk-3"];
 pub(crate) const TESTS: &[Test] = &[("updates_lose_no_acknowledged_write", updates_lose_no_acknowledged_write)];
 
-/// Options that make the Java VM cheap to start.
+/// Setting with Java options that make the JVM use less memory and start faster.
 const SMALL_JVM: &str = "ensemble.java_options=-Xmx48m -XX:+UseSerialGC -XX:TieredStopAtLevel=1";
 const BROKEN_JVM: &str = "ensemble.java_options=-XX:+NoSuchOption";
 
-/// A session in ZooKeeper's client protocol.
+/// A client session that speaks ZooKeeper's binary protocol.
 struct Session(TcpStream);
 
 impl Session {
@@ -74,7 +74,7 @@ fn with_length_prefix(bytes: &[u8]) -> Vec<u8> {
     [&u32::try_from(bytes.len()).unwrap().to_be_bytes(), bytes].concat()
 }
 
-/// Returns whether the reply to a four-letter command contains a text.
+/// Sends a four-letter ZooKeeper command, such as `srvr`, and returns whether the reply contains `text`.
 fn reply_contains(host: &Host<'_>, command: &str, text: &str) -> bool {
     let reply = connect(host, 2181).and_then(|stream| exchange(stream, command));
     reply.is_ok_and(|reply| reply.contains(text))
