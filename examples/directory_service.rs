@@ -39,9 +39,9 @@ const NSSWITCH_CONF: &str = "passwd: files ldap\ngroup: files\nshadow: files\nho
 
 /// URL of a directory server.
 #[derive(Debug, Clone)]
-struct DirectoryAt(String);
+struct DirectoryUrl(String);
 
-impl Endpoint for DirectoryAt {}
+impl Endpoint for DirectoryUrl {}
 
 /// An `OpenLDAP` server with one account for each tenant.
 #[derive(Role, Clone)]
@@ -50,7 +50,7 @@ struct Server;
 
 impl Declares for Server {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        cx.expose(DirectoryAt(format!("ldap://{}", cx.addr()?)));
+        cx.expose(DirectoryUrl(format!("ldap://{}", cx.addr()?)));
         Ok(())
     }
 
@@ -86,11 +86,11 @@ impl Declares for Server {
 /// A host that looks up users in the directory.
 #[derive(Role, Clone)]
 #[role(name = "directory-member")]
-struct Member;
+struct DirectoryMember;
 
-impl Declares for Member {
+impl Declares for DirectoryMember {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let servers: Vec<String> = cx.endpoints::<DirectoryAt>().into_iter().map(|(_, at)| at.0).collect();
+        let servers: Vec<String> = cx.endpoints::<DirectoryUrl>().into_iter().map(|(_, at)| at.0).collect();
         let urls = servers.join(" ");
         cx.add(package("nslcd").provides_path("/etc/nslcd.conf"));
         let module = cx.add(package("libnss-ldapd"));
@@ -111,7 +111,12 @@ pub fn cluster() -> Result<Cluster> {
         .provider(Heat::new())
         .set(Machine::IMAGE, "debian-12")
         .hosts(host("directory").addr("10.0.0.10").os(Os::debian("12")).role(Server))
-        .hosts(host("agent").addr("10.0.0.11").os(Os::debian("12")).role(Member))
+        .hosts(
+            host("agent")
+                .addr("10.0.0.11")
+                .os(Os::debian("12"))
+                .role(DirectoryMember),
+        )
         .build()
 }
 

@@ -10,12 +10,12 @@ use std::time::Duration;
 /// URL and join token that the server exposes. Each agent renders them as its configuration file.
 #[derive(Debug, Clone, Template)]
 #[template(source = "server: {{ url }}\ntoken: {{ token }}\n")]
-struct Join {
+struct JoinConfig {
     url: String,
     token: Observed,
 }
 
-impl Endpoint for Join {}
+impl Endpoint for JoinConfig {}
 
 /// The control plane.
 #[derive(Role, Clone)]
@@ -28,7 +28,7 @@ impl Declares for Server {
         // Retry, because the token file appears shortly after k3s starts.
         let token = content_of("/var/lib/rancher/k3s/server/node-token").retry(60, Duration::from_secs(1));
         let token = cx.observe(token.secret())?;
-        cx.expose(Join { url, token });
+        cx.expose(JoinConfig { url, token });
         Ok(())
     }
 
@@ -46,7 +46,7 @@ struct Agent;
 
 impl Declares for Agent {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let server = cx.endpoints::<Join>().pop();
+        let server = cx.endpoints::<JoinConfig>().pop();
         let (_, join) = server.ok_or_else(|| Error::message("no host has the role `k3s-server`"))?;
         let config = cx.add(file("/etc/k3s.yaml").content(join));
         declare_service(cx, "agent", config);

@@ -13,13 +13,13 @@ use std::process::ExitCode;
 
 /// Custom attributes of the `lab` cluster.
 #[derive(Attributes)]
-struct Lab {
+struct LabAttributes {
     /// Disk type of an agent. The agent publishes it as the Mesos attribute `storage`.
     #[attr(default = "hdd")]
     storage: String,
 }
 
-fn database() -> App {
+fn database_app() -> App {
     app("db")
         .container(
             docker("postgres:9.6")
@@ -31,7 +31,7 @@ fn database() -> App {
         .env_secret("POSTGRES_PASSWORD", Secret::from_env("DB_PASSWORD"))
 }
 
-fn shop() -> AppGroup {
+fn shop_group() -> AppGroup {
     let web = app("web")
         .container(
             docker("registry.lab/shop:4")
@@ -43,7 +43,7 @@ fn shop() -> AppGroup {
         .health_check(HealthCheck::http("/health").port_index(0).grace_seconds(30))
         .label("HAPROXY_GROUP", "external")
         .depends_on("/shop/db");
-    app_group("/shop").app(web).app(database())
+    app_group("/shop").app(web).app(database_app())
 }
 
 /// Builds the cluster without any I/O. Pass the real addresses of the hosts with `--inputs`.
@@ -55,7 +55,7 @@ pub fn cluster() -> Result<Cluster> {
         .zookeeper("zk://10.1.0.9:2181/mesos".parse()?);
     let marathon = MarathonLayout::mesosphere().pinned("1.4.13-1");
     let marathon = Marathon::new(Version::new(1, 4, 13), marathon, &mesos);
-    let agent = mesos.agent().attribute("storage", Lab::STORAGE);
+    let agent = mesos.agent().attribute("storage", LabAttributes::STORAGE);
     Cluster::new("lab")
         .provider(Heat::new().network("10.1.0.0/24"))
         .set(Machine::IMAGE, "debian-12")
@@ -67,8 +67,8 @@ pub fn cluster() -> Result<Cluster> {
                 .addrs(["10.1.0.20", "10.1.0.21", "10.1.0.22"])
                 .role(agent),
         )
-        .hosts_matching("agent-2", |host| host.set(Lab::STORAGE, "ssd"))
-        .workload(shop())
+        .hosts_matching("agent-2", |host| host.set(LabAttributes::STORAGE, "ssd"))
+        .workload(shop_group())
         .build()
 }
 

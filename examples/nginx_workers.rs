@@ -14,9 +14,9 @@ struct NginxConf {
 /// A web server.
 #[derive(Role, Clone)]
 #[role(name = "web-server")]
-struct Web;
+struct WebServer;
 
-impl Declares for Web {
+impl Declares for WebServer {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let cores = cx.observe(output_of(["nproc"]).parse::<u16>())?;
         cx.add(package("nginx"));
@@ -35,7 +35,7 @@ pub fn cluster() -> Result<Cluster> {
     Cluster::new("web")
         .provider(Heat::new())
         .set(Machine::IMAGE, "debian-12")
-        .hosts(hosts("web-[1-2]").addrs(["10.0.0.11", "10.0.0.12"]).role(Web))
+        .hosts(hosts("web-[1-2]").addrs(["10.0.0.11", "10.0.0.12"]).role(WebServer))
         .build()
 }
 

@@ -24,10 +24,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 /// Mesos version in the Photon image. It is the first release that can parse the version that Docker 1.8 prints.
-const MESOS: Version = Version::new(0, 23, 0);
+const MESOS_VERSION: Version = Version::new(0, 23, 0);
 
 /// Docker version of Photon TP2.
-const DOCKER: Version = Version::new(1, 8, 1);
+const PHOTON_DOCKER_VERSION: Version = Version::new(1, 8, 1);
 
 /// A role that sets the host name. Slaves register under their host name by default, but a machine cloned from a
 /// template has no name.
@@ -50,19 +50,22 @@ impl Declares for HostName {
 /// # Errors
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
-    cluster_from(|_, _| Source::present())
+    cluster_with_source(|_, _| Source::present())
 }
 
 pub(crate) fn cluster_with_packages() -> Result<Cluster> {
-    cluster_from(|name, version| Source::packages([name]).version(version.to_string()))
+    cluster_with_source(|name, version| Source::packages([name]).version(version.to_string()))
 }
 
-fn cluster_from(source: fn(&str, Version) -> Source) -> Result<Cluster> {
+fn cluster_with_source(source: fn(&str, Version) -> Source) -> Result<Cluster> {
     // Photon ships only the Mesos binaries, so this definition must provide the systemd unit.
-    let mesos = Mesos::new(MESOS, MesosLayout::command_line().source(source("mesos", MESOS)))
-        .zookeeper("zk://198.18.0.1:2181,198.18.0.2:2181/mesos".parse()?)
-        .work_dir("/var/lib/mesos")
-        .log_dir("/var/log/mesos_slave");
+    let mesos = Mesos::new(
+        MESOS_VERSION,
+        MesosLayout::command_line().source(source("mesos", MESOS_VERSION)),
+    )
+    .zookeeper("zk://198.18.0.1:2181,198.18.0.2:2181/mesos".parse()?)
+    .work_dir("/var/lib/mesos")
+    .log_dir("/var/log/mesos_slave");
     let slave = mesos
         .agent()
         .address(AgentAddress::OfInterface("eno*".to_owned()))
@@ -85,7 +88,10 @@ fn cluster_from(source: fn(&str, Version) -> Source) -> Result<Cluster> {
         .set(Machine::CPUS, 2)
         .set(Machine::MEMORY_MIB, 4096)
         .role(HostName)
-        .role(Docker::new(DOCKER, source("docker", DOCKER)))
+        .role(Docker::new(
+            PHOTON_DOCKER_VERSION,
+            source("docker", PHOTON_DOCKER_VERSION),
+        ))
         .role(slave)
         .hosts(
             hosts("photon-[1-3]")

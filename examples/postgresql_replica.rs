@@ -1,27 +1,27 @@
-//! PostgreSQL with a streaming replica. The primary generates a certificate and a password. The replica receives both, and
-//! copies the database as soon as the primary is ready.
+//! PostgreSQL with a streaming replica. The primary generates a certificate and a password. The replica receives both,
+//! and copies the database as soon as the primary is ready.
 //!
 //! Try it with `cargo run --example postgresql_replica -- render db-2`.
 
 use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 
-const SETTINGS: &str = "/etc/postgresql/15/main/conf.d/replication.conf";
-const CERTIFICATE: &str = "/etc/postgresql/15/main/primary.crt";
-const REPLICA_DATA: &str = "/var/lib/postgresql/15/replica";
+const SETTINGS_FILE: &str = "/etc/postgresql/15/main/conf.d/replication.conf";
+const CERTIFICATE_FILE: &str = "/etc/postgresql/15/main/primary.crt";
+const REPLICA_DATA_DIR: &str = "/var/lib/postgresql/15/replica";
 /// Path of the replication password on the primary. Only `postgres` can read its directory.
-const PASSWORD: &str = "/var/lib/postgresql/15/main/replicator.password";
-const ACCESS: &str = "local all all peer\nhostssl replication replicator samenet scram-sha-256\n";
+const PASSWORD_FILE: &str = "/var/lib/postgresql/15/main/replicator.password";
+const PG_HBA_CONF: &str = "local all all peer\nhostssl replication replicator samenet scram-sha-256\n";
 
 /// The data that a replica needs to connect.
 #[derive(Debug, Clone)]
-struct PrimaryAt {
+struct PrimaryEndpoint {
     address: String,
     certificate: Observed,
     password: Observed,
 }
 
-impl Endpoint for PrimaryAt {}
+impl Endpoint for PrimaryEndpoint {}
 
 /// The server that accepts writes.
 #[derive(Role, Clone)]
@@ -32,10 +32,10 @@ impl Declares for Primary {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         // The certificate and password are read only after this role is applied. The replica needs both values, so it
         // waits until the primary is ready.
-        let primary = PrimaryAt {
+        let primary = PrimaryEndpoint {
             address: cx.addr()?.to_owned(),
             certificate: cx.observe(content_of("/etc/ssl/certs/ssl-cert-snakeoil.pem").verbatim())?,
-            password: cx.observe(content_of(PASSWORD).secret())?,
+            password: cx.observe(content_of(PASSWORD_FILE).secret())?,
         };
         cx.expose(primary);
         Ok(())
@@ -43,16 +43,16 @@ impl Declares for Primary {
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         declare_package(cx);
-        let settings = cx.add(file(SETTINGS).content("listen_addresses = '*'\nwal_keep_size = 1GB\n"));
-        let access = cx.add(file("/etc/postgresql/15/main/pg_hba.conf").content(ACCESS));
+        let settings = cx.add(file(SETTINGS_FILE).content("listen_addresses = '*'\nwal_keep_size = 1GB\n"));
+        let access = cx.add(file("/etc/postgresql/15/main/pg_hba.conf").content(PG_HBA_CONF));
         let server = cx.add(
             service("postgresql@15-main")
                 .running()
                 .restart_on(settings)
                 .reload_on(access),
         );
-        let generate = command(["openssl", "rand", "-hex", "-out", PASSWORD, "24"]);
-        let password = cx.add(generate.user("postgres").creates(PASSWORD));
+        let generate = command(["openssl", "rand", "-hex", "-out", PASSWORD_FILE, "24"]);
+        let password = cx.add(generate.user("postgres").creates(PASSWORD_FILE));
         let account = command(["psql"]).input(include_str!("templates/replicator.sql"));
         cx.add(account.user("postgres").refresh_only().rerun_on(password).after(server));
         Ok(())
@@ -66,22 +66,31 @@ struct Replica;
 
 impl Declares for Replica {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let primary = cx.endpoints::<PrimaryAt>().pop();
+        let primary = cx.endpoints::<PrimaryEndpoint>().pop();
         let (_, primary) = primary.ok_or_else(|| Error::message("no host has the role `postgresql-primary`"))?;
         declare_package(cx);
-        let certificate = cx.add(file(CERTIFICATE).content(primary.certificate));
+        let certificate = cx.add(file(CERTIFICATE_FILE).content(primary.certificate));
         let login = Content::text("*:*:*:replicator:").and(primary.password);
         let login = cx.add(file("/var/lib/postgresql/.pgpass").content(login).owner("postgres"));
         let address = primary.address;
-        let source = format!("host={address} user=replicator sslmode=verify-ca sslrootcert={CERTIFICATE}");
+        let source = format!("host={address} user=replicator sslmode=verify-ca sslrootcert={CERTIFICATE_FILE}");
         let copy = cx.add(
-            command(["pg_basebackup", "-R", "-c", "fast", "-D", REPLICA_DATA, "-d", &source])
-                .name("copy the primary")
-                .user("postgres")
-                .creates(&format!("{REPLICA_DATA}/standby.signal"))
-                .after((certificate, login)),
+            command([
+                "pg_basebackup",
+                "-R",
+                "-c",
+                "fast",
+                "-D",
+                REPLICA_DATA_DIR,
+                "-d",
+                &source,
+            ])
+            .name("copy the primary")
+            .user("postgres")
+            .creates(&format!("{REPLICA_DATA_DIR}/standby.signal"))
+            .after((certificate, login)),
         );
-        let settings = file(SETTINGS).content(format!("data_directory = '{REPLICA_DATA}'\n"));
+        let settings = file(SETTINGS_FILE).content(format!("data_directory = '{REPLICA_DATA_DIR}'\n"));
         let settings = cx.add(settings.after(copy));
         cx.add(service("postgresql@15-main").running().restart_on(settings));
         Ok(())

@@ -15,7 +15,7 @@ const STATE_FILE: &str = "/var/lib/haproxy/server-state";
 
 #[derive(Attributes)]
 #[attributes(prefix = "demo")]
-struct Demo {
+struct DemoSettings {
     /// Release of the app. The app starts only if this is a number, so any other text simulates a broken release.
     #[attr(default = "1")]
     release: String,
@@ -35,9 +35,9 @@ struct App;
 impl Declares for App {
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
         let update = RollingUpdate::one_at_a_time()
-            .then(MaxUnavailable::Percent(cx.get(Demo::BATCH_PERCENT)?))
+            .then(MaxUnavailable::Percent(cx.get(DemoSettings::BATCH_PERCENT)?))
             .health_check(HostCheck::http(8080, "/health"))
-            .timeout(Duration::from_secs(cx.get(Demo::START_SECONDS)?));
+            .timeout(Duration::from_secs(cx.get(DemoSettings::START_SECONDS)?));
         Ok(Some(update))
     }
 
@@ -45,7 +45,7 @@ impl Declares for App {
         let program = file("/usr/local/bin/demo-app").content(include_str!("templates/demo-app.pl"));
         let program = cx.add(program.mode(0o755));
         let unit = unit_file("app.service")
-            .exec_start(["/usr/local/bin/demo-app", &cx.get(Demo::RELEASE)?])
+            .exec_start(["/usr/local/bin/demo-app", &cx.get(DemoSettings::RELEASE)?])
             .service("User", "www-data")
             .wanted_by("multi-user.target");
         let unit = cx.add(unit);

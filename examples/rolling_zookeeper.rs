@@ -1,8 +1,8 @@
-//! A ZooKeeper ensemble that keeps its quorum during changes: the servers restart one at a time, and the leader is last.
-//! Use it as a model for other services with a quorum. For ZooKeeper itself, the library has a complete role.
+//! A ZooKeeper ensemble that keeps its quorum during changes: the servers restart one at a time, and the leader is
+//! last. Use it as a model for other services with a quorum. For ZooKeeper itself, the library has a complete role.
 //!
-//! Try it with `cargo run --example rolling_zookeeper -- apply --sandbox target/zookeeper`. Then repeat the command with
-//! `--set ensemble.max_connections=100`.
+//! Try it with `cargo run --example rolling_zookeeper -- apply --sandbox
+//! target/zookeeper`. Then repeat the command with `--set ensemble.max_connections=100`.
 
 use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 #[derive(Attributes)]
 #[attributes(prefix = "ensemble")]
-struct Ensemble {
+struct EnsembleSettings {
     /// ID of the server. It must never change.
     id: u8,
     /// Maximum number of connections from one client address.
@@ -44,18 +44,18 @@ impl Declares for Server {
         let update = RollingUpdate::new(MaxUnavailable::OneWithQuorum)
             .health_check(reports("Mode: "))
             .leader_last(reports("Mode: leader"))
-            .timeout(Duration::from_secs(cx.get(Ensemble::START_SECONDS)?));
+            .timeout(Duration::from_secs(cx.get(EnsembleSettings::START_SECONDS)?));
         Ok(Some(update))
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let server = |host: HostView<'_>| Ok(format!("{}={}", host.get(Ensemble::ID)?, host.addr()?));
+        let server = |host: HostView<'_>| Ok(format!("{}={}", host.get(EnsembleSettings::ID)?, host.addr()?));
         let config = ZooCfg {
-            max_connections: cx.get(Ensemble::MAX_CONNECTIONS)?,
+            max_connections: cx.get(EnsembleSettings::MAX_CONNECTIONS)?,
             servers: cx.hosts_with::<Self>().into_iter().map(server).collect::<Result<_>>()?,
         };
-        let id = format!("{}\n", cx.get(Ensemble::ID)?);
-        let java = format!("JAVA_OPTS='{}'\n", cx.get(Ensemble::JAVA_OPTIONS)?);
+        let id = format!("{}\n", cx.get(EnsembleSettings::ID)?);
+        let java = format!("JAVA_OPTS='{}'\n", cx.get(EnsembleSettings::JAVA_OPTIONS)?);
 
         let installed = cx.add(package("zookeeperd").provides_unit("zookeeper"));
         let config = cx.add(file("/etc/zookeeper/conf/zoo.cfg").content(config).after(installed));
@@ -77,7 +77,7 @@ pub fn cluster() -> Result<Cluster> {
         .hosts(
             hosts("zk-[1-3]")
                 .addrs(["10.0.0.11", "10.0.0.12", "10.0.0.13"])
-                .set_each(Ensemble::ID, [1, 2, 3])
+                .set_each(EnsembleSettings::ID, [1, 2, 3])
                 .role(Server),
         )
         .build()

@@ -1,5 +1,5 @@
-//! Database migrations that run once, on one host, before any app server starts the new release. If a migration fails, the
-//! app servers keep their release.
+//! Database migrations that run once, on one host, before any app server starts the new release. If a migration fails,
+//! the app servers keep their release.
 //!
 //! Try it with `cargo run --example schema_migration -- apply --sandbox target/orders --set orders.release=2`.
 
@@ -14,7 +14,7 @@ const MIGRATIONS: [&str; 2] = [
 
 #[derive(Attributes)]
 #[attributes(prefix = "orders")]
-struct Orders {
+struct OrdersSettings {
     /// Release of the app and its schema.
     #[attr(default = 1)]
     release: u16,
@@ -22,9 +22,9 @@ struct Orders {
 
 /// The signal that the schema is up to date.
 #[derive(Debug, Clone)]
-struct Migrated(Observed<()>);
+struct SchemaMigrated(Observed<()>);
 
-impl Endpoint for Migrated {}
+impl Endpoint for SchemaMigrated {}
 
 /// PostgreSQL with the schema of the app.
 #[derive(Role, Clone)]
@@ -34,7 +34,7 @@ struct Database;
 impl Declares for Database {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let migrated = cx.observe(completed("schema migration"))?;
-        cx.expose(Migrated(migrated));
+        cx.expose(SchemaMigrated(migrated));
         Ok(())
     }
 
@@ -47,7 +47,7 @@ impl Declares for Database {
         let server = cx.add(service("postgresql@15-main").running());
         let psql = |sql: &str| command(["psql", "--command", sql]).user("postgres");
         let mut previous = None;
-        for (release, sql) in (1..=cx.get(Orders::RELEASE)?).zip(MIGRATIONS) {
+        for (release, sql) in (1..=cx.get(OrdersSettings::RELEASE)?).zip(MIGRATIONS) {
             let is_done = format!("DO 'BEGIN ASSERT {release} IN (SELECT release FROM migrations); END'");
             // psql runs the migration and the `INSERT` in one transaction, so the migration is recorded exactly when it
             // takes effect.
@@ -68,11 +68,11 @@ struct App;
 impl Declares for App {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let database = cx.endpoints().pop();
-        let (_, Migrated(migrated)) =
+        let (_, SchemaMigrated(migrated)) =
             database.ok_or_else(|| Error::message("no host has the role `orders-database`"))?;
         let program = file("/usr/local/bin/demo-app").content(include_str!("templates/demo-app.pl"));
         let unit = unit_file("app.service")
-            .exec_start(["/usr/local/bin/demo-app", &cx.get(Orders::RELEASE)?.to_string()])
+            .exec_start(["/usr/local/bin/demo-app", &cx.get(OrdersSettings::RELEASE)?.to_string()])
             .service("User", "www-data")
             .wanted_by("multi-user.target");
         // Write the files only after the migration, so that a reboot cannot start the new release with the old schema.

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 /// Settings of the application.
 #[derive(Attributes)]
-struct App {
+struct AppSettings {
     /// Database password, read from this program's environment. A secret can also come from a file or a command.
     #[attr(default = Secret::from_env("DATABASE_PASSWORD"))]
     database_password: Secret<String>,
@@ -22,11 +22,11 @@ struct App {
 
 /// An application with a password in its configuration. By default, only the owner can read files that contain secrets.
 #[derive(Role, Clone)]
-#[role(name = "app", attributes = App)]
+#[role(name = "app", attributes = AppSettings)]
 #[resource(directory("/etc/app"))]
 #[resource(file("/etc/app/database.conf").content(template!(
     source = "host = {{ database_host }}\npassword = {{ database_password }}\n",
-    App
+    AppSettings
 )))]
 struct Application;
 

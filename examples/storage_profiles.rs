@@ -35,7 +35,7 @@ pub enum Release {
 
 impl Release {
     /// Returns the version and the package source, first for Mesos and then for Marathon.
-    fn software(self) -> [(Version, Source); 2] {
+    fn versions_and_sources(self) -> [(Version, Source); 2] {
         let (mesos, marathon) = match self {
             Self::V0_21 => (Version::new(0, 21, 0), Version::new(0, 7, 5)),
             Self::V0_22 => (Version::new(0, 22, 0), Version::new(0, 8, 0)),
@@ -59,7 +59,7 @@ impl AttributeValue for StorageProfile {}
 
 /// Attributes of a host.
 #[derive(Attributes)]
-struct Site {
+struct HostAttributes {
     /// Profile of the datastore that holds the host's disk.
     storage_profile: StorageProfile,
 }
@@ -69,7 +69,7 @@ struct Site {
 /// # Errors
 /// The definition is invalid.
 pub fn cluster(release: Release, init: Init) -> Result<Cluster> {
-    let [(mesos_version, mesos_source), (marathon_version, marathon_source)] = release.software();
+    let [(mesos_version, mesos_source), (marathon_version, marathon_source)] = release.versions_and_sources();
     let mesos = Mesos::new(mesos_version, MesosLayout::mesosphere().init(init).source(mesos_source));
     let marathon = Marathon::new(
         marathon_version,
@@ -103,7 +103,13 @@ pub fn cluster(release: Release, init: Init) -> Result<Cluster> {
                 .role(mesos.master().cluster("storage-profiles"))
                 .role(marathon),
         )
-        .appliance(appliance("slave").role(mesos.agent().attribute("storage_profile", Site::STORAGE_PROFILE)))
+        .appliance(
+            appliance("slave").role(
+                mesos
+                    .agent()
+                    .attribute("storage_profile", HostAttributes::STORAGE_PROFILE),
+            ),
+        )
         .hosts(
             hosts("master-[0-2]")
                 .appliance("master")
@@ -116,7 +122,7 @@ pub fn cluster(release: Release, init: Init) -> Result<Cluster> {
                 .appliance("slave")
                 .os(Os::debian("12"))
                 .addrs(["198.18.0.20", "198.18.0.21"])
-                .set(Site::STORAGE_PROFILE, StorageProfile::Shared)
+                .set(HostAttributes::STORAGE_PROFILE, StorageProfile::Shared)
                 .set(Machine::DATA_DISKS_GIB, [50])
                 .set(Machine::DISK_TYPE, "shared"),
         )
@@ -125,7 +131,7 @@ pub fn cluster(release: Release, init: Init) -> Result<Cluster> {
                 .appliance("slave")
                 .os(Os::debian("12"))
                 .addrs(["198.18.0.30", "198.18.0.31"])
-                .set(Site::STORAGE_PROFILE, StorageProfile::Local)
+                .set(HostAttributes::STORAGE_PROFILE, StorageProfile::Local)
                 .set(Machine::DATA_DISKS_GIB, [50])
                 .set(Machine::DISK_TYPE, "local"),
         )

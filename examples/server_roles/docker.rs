@@ -2,7 +2,7 @@
 
 use mesos_iac::prelude::*;
 
-const KEY: &str = "/etc/apt/keyrings/docker.asc";
+const APT_KEY_FILE: &str = "/etc/apt/keyrings/docker.asc";
 
 /// Settings of the role [`Docker`].
 #[derive(Attributes)]
@@ -100,9 +100,9 @@ fn add_repository(cx: &mut Cx<'_>, settings: &Settings) -> Result<()> {
     };
     let url = format!("{mirror}/{distribution}");
     let tools = ["curl", "ca-certificates"].map(|name| cx.add(package(name)));
-    let key = download(KEY).url(&format!("{url}/gpg"));
+    let key = download(APT_KEY_FILE).url(&format!("{url}/gpg"));
     cx.add(key.sha256(&settings.apt_key_sha256).after(tools));
     let repository = apt_repository("docker").uri(&url).suite(suite).component(channel);
-    cx.add(repository.signed_by_file(KEY));
+    cx.add(repository.signed_by_file(APT_KEY_FILE));
     Ok(())
 }

@@ -3,8 +3,8 @@
 use mesos_iac::ArchiveFiles;
 use mesos_iac::prelude::*;
 
-const NAME: &str = "node_exporter";
-const WEB_CONFIG: &str = "/etc/node_exporter/web.yml";
+const EXPORTER_NAME: &str = "node_exporter";
+const WEB_CONFIG_FILE: &str = "/etc/node_exporter/web.yml";
 
 /// Settings of the role [`NodeExporter`].
 #[derive(Attributes)]
@@ -53,14 +53,14 @@ pub struct NodeExporter;
 impl Declares for NodeExporter {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let settings: Settings = cx.attributes()?;
-        let program = install(cx, &settings);
-        cx.add(group(NAME).system());
-        let account = user(NAME).system().group(NAME).home("/nonexistent");
+        let program = declare_exporter_binary(cx, &settings);
+        cx.add(group(EXPORTER_NAME).system());
+        let account = user(EXPORTER_NAME).system().group(EXPORTER_NAME).home("/nonexistent");
         let account = cx.add(account.shell("/usr/sbin/nologin"));
-        cx.add(directory(&settings.textfile_directory).group(NAME).mode(0o775));
+        cx.add(directory(&settings.textfile_directory).group(EXPORTER_NAME).mode(0o775));
 
         let mut words = vec![
-            format!("/usr/local/bin/{NAME}"),
+            format!("/usr/local/bin/{EXPORTER_NAME}"),
             format!("--web.listen-address={}:{}", settings.address, settings.port),
             format!("--collector.textfile.directory={}", settings.textfile_directory),
         ];
@@ -72,9 +72,9 @@ impl Declares for NodeExporter {
         }
         words.extend(settings.flags);
         let web_config = settings.web_config.map(|content| {
-            words.push(format!("--web.config.file={WEB_CONFIG}"));
+            words.push(format!("--web.config.file={WEB_CONFIG_FILE}"));
             cx.add(directory("/etc/node_exporter"));
-            cx.add(file(WEB_CONFIG).content(content).group(NAME).mode(0o640))
+            cx.add(file(WEB_CONFIG_FILE).content(content).group(EXPORTER_NAME).mode(0o640))
         });
 
         let unit = cx.add(
@@ -83,28 +83,28 @@ impl Declares for NodeExporter {
                 .unit("Wants", "network-online.target")
                 .unit("After", "network-online.target")
                 .exec_start(words)
-                .service("User", NAME)
+                .service("User", EXPORTER_NAME)
                 .service("Restart", "always")
                 .service("NoNewPrivileges", "yes")
                 .service("ProtectHome", "read-only")
                 .service("ProtectSystem", "full")
                 .wanted_by("multi-user.target"),
         );
-        let exporter = service(NAME).enabled().running().listens_on(settings.port);
+        let exporter = service(EXPORTER_NAME).enabled().running().listens_on(settings.port);
         cx.add(exporter.after(account).restart_on((program, unit, web_config)));
         Ok(())
     }
 }
 
-fn install(cx: &mut Cx<'_>, settings: &Settings) -> Handle<ArchiveFiles> {
+fn declare_exporter_binary(cx: &mut Cx<'_>, settings: &Settings) -> Handle<ArchiveFiles> {
     let Settings { mirror, version, .. } = settings;
     let url = format!(
-        "{mirror}/v{version}/{NAME}-{version}.linux-{}.tar.gz",
+        "{mirror}/v{version}/{EXPORTER_NAME}-{version}.linux-{}.tar.gz",
         settings.architecture
     );
     let path = "/var/cache/node_exporter.tar.gz";
     let tools = ["curl", "ca-certificates"].map(|name| cx.add(package(name)));
     cx.add(download(path).url(&url).sha256(&settings.sha256).after(tools));
-    let files = archive_files(NAME).from(path).sha256(&settings.sha256);
-    cx.add(files.strip(1).only([NAME]).to("/usr/local/bin"))
+    let files = archive_files(EXPORTER_NAME).from(path).sha256(&settings.sha256);
+    cx.add(files.strip(1).only([EXPORTER_NAME]).to("/usr/local/bin"))
 }

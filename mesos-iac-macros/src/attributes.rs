@@ -1,4 +1,4 @@
-use crate::attrs::{KeyValues, attributes_named, doc_text, generated_ident, named_fields, reject_generics};
+use crate::derive_input::{KeyValueParser, attributes_named, create_ident_at, doc_text, named_fields, reject_generics};
 use crate::errors::Errors;
 use crate::template::{BUILT_INS, is_reserved};
 use proc_macro2::{Span, TokenStream};
@@ -35,7 +35,7 @@ enum DefaultValue {
 
 pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
     let mut errors = Errors::default();
-    let Some(input) = errors.ok(syn::parse2::<DeriveInput>(input)) else {
+    let Some(input) = errors.ok_or_record(syn::parse2::<DeriveInput>(input)) else {
         return (TokenStream::new(), errors);
     };
     let is_generic = reject_generics(
@@ -72,7 +72,7 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
 
 fn parse_prefix(input: &DeriveInput, errors: &mut Errors) -> Option<LitStr> {
     let mut prefix: Option<LitStr> = None;
-    let mut keys = KeyValues::new("attributes", &["prefix"]);
+    let mut keys = KeyValueParser::new("attributes", &["prefix"]);
     for attribute in attributes_named(&input.attrs, "attributes") {
         keys.parse(attribute, errors, |_, value| {
             prefix = Some(value.parse()?);
@@ -108,7 +108,7 @@ fn parse_field<'a>(field: &'a Field, prefix: Option<&LitStr>, errors: &mut Error
     let ident = field.ident.as_ref()?;
     let mut explicit_name: Option<LitStr> = None;
     let mut default: Option<Expr> = None;
-    let mut keys = KeyValues::new("attr", &["default", "name"]);
+    let mut keys = KeyValueParser::new("attr", &["default", "name"]);
     for attribute in attributes_named(&field.attrs, "attr") {
         keys.parse(attribute, errors, |key, value| {
             if key == "default" {
@@ -180,16 +180,16 @@ fn parse_default(ty: &Type, expr: &Expr, errors: &mut Errors) -> Option<DefaultV
     match expr {
         Expr::Lit(ExprLit {
             lit: Lit::Str(text), ..
-        }) => match parse_text(ty, text) {
-            ParsedText::Value(value) => Some(DefaultValue::Valid(value)),
-            ParsedText::Invalid(reason) => {
+        }) => match parse_default_literal(ty, text) {
+            ParsedLiteral::Value(value) => Some(DefaultValue::Valid(value)),
+            ParsedLiteral::Invalid(reason) => {
                 errors.add(
                     text,
                     format!("invalid default for `{}`: {reason}", type_name(ty).unwrap_or_default()),
                 );
                 None
             }
-            ParsedText::UnknownType => Some(DefaultValue::Fallible(generate_conversion(ty, expr))),
+            ParsedLiteral::UnknownType => Some(DefaultValue::Fallible(generate_conversion(ty, expr))),
         },
         Expr::Array(ExprArray { elems, .. }) if elems.is_empty() => Some(DefaultValue::Valid(
             quote_spanned!(expr.span()=> ::core::convert::From::from([])),
@@ -204,7 +204,7 @@ fn generate_conversion(ty: &Type, expr: &Expr) -> TokenStream {
 }
 
 /// Result of parsing a string literal as a value of the attribute's type.
-enum ParsedText {
+enum ParsedLiteral {
     Value(TokenStream),
     Invalid(String),
     /// The macro does not know the type, so the literal is parsed at run time.
@@ -213,9 +213,9 @@ enum ParsedText {
 
 /// Parses a default that is given as a string literal. Strings, booleans, integers and IP addresses are parsed at
 /// compile time, so that an invalid default is a compile error.
-fn parse_text(ty: &Type, text: &LitStr) -> ParsedText {
+fn parse_default_literal(ty: &Type, text: &LitStr) -> ParsedLiteral {
     let Some(type_name) = type_name(ty) else {
-        return ParsedText::UnknownType;
+        return ParsedLiteral::UnknownType;
     };
     let (value, span) = (text.value(), text.span());
     macro_rules! number {
@@ -249,11 +249,11 @@ fn parse_text(ty: &Type, text: &LitStr) -> ParsedText {
             .parse()
             .map(|v6| generate_address(&IpAddr::V6(v6), span, false))
             .map_err(|error| error.to_string()),
-        _ => return ParsedText::UnknownType,
+        _ => return ParsedLiteral::UnknownType,
     };
     match parsed {
-        Ok(value) => ParsedText::Value(value),
-        Err(reason) => ParsedText::Invalid(reason),
+        Ok(value) => ParsedLiteral::Value(value),
+        Err(reason) => ParsedLiteral::Invalid(reason),
     }
 }
 
@@ -343,14 +343,14 @@ fn generate_impl(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
     let idents: Vec<&Ident> = specs.iter().map(|spec| spec.ident).collect();
     let reads = specs.iter().map(|spec| {
         let AttributeSpec { ident, key, ty, .. } = spec;
-        let checked_type = checked_type(ty);
-        let (host, this) = (generated_ident("host", ty.span()), generated_ident("Self", ty.span()));
+        let checked_type = generate_checked_type(ty);
+        let (host, this) = (create_ident_at("host", ty.span()), create_ident_at("Self", ty.span()));
         quote_spanned!(ty.span()=> #ident: ::mesos_iac::HostView::get::<#checked_type>(#host, #this::#key)?)
     });
     let arms = specs.iter().map(|spec| {
         let AttributeSpec { field, key, ty, .. } = spec;
-        let checked_type = checked_type(ty);
-        let (host, this) = (generated_ident("host", ty.span()), generated_ident("Self", ty.span()));
+        let checked_type = generate_checked_type(ty);
+        let (host, this) = (create_ident_at("host", ty.span()), create_ident_at("Self", ty.span()));
         let value = quote_spanned!(ty.span()=> ::mesos_iac::attribute_json::<#checked_type>(#host, #this::#key));
         quote!(#field => #value,)
     });
@@ -420,14 +420,14 @@ fn generate_helper_trait() -> TokenStream {
 
 /// Generates `<ty as __Attribute>::Type`. If `ty` is a valid attribute type, this path resolves to `ty`. Otherwise the
 /// path causes a compile error.
-fn checked_type(ty: &Type) -> TokenStream {
+fn generate_checked_type(ty: &Type) -> TokenStream {
     quote_spanned!(ty.span()=> <#ty as __Attribute>::Type)
 }
 
 fn generate_registration(ident: &Ident, spec: &AttributeSpec<'_>) -> TokenStream {
     let AttributeSpec { ty, name, doc, key, .. } = spec;
     let location = quote_spanned!(spec.ident.span()=> (::core::file!(), ::core::line!()));
-    let checked_type = checked_type(ty);
+    let checked_type = generate_checked_type(ty);
     let new = quote_spanned!(ty.span()=> ::mesos_iac::AttributeRegistration::new::<#checked_type>);
     let default = quote_spanned!(ty.span()=> || <#ty as __Attribute>::default(#ident::#key));
     let check = matches!(spec.default, Some(DefaultValue::Fallible(_)))

@@ -18,7 +18,7 @@ impl Errors {
     }
 
     /// Returns the value of `result` if it is `Ok`. Otherwise records the error and returns `None`.
-    pub(crate) fn ok<T>(&mut self, result: syn::Result<T>) -> Option<T> {
+    pub(crate) fn ok_or_record<T>(&mut self, result: syn::Result<T>) -> Option<T> {
         result.map_err(|error| self.0.push(error)).ok()
     }
 

@@ -1,4 +1,4 @@
-use crate::attrs::{attributes_named, reject_generics};
+use crate::derive_input::{attributes_named, reject_generics};
 use crate::errors::Errors;
 use crate::pattern;
 use proc_macro2::TokenStream;
@@ -39,7 +39,7 @@ impl Parse for HostArgs {
 
 pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
     let mut errors = Errors::default();
-    let Some(input) = errors.ok(syn::parse2::<DeriveInput>(input)) else {
+    let Some(input) = errors.ok_or_record(syn::parse2::<DeriveInput>(input)) else {
         return (TokenStream::new(), errors);
     };
     let Data::Enum(data) = &input.data else {
@@ -83,7 +83,7 @@ fn parse_variant(variant: &Variant, errors: &mut Errors) -> Option<HostArgs> {
     for duplicate in attributes {
         errors.add(duplicate, "duplicate `#[host(…)]`: add another variant for these hosts");
     }
-    let args: HostArgs = errors.ok(attribute.parse_args())?;
+    let args: HostArgs = errors.ok_or_record(attribute.parse_args())?;
     let pattern = args.pattern.value();
     if let Err(reason) = pattern::check(&pattern) {
         errors.add(&args.pattern, format!("invalid host pattern \"{pattern}\": {reason}"));

@@ -5,9 +5,9 @@
 //! items of `mesos-iac` by absolute paths, so everything that a derive does can also be written by hand.
 
 mod attributes;
-mod attrs;
 mod calling_crate;
 mod condition;
+mod derive_input;
 mod errors;
 #[cfg(test)]
 mod expand;

@@ -12,7 +12,7 @@ pub(crate) fn find_closest<'a>(name: &str, known: impl IntoIterator<Item = &'a s
 
 /// Returns a hint for an unknown name. The hint suggests the closest known name, or lists all known names if none is
 /// close. If `known` is empty, the hint is `if_none`.
-pub(crate) fn suggest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>, if_none: &str) -> String {
+pub(crate) fn unknown_name_hint<'a>(name: &str, known: impl IntoIterator<Item = &'a str>, if_none: &str) -> String {
     let known: Vec<&str> = known.into_iter().collect();
     match (find_closest(name, known.iter().copied()), known.as_slice()) {
         (Some(candidate), _) => format!("did you mean `{candidate}`?"),
@@ -54,14 +54,17 @@ mod tests {
 
     #[test]
     fn suggests_the_closest_name_or_lists_all() {
-        assert_eq!(suggest("nmae", ["name", "attributes"], ""), "did you mean `name`?");
         assert_eq!(
-            suggest("kind", ["name", "attributes"], ""),
+            unknown_name_hint("nmae", ["name", "attributes"], ""),
+            "did you mean `name`?"
+        );
+        assert_eq!(
+            unknown_name_hint("kind", ["name", "attributes"], ""),
             "expected one of `name`, `attributes`"
         );
-        assert_eq!(suggest("kind", ["prefix"], ""), "expected `prefix`");
+        assert_eq!(unknown_name_hint("kind", ["prefix"], ""), "expected `prefix`");
         assert_eq!(
-            suggest("kind", [], "the struct has no fields"),
+            unknown_name_hint("kind", [], "the struct has no fields"),
             "the struct has no fields"
         );
     }

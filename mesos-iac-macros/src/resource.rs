@@ -1,6 +1,6 @@
-use crate::attrs::{KeyValues, attributes_named, generated_ident, reject_generics};
+use crate::derive_input::{KeyValueParser, attributes_named, create_ident_at, reject_generics};
 use crate::errors::Errors;
-use crate::names::{is_kind_name, suggest};
+use crate::names::{is_kind_name, unknown_name_hint};
 use proc_macro2::TokenStream;
 use quote::{ToTokens as _, quote, quote_spanned};
 use syn::ext::IdentExt as _;
@@ -17,7 +17,7 @@ struct ResourceArgs {
 
 pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
     let mut errors = Errors::default();
-    let Some(input) = errors.ok(syn::parse2::<DeriveInput>(input)) else {
+    let Some(input) = errors.ok_or_record(syn::parse2::<DeriveInput>(input)) else {
         return (TokenStream::new(), errors);
     };
     let Data::Struct(data) = &input.data else {
@@ -35,7 +35,7 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
 
 fn parse_args(input: &DeriveInput, data: &DataStruct, errors: &mut Errors) -> ResourceArgs {
     let mut args = ResourceArgs::default();
-    let mut keys = KeyValues::new("resource", &["kind", "key", "version"]);
+    let mut keys = KeyValueParser::new("resource", &["kind", "key", "version"]);
     let (mut has_kind, mut has_key) = (false, false);
     for attribute in attributes_named(&input.attrs, "resource") {
         let mut invalid_versions = Vec::new();
@@ -102,7 +102,7 @@ fn unknown_field_message(key: &Member, fields: &Fields) -> String {
         Member::Unnamed(index) => index.index.to_string(),
     };
     let names: Vec<String> = fields.members().map(|member| name(&member)).collect();
-    let hint = suggest(&name(key), names.iter().map(String::as_str), "the struct has no fields");
+    let hint = unknown_name_hint(&name(key), names.iter().map(String::as_str), "the struct has no fields");
     format!("unknown field `{}`: {hint}", name(key))
 }
 
@@ -117,7 +117,7 @@ fn generate_impl(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
     let version = args.version.unwrap_or(1);
     let key = match &args.key {
         Some(key) => {
-            let this = generated_ident("self", key.span());
+            let this = create_ident_at("self", key.span());
             quote_spanned!(key.span()=> { let key = &#this.#key; ::std::string::ToString::to_string(key) })
         }
         None => quote!(::std::string::String::new()),

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn digest_changes_with_names_and_content() {
+    fn digest_depends_on_file_names_and_content() {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join("src").join(name);
         fs::create_dir_all(path("model")).unwrap();

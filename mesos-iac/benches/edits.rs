@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 type BenchResult<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// Number of resources in each definition.
-const RESOURCES: usize = 1000;
+const RESOURCE_COUNT: usize = 1000;
 
 /// Number of measurements for each definition.
 const ROUNDS: usize = 21;
@@ -43,7 +43,7 @@ fn main() -> ExitCode {
     // Ignore `--bench`, which Cargo passes to all benchmarks.
     let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
     let done = match words.as_slice() {
-        [] => compare(),
+        [] => compare_run_times(),
         [edits, root] => apply(edits, Path::new(root)),
         _ => Err("usage: edits [EDITS_PER_FILE ROOT]".into()),
     };
@@ -57,23 +57,23 @@ fn main() -> ExitCode {
 }
 
 /// Returns the initial content of a file to edit. The file has at least 20 settings.
-fn content(file: usize, edits: usize) -> String {
+fn initial_content(file: usize, edits: usize) -> String {
     let settings = (0..edits.max(20)).map(|line| format!("setting_{file}_{line:02} = default {line} of file {file}\n"));
     ["[main]\n".to_owned()].into_iter().chain(settings).collect()
 }
 
 #[derive(Role, Clone)]
 #[role(name = "edits")]
-struct Edits {
+struct EditsRole {
     per_file: usize,
 }
 
-impl Declares for Edits {
+impl Declares for EditsRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        for number in 0..RESOURCES {
+        for number in 0..RESOURCE_COUNT {
             let Some(index) = number.checked_div(self.per_file) else {
                 let path = format!("/etc/bench/{number}");
-                cx.add(file(path).content(content(number, 0)).mode("0644"));
+                cx.add(file(path).content(initial_content(number, 0)).mode("0644"));
                 continue;
             };
             let path = format!("/etc/bench/{index}");
@@ -97,7 +97,7 @@ impl Declares for Edits {
 
 /// Compiles the definition with `edits` edits per file, applies it under `root`, and prints the number of changes.
 fn apply(edits: &str, root: &Path) -> BenchResult<()> {
-    let role = Edits {
+    let role = EditsRole {
         per_file: edits.parse()?,
     };
     let compiled = Cluster::new("bench").hosts(host("one").role(role)).build()?.compile()?;
@@ -124,8 +124,8 @@ fn create_host_root(root: &Path, edits: usize) -> BenchResult<()> {
     fs::create_dir_all(root.join("etc/bench"))?;
     fs::write(root.join("etc/passwd"), "root:x:0:0:root:/root:/bin/bash\n")?;
     fs::write(root.join("etc/group"), "root:x:0:\n")?;
-    for file in 0..RESOURCES.checked_div(edits).unwrap_or_default() {
-        fs::write(root.join(format!("etc/bench/{file}")), content(file, edits))?;
+    for file in 0..RESOURCE_COUNT.checked_div(edits).unwrap_or_default() {
+        fs::write(root.join(format!("etc/bench/{file}")), initial_content(file, edits))?;
     }
     Ok(())
 }
@@ -143,12 +143,12 @@ fn run_timed(root: &Path, edits: usize, changes: usize) -> BenchResult<Duration>
     }
 }
 
-fn compare() -> BenchResult<()> {
+fn compare_run_times() -> BenchResult<()> {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let root = |edits: usize| directory.path().join(edits.to_string());
     for (_, edits) in DEFINITIONS {
         create_host_root(&root(edits), edits)?;
-        run_timed(&root(edits), edits, RESOURCES)?;
+        run_timed(&root(edits), edits, RESOURCE_COUNT)?;
     }
     let mut times = DEFINITIONS.map(|_| Vec::new());
     for _ in 0..ROUNDS {

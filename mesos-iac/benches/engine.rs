@@ -19,27 +19,27 @@ use std::hint::black_box;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-/// Target duration for compiling [`HOSTS`] hosts.
+/// Target duration for compiling [`HOST_COUNT`] hosts.
 const COMPILE_GOAL: Duration = Duration::from_secs(1);
 
-/// Target duration for checking all lints on [`HOSTS`] hosts.
+/// Target duration for checking all lints on [`HOST_COUNT`] hosts.
 #[cfg(feature = "roles")]
 const LINT_GOAL: Duration = Duration::from_secs(1);
 
-/// Target duration for compiling or converging a graph of [`LARGE_GRAPH`] resources.
+/// Target duration for compiling or converging a graph of [`LARGE_GRAPH_SIZE`] resources.
 const GRAPH_GOAL: Duration = Duration::from_millis(200);
 
 /// Number of hosts in the large cluster.
-const HOSTS: usize = 1000;
+const HOST_COUNT: usize = 1000;
 
 /// Number of resources per host.
-const RESOURCES: usize = 100;
+const RESOURCES_PER_HOST: usize = 100;
 
 /// Number of resources in a large graph.
-const LARGE_GRAPH: usize = 10_000;
+const LARGE_GRAPH_SIZE: usize = 10_000;
 
 /// Number of resources in a smaller graph. Timing both sizes shows how the duration grows with the size.
-const HALF_GRAPH: usize = LARGE_GRAPH / 2;
+const HALF_GRAPH_SIZE: usize = LARGE_GRAPH_SIZE / 2;
 
 /// Number of resources in a row of [`Shape::Grid`]. The large grid has as many rows as columns.
 const GRID_WIDTH: usize = 100;
@@ -91,7 +91,7 @@ fn measure_median(
 /// Attributes that the benchmark's file template uses.
 #[derive(Attributes)]
 #[attributes(prefix = "bench")]
-struct Bench {
+struct BenchAttributes {
     #[attr(default = "MesosCluster")]
     mesos_cluster_name: String,
 }
@@ -119,10 +119,10 @@ impl Declares for Daemon {
         }
         let host = cx.host().name().to_string();
         let mut files = Vec::new();
-        // Add files until the host has `RESOURCES` resources, counting the seven above and the service below.
-        for number in 7..RESOURCES - 1 {
+        // Add files until the host has `RESOURCES_PER_HOST` resources, counting the seven above and the service below.
+        for number in 7..RESOURCES_PER_HOST - 1 {
             let flag = FlagFile {
-                cluster_name: cx.get(Bench::MESOS_CLUSTER_NAME)?,
+                cluster_name: cx.get(BenchAttributes::MESOS_CLUSTER_NAME)?,
                 number,
                 host: host.clone(),
             };
@@ -139,8 +139,8 @@ impl Declares for Daemon {
     }
 }
 
-fn cluster() -> Cluster {
-    let last = HOSTS - 1;
+fn large_cluster() -> Cluster {
+    let last = HOST_COUNT - 1;
     Cluster::new("bench")
         .hosts(hosts(&format!("node[0-{last}]")).role(Daemon))
         .build()
@@ -150,37 +150,37 @@ fn cluster() -> Cluster {
 /// Measures the time to run all lints on all hosts. Every host triggers a lint, so the time includes creating findings.
 #[cfg(feature = "roles")]
 fn measure_lints(criterion: &mut Criterion) -> Option<String> {
-    let cluster = cluster();
+    let cluster = large_cluster();
     let compiled = cluster.compile().expect("the definition is in order");
-    assert!(lint::check(&cluster, &compiled).found.len() >= HOSTS);
-    let name = BenchmarkId::new("lints", format!("{HOSTS}x{RESOURCES}"));
+    assert!(lint::check(&cluster, &compiled).found.len() >= HOST_COUNT);
+    let name = BenchmarkId::new("lints", format!("{HOST_COUNT}x{RESOURCES_PER_HOST}"));
     let took = measure_median(criterion, "cluster", name, || {
         black_box(lint::check(&cluster, &compiled));
     })?;
     let (took, goal, lints) = (took.as_secs_f64(), LINT_GOAL.as_secs_f64(), lint::all().len());
     Some(format!(
-        "benches: {lints} lints over {HOSTS} hosts of {RESOURCES} resources: {took:.2} s (goal: at most {goal} s)"
+        "benches: {lints} lints over {HOST_COUNT} hosts of {RESOURCES_PER_HOST} resources: {took:.2} s (goal: at most {goal} s)"
     ))
 }
 
 fn measure_compile(criterion: &mut Criterion) -> Option<String> {
-    let cluster = cluster();
+    let cluster = large_cluster();
     let compiled = cluster.compile().expect("the definition is in order");
     assert!(
         compiled
             .hosts
             .iter()
-            .all(|host| host.catalog.entries.len() == RESOURCES)
+            .all(|host| host.catalog.entries.len() == RESOURCES_PER_HOST)
     );
-    assert_eq!(compiled.hosts.len(), HOSTS);
+    assert_eq!(compiled.hosts.len(), HOST_COUNT);
     drop(compiled);
-    let name = BenchmarkId::new("compile", format!("{HOSTS}x{RESOURCES}"));
+    let name = BenchmarkId::new("compile", format!("{HOST_COUNT}x{RESOURCES_PER_HOST}"));
     let took = measure_median(criterion, "cluster", name, || {
         black_box(cluster.compile().expect("the definition is in order"));
     })?;
     let (took, goal) = (took.as_secs_f64(), COMPILE_GOAL.as_secs_f64());
     Some(format!(
-        "benches: compile of {HOSTS} hosts of {RESOURCES} resources: {took:.2} s (goal: at most {goal} s)"
+        "benches: compile of {HOST_COUNT} hosts of {RESOURCES_PER_HOST} resources: {took:.2} s (goal: at most {goal} s)"
     ))
 }
 
@@ -262,12 +262,12 @@ impl Declare for NodeBuilder {
 
 #[derive(Role, Clone)]
 #[role(name = "graph")]
-struct Graph {
+struct GraphRole {
     shape: Shape,
     count: usize,
 }
 
-impl Declares for Graph {
+impl Declares for GraphRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         if self.shape != Shape::Halves {
             return self.declare_nodes(0..self.count, cx);
@@ -282,7 +282,7 @@ impl Declares for Graph {
     }
 }
 
-impl Graph {
+impl GraphRole {
     fn declare_nodes(&self, numbers: Range<usize>, cx: &mut Cx<'_>) -> Result<()> {
         let mut nodes = Vec::with_capacity(numbers.len());
         for number in numbers {
@@ -310,9 +310,9 @@ impl Graph {
 /// change does nothing. The journal is kept in memory.
 fn measure_graph(criterion: &mut Criterion, shape: Shape) -> [Option<String>; 2] {
     let [mut compiles, mut runs] = [[None; 2]; 2];
-    for (place, count) in [HALF_GRAPH, LARGE_GRAPH].into_iter().enumerate() {
+    for (place, count) in [HALF_GRAPH_SIZE, LARGE_GRAPH_SIZE].into_iter().enumerate() {
         let cluster = Cluster::new("bench")
-            .hosts(host("one").role(Graph { shape, count }))
+            .hosts(host("one").role(GraphRole { shape, count }))
             .build()
             .expect("the definition is in order");
         let compile = || cluster.compile().expect("the definition is in order");
@@ -340,7 +340,7 @@ fn measure_graph(criterion: &mut Criterion, shape: Shape) -> [Option<String>; 2]
         let (half, large) = (half?.as_secs_f64(), large?.as_secs_f64());
         let (ratio, goal) = (large / half, GRAPH_GOAL.as_secs_f64());
         Some(format!(
-            "benches: {pass} of a {shape} of {LARGE_GRAPH} resources: {large:.3} s (goal: at most {goal} s), {ratio:.2} x that of {HALF_GRAPH}"
+            "benches: {pass} of a {shape} of {LARGE_GRAPH_SIZE} resources: {large:.3} s (goal: at most {goal} s), {ratio:.2} x that of {HALF_GRAPH_SIZE}"
         ))
     })
 }

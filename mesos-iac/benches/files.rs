@@ -25,13 +25,13 @@ use std::time::{Duration, Instant};
 type BenchResult<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// Number of files that each program writes.
-const FILES: usize = 1000;
+const FILE_COUNT: usize = 1000;
 
 /// Number of measurements for each program.
 const ROUNDS: usize = 15;
 
 /// Target for the duration of mesos-iac, as a fraction of the duration of `cf-agent`.
-const GOAL: f64 = 0.5;
+const GOAL_RATIO: f64 = 0.5;
 
 /// Directory to which the files are written, relative to the host's root directory.
 const DIRECTORY: &str = "etc/bench";
@@ -59,7 +59,7 @@ fn main() -> ExitCode {
 }
 
 /// Returns the content of the file with the given number. The content is as long as a typical configuration file.
-fn content(number: usize) -> String {
+fn file_content(number: usize) -> String {
     (0..20).fold(String::new(), |mut text, line| {
         // Writing to a `String` cannot fail.
         let _infallible = writeln!(text, "setting_{line} = value {line} of file {number}");
@@ -69,13 +69,13 @@ fn content(number: usize) -> String {
 
 #[derive(Role, Clone)]
 #[role(name = "files")]
-struct Files;
+struct FilesRole;
 
-impl Declares for Files {
+impl Declares for FilesRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        for number in 0..FILES {
+        for number in 0..FILE_COUNT {
             let path = format!("/{DIRECTORY}/{number}");
-            cx.add(file(path).content(content(number)).mode("0644"));
+            cx.add(file(path).content(file_content(number)).mode("0644"));
         }
         Ok(())
     }
@@ -83,7 +83,7 @@ impl Declares for Files {
 
 /// Compiles the definition and applies it, using `root` as the host's root directory.
 fn apply(root: &Path) -> BenchResult<()> {
-    let cluster = Cluster::new("bench").hosts(host("one").role(Files)).build()?;
+    let cluster = Cluster::new("bench").hosts(host("one").role(FilesRole)).build()?;
     let compiled = cluster.compile()?;
     let catalog = &compiled.host("one").ok_or("files: the host is missing")?.catalog;
     let root = &fs::canonicalize(root)?;
@@ -119,13 +119,13 @@ fn cfengine_policy(root: &Path) -> String {
         "body common control { bundlesequence => { \"main\" }; }\nbody perms m(mode) { mode => \"$(mode)\"; }\n\
          bundle agent main\n{\n  files:\n",
     );
-    for number in 0..FILES {
+    for number in 0..FILE_COUNT {
         // Writing to a `String` cannot fail.
         let _infallible = writeln!(
             text,
             "    \"{}/{DIRECTORY}/{number}\" create => \"true\", perms => m(\"0644\"), content => \"{}\";",
             root.display(),
-            content(number)
+            file_content(number)
         );
     }
     text + "}\n"
@@ -155,10 +155,10 @@ fn create_host_root(root: &Path) -> BenchResult<()> {
 
 /// Checks the content and mode of all files.
 fn check_files(root: &Path) -> BenchResult<()> {
-    for number in 0..FILES {
+    for number in 0..FILE_COUNT {
         let path = root.join(DIRECTORY).join(number.to_string());
         let mode = fs::metadata(&path)?.permissions().mode() & 0o7777;
-        if fs::read_to_string(&path)? != content(number) || mode != 0o644 {
+        if fs::read_to_string(&path)? != file_content(number) || mode != 0o644 {
             return Err(format!("files: {} has the wrong content or mode", path.display()).into());
         }
     }
@@ -174,7 +174,7 @@ fn compare_with_cfengine() -> BenchResult<()> {
     for round in 0..=ROUNDS {
         let root = directory.path().join(format!("ours-{round}"));
         create_host_root(&root)?;
-        for (run, changed) in [FILES, 0].into_iter().enumerate() {
+        for (run, changed) in [FILE_COUNT, 0].into_iter().enumerate() {
             let (took, printed) = run_timed(Command::new(&program).arg("apply").arg(&root))?;
             if printed != changed.to_string() {
                 return Err(format!("files: {printed} files were changed, expected {changed}").into());
@@ -206,7 +206,7 @@ fn compare_with_cfengine() -> BenchResult<()> {
         let own = print_row(&format!("mesos-iac, {name}"), &mut own_times[run]);
         let cfengine = print_row(&format!("cf-agent, {name}"), &mut cfengine_times[run]);
         figures.push(format!(
-            "benches: {FILES} files, {name}: {own:.3} s, cf-agent {cfengine:.3} s: {:.2} x (goal: at most {GOAL} x)",
+            "benches: {FILE_COUNT} files, {name}: {own:.3} s, cf-agent {cfengine:.3} s: {:.2} x (goal: at most {GOAL_RATIO} x)",
             own / cfengine
         ));
     }

@@ -3,13 +3,16 @@
 
 use std::process::Command;
 
-const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/imported");
+const FIXTURE_DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/imported");
 
 /// Runs `mesos-iac import`, and returns its exit code, standard output and standard error.
 fn run_import(directory: &str, arguments: &str) -> (i32, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_mesos-iac"));
     command.arg("import").args(arguments.split(' ')).env_clear();
-    let output = command.current_dir(format!("{FILES}/{directory}")).output().unwrap();
+    let output = command
+        .current_dir(format!("{FIXTURE_DIRECTORY}/{directory}"))
+        .output()
+        .unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (output.status.code().unwrap(), text(output.stdout), text(output.stderr))
 }
@@ -26,14 +29,14 @@ fn exit_code_shows_whether_import_is_complete() {
         assert_eq!(status, code, "{stderr}");
         assert_eq!(
             stdout,
-            std::fs::read_to_string(format!("{FILES}/{directory}/{program}.rs")).unwrap()
+            std::fs::read_to_string(format!("{FIXTURE_DIRECTORY}/{directory}/{program}.rs")).unwrap()
         );
         assert_eq!(stderr.contains(" 0 left over"), code == 0, "{stderr}");
     }
 }
 
 #[test]
-fn json_output_lists_all_items() {
+fn json_output_contains_all_items() {
     let (_, stdout, _) = run_import("marathon", "marathon www.json --format json");
     let json: serde_json::Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!(json["items"].as_array().unwrap().len(), 7);

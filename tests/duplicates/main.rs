@@ -30,11 +30,11 @@ macro_rules! module {
 
             #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
             #[resource(kind = "site.thing", key = name)]
-            pub(super) struct Thing {
+            pub(super) struct DuplicateResource {
                 name: String,
             }
 
-            impl Converge for Thing {
+            impl Converge for DuplicateResource {
                 fn check(&self, _: &dyn ReadSystem) -> Result<Check> {
                     Ok(Check::NoChange)
                 }

@@ -79,7 +79,7 @@ fn routing_modes() -> [Routing; 2] {
     [Routing::Ports { lowest: 1 }, Routing::HostNames { domain, port: 80 }]
 }
 
-fn render_without_foreign_ports(config: &BridgeConfig, tasks: &Tasks, names: &HostNames) -> Rendered {
+fn render_with_all_ports_free(config: &BridgeConfig, tasks: &Tasks, names: &HostNames) -> Rendered {
     render(config, tasks, names, &BTreeSet::new())
 }
 
@@ -147,7 +147,7 @@ fn haproxy_accepts_generated_configurations() {
         for routing in routing_modes() {
             for version in VERSIONS {
                 let file =
-                    render_without_foreign_ports(&bridge_config(routing.clone(), version), &parse_tasks(tasks), &names);
+                    render_with_all_ports_free(&bridge_config(routing.clone(), version), &parse_tasks(tasks), &names);
                 std::fs::write(&served, &file.text).unwrap();
                 assert_accepted(
                     &format!("{description}, {routing:?}, {version}:\n{}", file.text),
@@ -200,7 +200,7 @@ fn haproxy_rejects_obsolete_timeout() {
 }
 
 #[test]
-fn timeouts_of_the_role_reach_haproxy() {
+fn role_timeouts_appear_in_generated_config() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let role = HaProxy::new()
         .marathons([listener.local_addr().unwrap().to_string()])
@@ -246,7 +246,7 @@ impl Drop for HaproxyProcess {
 }
 
 #[test]
-fn dead_task_fails_over_to_a_live_one() {
+fn requests_fail_over_from_dead_to_live_task() {
     let listen = || TcpListener::bind("127.0.0.1:0").unwrap();
     let port = |listener: &TcpListener| listener.local_addr().unwrap().port();
     let (alive, dead, service) = (listen(), listen(), listen());
@@ -269,7 +269,7 @@ fn dead_task_fails_over_to_a_live_one() {
     };
     std::fs::write(
         &file,
-        render_without_foreign_ports(&config, &parse_tasks(&tasks), &HostNames::new()).text,
+        render_with_all_ports_free(&config, &parse_tasks(&tasks), &HostNames::new()).text,
     )
     .unwrap();
     let haproxy = Command::new("/usr/sbin/haproxy")
@@ -308,7 +308,7 @@ fn ten_thousand_tasks_are_rendered_quickly() {
     }
     for routing in routing_modes() {
         let began = Instant::now();
-        let file = render_without_foreign_ports(
+        let file = render_with_all_ports_free(
             &bridge_config(routing.clone(), "2.6"),
             &parse_tasks(&text),
             &HostNames::new(),

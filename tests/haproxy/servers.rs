@@ -14,9 +14,9 @@ const SHORT_TIMEOUT: Duration = Duration::from_millis(1);
 
 #[derive(Role, Clone)]
 #[role(name = "one-server")]
-struct OneServer(HaProxyServerBuilder);
+struct SingleServerRole(HaProxyServerBuilder);
 
-impl Declares for OneServer {
+impl Declares for SingleServerRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add(self.0.clone());
         Ok(())
@@ -25,7 +25,7 @@ impl Declares for OneServer {
 
 fn build_server(server: HaProxyServerBuilder) -> Result<HaProxyServer, String> {
     let cluster = Cluster::new("x")
-        .hosts(host("a").role(OneServer(server)))
+        .hosts(host("a").role(SingleServerRole(server)))
         .build()
         .unwrap();
     let compiled = cluster.compile().map_err(|error| error.to_string())?;

@@ -23,7 +23,7 @@ fn dump(path: &str, directories: &[String]) -> Result<Value> {
     let inventory = directories
         .iter()
         .try_fold(ansible::read(path)?, ansible::Inventory::with_variables_from)?;
-    let mut dump = listing::listing(&inventory);
+    let mut dump = listing::inventory_to_json(&inventory);
     dump["warnings"] = inventory.warnings().iter().map(ToString::to_string).collect();
     for host in inventory.hosts() {
         for (name, variable) in inventory.variables(host) {

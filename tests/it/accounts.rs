@@ -9,7 +9,7 @@ use mesos_iac::state::{HostIdentity, Store, Takeover};
 use mesos_iac::system::FakeSystem;
 use mesos_iac::{AccountChange, ChangeCause, Ledger, SecretSource};
 
-fn catalog(declare: fn(&mut Cx<'_>)) -> Catalog {
+fn compile_catalog(declare: fn(&mut Cx<'_>)) -> Catalog {
     compile(declare).hosts.remove(0).catalog
 }
 
@@ -29,13 +29,13 @@ fn apply(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> Vec<Event
 }
 
 fn plan_resources(declare: fn(&mut Cx<'_>), system: &FakeSystem) -> Vec<Planned> {
-    let plan = plan(&catalog(declare), system, &Ledger::default());
+    let plan = plan(&compile_catalog(declare), system, &Ledger::default());
     plan.resources.into_iter().map(|resource| resource.planned).collect()
 }
 
 #[test]
-fn existing_user_gets_missing_home_directory() {
-    let catalog = catalog(|cx| {
+fn missing_home_of_existing_user_is_created() {
+    let catalog = compile_catalog(|cx| {
         cx.add(user("anna").home("/srv/people/anna").create_home());
     });
     let system = FakeSystem::new().with_file(&path("/etc/skel/.config/x"), "x");
@@ -56,7 +56,7 @@ fn existing_user_gets_missing_home_directory() {
 
 #[test]
 fn next_run_finishes_half_created_home_directory() {
-    let catalog = catalog(|cx| {
+    let catalog = compile_catalog(|cx| {
         cx.add(user("anna").home("/srv/people/anna").create_home());
     });
     let host = || {
@@ -109,7 +109,7 @@ fn plan_fails_if_uid_is_taken() {
 
 #[test]
 fn command_reruns_after_restart_of_its_service() {
-    let catalog = catalog(|cx| {
+    let catalog = compile_catalog(|cx| {
         let config = cx.add(file("/etc/shop").content("port = 80\n"));
         let shop = cx.add(service("shop").running().restart_on(config));
         cx.add(command(["check-shop"]).refresh_only().rerun_on(shop));
@@ -142,7 +142,7 @@ fn command_reruns_after_restart_of_its_service() {
 
 #[test]
 fn service_restarts_after_rerun_of_its_command() {
-    let catalog = catalog(|cx| {
+    let catalog = compile_catalog(|cx| {
         let source = cx.add(file("/etc/aliases").content("root: anna\n"));
         let compiled = cx.add(command(["newaliases"]).refresh_only().rerun_on(source));
         cx.add(service("postfix").running().restart_on(compiled));
@@ -159,8 +159,8 @@ fn service_restarts_after_rerun_of_its_command() {
 }
 
 #[test]
-fn rotated_secret_is_a_change_of_the_definition() {
-    let catalog = catalog(|cx| {
+fn rotated_secret_counts_as_definition_change() {
+    let catalog = compile_catalog(|cx| {
         cx.add(file("/etc/password").content(Secret::from_env("PASSWORD")));
     });
     let source = SecretSource::Environment("PASSWORD".into());
@@ -180,7 +180,7 @@ fn rotated_secret_is_a_change_of_the_definition() {
 
 #[test]
 fn stored_secret_digest_differs_between_hosts() {
-    let catalog = catalog(|cx| {
+    let catalog = compile_catalog(|cx| {
         cx.add(file("/etc/password").content(Secret::from_env("PASSWORD")));
     });
     let entry = catalog.resources().next().unwrap();
@@ -213,8 +213,8 @@ fn stored_secret_digest_differs_between_hosts() {
 }
 
 #[test]
-fn catalog_stores_only_source_of_command_secret() {
-    let catalog = catalog(|cx| {
+fn catalog_omits_value_of_secret_command_input() {
+    let catalog = compile_catalog(|cx| {
         let password = Secret::from_env("PASSWORD");
         let sql = Content::text("SELECT '")
             .and(SecretForm::Sql.of(&password))

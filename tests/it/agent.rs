@@ -122,14 +122,14 @@ fn hello(kinds: &[(&str, u32)]) -> Hello {
 #[role(name = "agent-test")]
 #[resource(file("/etc/one").content("one\n"))]
 #[resource(file("/etc/two").content(Secret::<String>::from_env("AGENT_TEST")))]
-struct Files;
+struct TwoFilesRole;
 
 fn catalog() -> Catalog {
-    let cluster = Cluster::new("x").hosts(host("a").role(Files)).build().unwrap();
+    let cluster = Cluster::new("x").hosts(host("a").role(TwoFilesRole)).build().unwrap();
     cluster.compile().unwrap().hosts.remove(0).catalog
 }
 
-fn run_requests(mode: Mode) -> Vec<Request> {
+fn requests_for_run(mode: Mode) -> Vec<Request> {
     let secret = SecretValue {
         source: SecretSource::Environment("AGENT_TEST".into()),
         base64: "aHVudGVyMg==".into(),
@@ -153,8 +153,8 @@ fn expect_refusal(answers: &[Answer]) -> &Refusal {
 }
 
 #[test]
-fn apply_reports_resources_and_summary() {
-    let answers = run_agent(0, encode_requests(&run_requests(Mode::Apply)).unwrap());
+fn apply_sends_resource_events_and_summary() {
+    let answers = run_agent(0, encode_requests(&requests_for_run(Mode::Apply)).unwrap());
     assert!(matches!(answers[0], Answer::Welcome(_)), "{answers:?}");
     let changed = answers.iter().filter(|answer| {
         matches!(
@@ -172,7 +172,7 @@ fn apply_reports_resources_and_summary() {
 
 #[test]
 fn agent_sends_the_plan_as_a_single_event() {
-    let answers = run_agent(0, encode_requests(&run_requests(Mode::Plan)).unwrap());
+    let answers = run_agent(0, encode_requests(&requests_for_run(Mode::Plan)).unwrap());
     assert!(
         matches!(&answers[..], [Answer::Welcome(_), Answer::Event(Event::Planned(plan))] if plan.resources.len() == 2),
         "{answers:?}"
@@ -209,7 +209,7 @@ fn agent_rejects_newer_protocol_with_new_fields() {
 }
 
 #[test]
-fn agent_names_unsupported_kinds() {
+fn agent_rejects_unsupported_resource_kinds() {
     let answers = run_agent(
         0,
         encode_requests(&[Request::Hello(hello(&[("hdfs.dir", 1), ("core.file", 3)]))]).unwrap(),
@@ -238,7 +238,7 @@ fn agent_rejects_os_that_differs_from_definition() {
 
 #[test]
 fn agent_requires_root() {
-    let answers = run_agent(1000, encode_requests(&run_requests(Mode::Apply)).unwrap());
+    let answers = run_agent(1000, encode_requests(&requests_for_run(Mode::Apply)).unwrap());
     assert_eq!(*expect_refusal(&answers), Refusal::NotRoot(1000));
 }
 
@@ -284,11 +284,11 @@ fn built_in_kinds_match_snapshot() {
 }
 
 #[test]
-fn unreported_results_repeat_until_acknowledged() {
+fn results_are_resent_until_acknowledged() {
     let directory = tempfile::tempdir().unwrap();
     let state = directory.path().join("state");
     let serve = |mode: Mode, is_acknowledged: bool| {
-        let mut requests = run_requests(mode);
+        let mut requests = requests_for_run(mode);
         requests.extend(is_acknowledged.then_some(Request::Heard));
         let answers = run_agent_with_state(0, Some(state.clone()), encode_requests(&requests).unwrap());
         let earlier = answers.into_iter().filter_map(|answer| match answer {

@@ -20,7 +20,7 @@ struct Case {
     dependency: &'static str,
 }
 
-const DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+const SAMPLE_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 macro_rules! cases {
     ($($what:literal after $after:literal: $dependent:literal after $dependency:literal, $($declaration:expr),+;)+) => {
@@ -34,7 +34,7 @@ macro_rules! cases {
     };
 }
 
-fn cases() -> impl IntoIterator<Item = Case> {
+fn basic_cases() -> impl IntoIterator<Item = Case> {
     cases! {
         "`file`" after "the nearest managed `directory` above it": "file[/a/b/c]" after "directory[/a]",
             file("/a/b/c"), directory("/a");
@@ -63,11 +63,11 @@ fn cases() -> impl IntoIterator<Item = Case> {
         "`directory`" after "its group": "directory[/a]" after "group[ops]",
             directory("/a").group("ops"), group("ops");
         "`download`" after "the `package` curl": "download[/a]" after "package[curl]",
-            download("/a").url("https://a/b").sha256(DIGEST), package("curl");
+            download("/a").url("https://a/b").sha256(SAMPLE_SHA256), package("curl");
         "`archive`" after "the `download` of what it unpacks": "archive[/opt/a]" after "download[/b]",
-            archive("/opt/a").from("/b").sha256(DIGEST), download("/b").url("https://a/b").sha256(DIGEST);
+            archive("/opt/a").from("/b").sha256(SAMPLE_SHA256), download("/b").url("https://a/b").sha256(SAMPLE_SHA256);
         "`file`" after "the `archive` above it": "file[/opt/a/b]" after "archive[/opt/a]",
-            file("/opt/a/b"), archive("/opt/a").from("/b").sha256(DIGEST);
+            file("/opt/a/b"), archive("/opt/a").from("/b").sha256(SAMPLE_SHA256);
         "`sysctl`" after "the `package` procps": "sysctl[vm.swappiness]" after "package[procps]",
             sysctl("vm.swappiness").value(1), package("procps");
         "`symlink`" after "the nearest managed `directory` above it": "symlink[/a/b]" after "directory[/a]",
@@ -144,7 +144,7 @@ fn cases() -> impl IntoIterator<Item = Case> {
     }
 }
 
-fn cases_of_host_kinds() -> impl IntoIterator<Item = Case> {
+fn cases_for_other_resource_kinds() -> impl IntoIterator<Item = Case> {
     cases! {
         "an edit, such as `line`" after "the `file` that creates its file":
             "edit[/a: line b]" after "file[/a]",
@@ -280,7 +280,7 @@ fn automatic_edges_match_documented_table() {
         declare,
         dependent,
         dependency,
-    } in cases().into_iter().chain(cases_of_host_kinds())
+    } in basic_cases().into_iter().chain(cases_for_other_resource_kinds())
     {
         let compiled = compile(declare);
         let found = edges(&compiled, dependent);

@@ -30,7 +30,7 @@ fn set_option_without_value_is_rejected() {
 }
 
 #[test]
-fn limit_without_matches_is_rejected() {
+fn limit_that_matches_no_host_is_rejected() {
     assert_rejected("limit_no_match", &["--limit", "frontend-*"]);
     assert_rejected("limit_damaged", &["--limit", "backend-0-[4-0]"]);
 }
@@ -197,7 +197,7 @@ fn invalid_agent_file_is_rejected() {
 }
 
 #[test]
-fn unreachable_hosts_are_each_reported() {
+fn every_unreachable_host_is_reported() {
     let lab = Lab::new("stacki_mesos");
     // Point all hosts at a closed local port.
     std::fs::write(

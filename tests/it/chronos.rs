@@ -330,7 +330,7 @@ fn removed_properties_are_reported_and_reset() {
 }
 
 #[test]
-fn rejection_includes_response_of_chronos() {
+fn rejection_error_includes_chronos_response() {
     let chronos = FakeChronos::default();
     let outcomes = deploy(chronos.start(), &[job("refused").schedule("R//P1D").command("x")]);
     let Outcome::Failed(error) = &outcomes[0].1 else {

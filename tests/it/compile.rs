@@ -5,7 +5,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::{Compiled, Edge, Reason, ResourceId};
 use std::sync::Arc;
 
-/// Closure that declares the resources of the role [`Test`]. Each test passes its own closure.
+/// Closure that declares the resources of the role [`RecipeRole`]. Each test passes its own closure.
 #[derive(Clone)]
 pub(crate) struct Recipe(Arc<dyn Fn(&mut Cx<'_>) + Send + Sync>);
 
@@ -24,11 +24,11 @@ impl PartialEq for Recipe {
 /// Role that declares the resources of its [`Recipe`].
 #[derive(Role, Clone)]
 #[role(name = "test-recipe")]
-pub(crate) struct Test {
+pub(crate) struct RecipeRole {
     pub(crate) recipe: Recipe,
 }
 
-impl Declares for Test {
+impl Declares for RecipeRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         (self.recipe.0)(cx);
         Ok(())
@@ -38,7 +38,7 @@ impl Declares for Test {
 fn cluster(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Cluster {
     let recipe = Recipe::new(recipe);
     Cluster::new("x")
-        .hosts(host("a").role(Test { recipe }))
+        .hosts(host("a").role(RecipeRole { recipe }))
         .build()
         .unwrap()
 }
@@ -119,7 +119,7 @@ fn removals_are_applied_in_reverse_order() {
 }
 
 #[test]
-fn owner_group_and_shell_are_created_before_use() {
+fn file_and_user_prerequisites_come_first() {
     let compiled = compile(|cx| {
         cx.add(file("/x").owner("mesos").group("ops"));
         cx.add(user("mesos").groups(["ops"]).shell("/opt/sh"));
@@ -140,7 +140,7 @@ fn owner_group_and_shell_are_created_before_use() {
 }
 
 #[test]
-fn packages_precede_what_they_provide() {
+fn packages_precede_resources_they_provide() {
     let compiled = compile(|cx| {
         cx.add(service("zookeeper").running());
         cx.add(file("/etc/zookeeper/conf/zoo.cfg").owner("zookeeper"));
@@ -232,7 +232,7 @@ fn automatic_edge_is_dropped_to_avoid_a_cycle() {
 }
 
 #[test]
-fn cycle_error_names_members_and_locations() {
+fn cycle_error_includes_resources_and_locations() {
     let text = compile_errors(|cx| {
         cx.add(file("/a").after(resource::<File>("/b")));
         cx.add(file("/b").after(resource::<File>("/a")));
@@ -348,7 +348,7 @@ fn resource_handle_of_another_host_is_an_error() {
         cx.add(file("/b").after(handle));
     }));
     let cluster = Cluster::new("x")
-        .hosts(hosts("a[0-1]").role(Test { recipe }))
+        .hosts(hosts("a[0-1]").role(RecipeRole { recipe }))
         .build()
         .unwrap();
     let text = cluster.compile().unwrap_err().to_string();

@@ -159,7 +159,7 @@ fn at_most_one_batch_is_unconfirmed() {
 }
 
 #[test]
-fn lockout_stops_update_and_reverts_that_host() {
+fn lockout_reverts_only_the_unreachable_host() {
     let lab = Lab::new("coordinated");
     let ran = apply(&lab, &["--confirm=5s"], Some("app-4")).expect(5);
     assert!(ran.stdout.contains("app-4: the update of app failed"), "{ran}");

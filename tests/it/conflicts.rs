@@ -133,7 +133,7 @@ fn two_running_services_cannot_share_a_port() {
 }
 
 #[test]
-fn group_id_conflicts_with_groups_but_not_users() {
+fn gid_conflicts_with_equal_gid_but_not_uid() {
     let text = compile_errors(|cx| {
         cx.add(group("one").gid(700));
         cx.add(group("two").gid(700));
@@ -184,7 +184,7 @@ fn conflicting_package_versions_are_an_error() {
 }
 
 #[test]
-fn error_names_how_two_declarations_differ() {
+fn error_shows_how_two_declarations_differ() {
     let text = compile_errors(|cx| {
         cx.add(package("mesos"));
         cx.add(package("mesos").version("1.9.0"));

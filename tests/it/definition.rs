@@ -55,7 +55,7 @@ fn cluster_without_hosts_is_an_error() {
 }
 
 #[test]
-fn pattern_without_matches_is_an_error() {
+fn pattern_that_matches_no_host_is_an_error() {
     let line = line!() + 3;
     let result = Cluster::new("x")
         .hosts(hosts("a[0-3]"))
@@ -72,7 +72,7 @@ fn pattern_without_matches_is_an_error() {
 }
 
 #[test]
-fn pattern_in_host_name_suggests_hosts_function() {
+fn pattern_as_host_name_is_rejected_with_hint() {
     assert_error(
         Cluster::new("x").hosts(host("lb-[1-2]")).build(),
         &[
@@ -139,7 +139,7 @@ fn value_of_wrong_type_is_an_error() {
 }
 
 #[test]
-fn unset_attribute_error_lists_searched_scopes() {
+fn error_for_unset_attribute_shows_scopes() {
     let result = Cluster::new("x").hosts(hosts("a[0-1]").role(ReadsGateway)).build();
     assert_error(
         result,
@@ -156,9 +156,13 @@ fn unset_attribute_error_lists_searched_scopes() {
 
 #[test]
 fn attribute_with_two_types_is_an_error() {
-    const ONE: Key<u16> = Key::new("two-types");
-    const TWO: Key<String> = Key::new("two-types");
-    let result = Cluster::new("x").hosts(host("a")).set(ONE, 1_u16).set(TWO, "1").build();
+    const NUMBER_KEY: Key<u16> = Key::new("two-types");
+    const STRING_KEY: Key<String> = Key::new("two-types");
+    let result = Cluster::new("x")
+        .hosts(host("a"))
+        .set(NUMBER_KEY, 1_u16)
+        .set(STRING_KEY, "1")
+        .build();
     assert_error(
         result,
         &[
@@ -199,7 +203,7 @@ fn unknown_appliance_suggests_similar_name() {
 }
 
 #[test]
-fn number_of_addresses_must_match_hosts() {
+fn address_count_must_equal_host_count() {
     assert_error(
         Cluster::new("x").hosts(hosts("a[0-1]").addrs(["10.0.0.1"])).build(),
         &["expected 2 addresses, one for each host, but got 1"],
@@ -336,7 +340,7 @@ fn inputs_override_all_scopes() {
 
 /// The hint must be a single line, even if the description of the attribute has several lines.
 #[test]
-fn type_error_hints_at_valid_values() {
+fn type_error_explains_which_values_are_valid() {
     let hint = |key: &str, value: RawValue| {
         let inputs = Inputs {
             attributes: vec![InputValue {

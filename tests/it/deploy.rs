@@ -128,7 +128,7 @@ fn deploy_creates_apps_in_dependency_order() {
             .iter()
             .all(|resource| matches!(resource.planned, Planned::WouldChange(_)))
     );
-    assert_eq!(marathon.changes(), [""; 0], "the plan changed something");
+    assert_eq!(marathon.take_write_requests(), [""; 0], "the plan changed something");
     let outcomes = deploy(&marathon, &shop_apps(), false);
     let keys: Vec<&str> = outcomes.iter().map(|(key, _)| key.as_str()).collect();
     assert_eq!(keys, ["/db", "/web"]);
@@ -138,7 +138,7 @@ fn deploy_creates_apps_in_dependency_order() {
             .all(|(_, outcome)| matches!(outcome, Outcome::Changed(_))),
         "{outcomes:?}"
     );
-    assert_eq!(marathon.changes(), ["POST /v2/apps", "POST /v2/apps"]);
+    assert_eq!(marathon.take_write_requests(), ["POST /v2/apps", "POST /v2/apps"]);
     {
         let state = marathon.state();
         assert_eq!(
@@ -162,14 +162,14 @@ fn deploy_creates_apps_in_dependency_order() {
         outcomes.iter().all(|(_, outcome)| *outcome == Outcome::NoChange),
         "{outcomes:?}"
     );
-    assert_eq!(marathon.changes(), [""; 0]);
+    assert_eq!(marathon.take_write_requests(), [""; 0]);
 }
 
 #[test]
-fn deploy_updates_only_edited_app() {
+fn only_the_edited_app_is_redeployed() {
     let marathon = FakeMarathon::start();
     deploy(&marathon, &shop_apps(), false);
-    marathon.changes();
+    marathon.take_write_requests();
     let mut edited = shop_apps();
     edited[1] = edited[1].clone().instances(3).env("LEVEL", "2");
     let plan = plan_apps(&marathon, &edited);
@@ -187,14 +187,14 @@ fn deploy_updates_only_edited_app() {
     );
     assert_eq!(plan.resources[1].planned, Planned::NoChange);
     deploy(&marathon, &edited, false);
-    assert_eq!(marathon.changes(), ["PUT /v2/apps/db"]);
+    assert_eq!(marathon.take_write_requests(), ["PUT /v2/apps/db"]);
     assert_eq!(marathon.state().apps["/db"]["instances"], 3);
 }
 
 #[test]
 fn values_normalized_by_marathon_are_not_drift() {
     for version in [(1, 4), (1, 5)] {
-        let marathon = FakeMarathon::of_version(version);
+        let marathon = FakeMarathon::start_with_version(version);
         let web = app("/web")
             .container(
                 docker("nginx:1.25")
@@ -209,7 +209,7 @@ fn values_normalized_by_marathon_are_not_drift() {
         assert!(matches!(first[0].1, Outcome::Changed(_)), "{version:?}: {first:?}");
         let second = deploy(&marathon, &[web], false);
         assert_eq!(second[0].1, Outcome::NoChange, "{version:?}");
-        assert_eq!(marathon.changes(), ["POST /v2/apps"], "{version:?}");
+        assert_eq!(marathon.take_write_requests(), ["POST /v2/apps"], "{version:?}");
     }
 }
 
@@ -229,7 +229,8 @@ fn drifted_variables_are_reported_without_values() {
     };
     let properties: Vec<&str> = diff.changes.iter().map(|change| change.property.as_str()).collect();
     assert_eq!(properties, ["env.TOKEN", "env.OTHER", "tasks"]);
-    // Scale the app, as an autoscaler would. The plan must show no change, because the definition does not set `instances`.
+    // Scale the app, as an autoscaler would. The plan must show no change, because the definition does not set
+    // `instances`.
     marathon.state().apps.get_mut("/db").unwrap()["instances"] = json!(7);
     assert_eq!(
         plan_apps(&marathon, &shop_apps()).resources[0].planned,
@@ -249,12 +250,12 @@ fn prune_removes_only_apps_of_this_cluster() {
         .state()
         .apps
         .insert("/by-hand".into(), json!({ "id": "/by-hand", "labels": {} }));
-    marathon.changes();
+    marathon.take_write_requests();
     let remaining = &shop_apps()[1..];
     deploy(&marathon, remaining, false);
-    assert_eq!(marathon.changes(), [""; 0]);
+    assert_eq!(marathon.take_write_requests(), [""; 0]);
     deploy(&marathon, remaining, true);
-    assert_eq!(marathon.changes(), ["DELETE /v2/apps/web"]);
+    assert_eq!(marathon.take_write_requests(), ["DELETE /v2/apps/web"]);
     let state = marathon.state();
     assert_eq!(
         state.apps.keys().collect::<Vec<_>>(),
@@ -273,7 +274,7 @@ fn deploy_waits_for_earlier_deployment() {
     let outcomes = deploy(&marathon, &quick[1..], false);
     assert!(matches!(outcomes[0].1, Outcome::Failed(_)));
     marathon.set_behavior(Behavior::Normal);
-    marathon.changes();
+    marathon.take_write_requests();
     let plan = plan_apps(&marathon, &shop_apps()[1..]);
     let Planned::WouldChange(diff) = &plan.resources[0].planned else {
         panic!("{plan:?}")
@@ -281,7 +282,7 @@ fn deploy_waits_for_earlier_deployment() {
     assert_eq!(diff.changes[0].property, "deployment");
     let outcomes = deploy(&marathon, &shop_apps()[1..], false);
     assert!(matches!(outcomes[0].1, Outcome::Changed(_)), "{outcomes:?}");
-    assert_eq!(marathon.changes(), [""; 0], "the app was sent again");
+    assert_eq!(marathon.take_write_requests(), [""; 0], "the app was sent again");
 }
 
 #[test]
@@ -292,7 +293,7 @@ fn redirects_to_the_leader_are_followed() {
         let outcomes = deploy(&standby, &shop_apps()[1..], false);
         assert!(!matches!(outcomes[0].1, Outcome::Failed(_)), "{outcomes:?}");
     }
-    assert_eq!(leader.changes(), ["POST /v2/apps"]);
+    assert_eq!(leader.take_write_requests(), ["POST /v2/apps"]);
     standby.set_behavior(Behavior::RedirectTo(format!("http://{}", standby.addr)));
     assert!(
         expect_deploy_error(&standby).contains("redirected more than 3 times"),
@@ -403,7 +404,7 @@ fn secret_with_nul_byte_is_not_sent() {
     );
     let outcomes = deploy_on(&system, &marathon, &[web], false);
     assert!(matches!(outcomes[0].1, Outcome::Failed(_)), "{outcomes:?}");
-    assert_eq!(marathon.changes(), [""; 0]);
+    assert_eq!(marathon.take_write_requests(), [""; 0]);
 }
 
 #[test]

@@ -32,8 +32,8 @@ fn planned_changes(marathon: &FakeMarathon, app: &App) -> Vec<String> {
 
 /// Deploys `before`, then `after`. For the second deployment, returns the planned changes, the requests sent to
 /// Marathon and the resulting app.
-fn deploy_edit(version: (u16, u16), before: App, after: &App) -> (Vec<String>, Vec<String>, Json) {
-    let marathon = FakeMarathon::of_version(version);
+fn deploy_before_and_after(version: (u16, u16), before: App, after: &App) -> (Vec<String>, Vec<String>, Json) {
+    let marathon = FakeMarathon::start_with_version(version);
     let outcomes = deploy(&marathon, std::slice::from_ref(&before), false);
     assert!(
         matches!(outcomes[0].1, Outcome::Changed(_)),
@@ -42,17 +42,17 @@ fn deploy_edit(version: (u16, u16), before: App, after: &App) -> (Vec<String>, V
     assert_eq!(planned_changes(&marathon, &before), ["NoChange"], "{version:?}");
     // Scale the app by hand. The definition does not set `instances`, so the next deployment must keep this value.
     marathon.state().apps.get_mut("/web").unwrap()["instances"] = json!(5);
-    marathon.changes();
+    marathon.take_write_requests();
     let plan = planned_changes(&marathon, after);
     let outcomes = deploy(&marathon, std::slice::from_ref(after), false);
     assert!(
         matches!(outcomes[0].1, Outcome::Changed(_)),
         "{version:?}: {outcomes:?}"
     );
-    let sent = marathon.changes();
+    let sent = marathon.take_write_requests();
     let outcomes = deploy(&marathon, std::slice::from_ref(after), false);
     assert_eq!(outcomes[0].1, Outcome::NoChange, "{version:?}");
-    assert_eq!(marathon.changes(), [""; 0], "{version:?}");
+    assert_eq!(marathon.take_write_requests(), [""; 0], "{version:?}");
     let app = marathon.state().apps["/web"].clone();
     assert_eq!(app["instances"], 5, "{version:?}: an undefined property was changed");
     (plan, sent, app)
@@ -62,7 +62,8 @@ fn deploy_edit(version: (u16, u16), before: App, after: &App) -> (Vec<String>, V
 fn removed_docker_options_are_reset() {
     for version in [V1_4, V1_5] {
         let with = docker("web:1").privileged().force_pull().parameter("hostname", "web");
-        let (plan, sent, app) = deploy_edit(version, app_in_container(with), &app_in_container(docker("web:1")));
+        let (plan, sent, app) =
+            deploy_before_and_after(version, app_in_container(with), &app_in_container(docker("web:1")));
         let docker = &app["container"]["docker"];
         assert_eq!(
             plan,
@@ -84,7 +85,8 @@ fn removed_docker_options_are_reset() {
 fn volume_removed_from_definition_is_detached() {
     for version in [V0_8, V1_4, V1_5] {
         let with = docker("web:1").volume(Volume::host("/srv", "/data"));
-        let (plan, sent, app) = deploy_edit(version, app_in_container(with), &app_in_container(docker("web:1")));
+        let (plan, sent, app) =
+            deploy_before_and_after(version, app_in_container(with), &app_in_container(docker("web:1")));
         assert_eq!(plan, ["container.volumes"], "{version:?}");
         assert_eq!(sent, ["PUT /v2/apps/web"]);
         assert_eq!(app["container"]["volumes"], json!([]));
@@ -100,13 +102,13 @@ fn bridge_network_can_be_removed_and_added() {
     ] {
         let with = app_in_container(docker("web:1").bridge().map(80));
         let without = app_in_container(docker("web:1"));
-        let (plan, sent, app) = deploy_edit(version, with.clone(), &without);
+        let (plan, sent, app) = deploy_before_and_after(version, with.clone(), &without);
         assert_eq!(plan, properties, "{version:?}");
         assert_eq!(sent, ["PUT /v2/apps/web"]);
         if version == V1_5 {
             assert_eq!(app["networks"], json!([{ "mode": "host" }]));
         }
-        let (mut plan, ..) = deploy_edit(version, without, &with);
+        let (mut plan, ..) = deploy_before_and_after(version, without, &with);
         plan.sort();
         assert_eq!(plan, properties, "{version:?}");
     }
@@ -115,7 +117,7 @@ fn bridge_network_can_be_removed_and_added() {
 #[test]
 fn removed_named_network_is_reset() {
     let with = docker("web:1").network(Network::Named("weave".into()));
-    let (plan, sent, app) = deploy_edit(V1_4, app_in_container(with), &app_in_container(docker("web:1")));
+    let (plan, sent, app) = deploy_before_and_after(V1_4, app_in_container(with), &app_in_container(docker("web:1")));
     assert_eq!(plan, ["container.docker.network", "ipAddress"]);
     assert_eq!(sent, ["PUT /v2/apps/web?partialUpdate=false"]);
     assert_eq!(app["ipAddress"], Json::Null);
@@ -132,14 +134,14 @@ fn command_and_arguments_replace_each_other() {
     ] {
         let command = app("/web").cmd("./web").container(docker("web:1"));
         let arguments = app("/web").args(["--port", "80"]).container(docker("web:1"));
-        let (plan, sent, json) = deploy_edit(version, command.clone(), &arguments);
+        let (plan, sent, json) = deploy_before_and_after(version, command.clone(), &arguments);
         assert_eq!(
             (plan, sent),
             (to_strings(properties), to_strings(requests)),
             "{version:?}"
         );
         assert_eq!(json["cmd"], Json::Null);
-        let (mut plan, sent, json) = deploy_edit(version, arguments, &command);
+        let (mut plan, sent, json) = deploy_before_and_after(version, arguments, &command);
         plan[..2].sort();
         assert_eq!(
             (plan, sent),
@@ -148,10 +150,11 @@ fn command_and_arguments_replace_each_other() {
         );
         assert_eq!(json["args"].as_array().map_or(0, Vec::len), 0);
         // Remove the command, so that the image's default command applies.
-        let (_, sent, json) = deploy_edit(version, command, &app("/web").container(docker("web:1")));
+        let (_, sent, json) = deploy_before_and_after(version, command, &app("/web").container(docker("web:1")));
         assert_eq!((&json["cmd"], sent), (&Json::Null, to_strings(requests)), "{version:?}");
         // Remove the container.
-        let (plan, sent, json) = deploy_edit(version, app_in_container(docker("web:1")), &app("/web").cmd("./web"));
+        let (plan, sent, json) =
+            deploy_before_and_after(version, app_in_container(docker("web:1")), &app("/web").cmd("./web"));
         assert_eq!(
             (&json["container"], sent),
             (&Json::Null, to_strings(requests)),
@@ -168,9 +171,9 @@ fn to_strings(texts: &[&str]) -> Vec<String> {
 #[test]
 fn app_with_persistent_volume_is_not_recreated() {
     let with = docker("web:1").volume(Volume::persistent("data", 64));
-    let marathon = FakeMarathon::of_version((1, 1));
+    let marathon = FakeMarathon::start_with_version((1, 1));
     deploy(&marathon, &[app_in_container(with.clone())], false);
-    marathon.changes();
+    marathon.take_write_requests();
     let without = app("/web").container(with);
     let plan = plan_apps(&marathon, std::slice::from_ref(&without));
     let Planned::Failed(error) = &plan.resources[0].planned else {
@@ -183,7 +186,7 @@ fn app_with_persistent_volume_is_not_recreated() {
         "{error}"
     );
     deploy(&marathon, &[without], false);
-    assert_eq!(marathon.changes(), [""; 0]);
+    assert_eq!(marathon.take_write_requests(), [""; 0]);
 }
 
 #[test]
@@ -195,11 +198,11 @@ fn removed_checks_and_port_names_are_reset() {
             .require_ports()
             .readiness_check(ReadinessCheck::http("web", "/ready"))
             .health_check(HealthCheck::http("/health"));
-        let (plan, sent, _) = deploy_edit(version, with, &plain);
+        let (plan, sent, _) = deploy_before_and_after(version, with, &plain);
         assert_eq!(plan, ["healthChecks", "readinessChecks", "requirePorts"], "{version:?}");
         assert_eq!(sent, ["PUT /v2/apps/web"]);
         let mapped = |mapping| app_in_container(docker("web:1").bridge().map(mapping));
-        let (plan, ..) = deploy_edit(
+        let (plan, ..) = deploy_before_and_after(
             version,
             mapped(PortMapping::new(80).name("web")),
             &mapped(PortMapping::new(80)),
@@ -215,7 +218,7 @@ fn removed_check_interval_keeps_its_value() {
     for version in [V0_8, V1_4, V1_5] {
         let with = |check, mem| app("/web").cmd("./web").mem(mem).health_check(check);
         let before = with(HealthCheck::http("/").interval_seconds(7), 64);
-        let marathon = FakeMarathon::of_version(version);
+        let marathon = FakeMarathon::start_with_version(version);
         deploy(&marathon, &[before], false);
         assert_eq!(
             planned_changes(&marathon, &with(HealthCheck::http("/"), 64)),

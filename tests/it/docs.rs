@@ -104,7 +104,7 @@ const KINDS_TESTED_OUTSIDE_CI: [&str; 12] = [
 ];
 
 /// Directories with the definitions and roles that the tests apply to real hosts.
-const HOST_DEFINITIONS: [&str; 3] = ["examples", "tests/testbed/definitions", "mesos-iac/src/roles/haproxy"];
+const HOST_DEFINITION_DIRECTORIES: [&str; 3] = ["examples", "tests/testbed/definitions", "mesos-iac/src/roles/haproxy"];
 
 /// Describes where a resource kind is tested. `definitions` is the source code of the definitions for test hosts.
 /// Panics if that code never declares the kind.
@@ -131,7 +131,7 @@ fn describe_test_coverage(name: &str, definitions: &str) -> String {
 }
 
 /// Documentation of a function that declares a resource, such as `file`.
-struct Kind {
+struct KindDocumentation {
     name: String,
     summary: String,
     example: String,
@@ -144,18 +144,18 @@ fn resources_page() -> String {
     let mut page = String::from(RESOURCES_INTRODUCTION);
     // Skip the files `*_workload.rs`. They are benchmarks that do not verify the state of a host, so they do not count
     // as tests of a resource kind.
-    let files = HOST_DEFINITIONS
+    let files = HOST_DEFINITION_DIRECTORIES
         .iter()
         .flat_map(|directory| rust_files(&repository().join(directory)))
         .filter(|file| !file.to_string_lossy().ends_with("_workload.rs"));
     let definitions: String = files.map(|file| fs::read_to_string(file).unwrap()).collect();
     page += "\n| kind | ensures | proved on |\n|---|---|---|\n";
-    for Kind { name, summary, .. } in &kinds {
+    for KindDocumentation { name, summary, .. } in &kinds {
         let ensures = summary.trim_start_matches("Ensures that ").trim_end_matches('.');
         let proof = describe_test_coverage(name, &definitions);
         writeln!(page, "| [`{name}`](#{name}) | {ensures} | {proof} |").unwrap();
     }
-    for Kind {
+    for KindDocumentation {
         name,
         summary,
         example,
@@ -175,7 +175,7 @@ fn resources_page() -> String {
 
 /// Reads the documentation of all resource kinds from their source files. Panics if a kind has no summary or no
 /// example.
-fn read_kinds() -> Vec<Kind> {
+fn read_kinds() -> Vec<KindDocumentation> {
     let directory = repository().join(KINDS_DIRECTORY);
     let shared_methods = shared_methods(&directory);
     let mut kinds = Vec::new();
@@ -183,8 +183,8 @@ fn read_kinds() -> Vec<Kind> {
     for (module, name) in exported_functions(&directory) {
         let source = parse_rust_file(&directory.join(format!("{module}.rs")));
         let function = find_function(&source, &name).unwrap();
-        let doc = doc(&function.attrs);
-        let kind = Kind {
+        let doc = doc_comment_text(&function.attrs);
+        let kind = KindDocumentation {
             summary: first_sentence(&doc),
             example: first_example(&doc),
             methods: builder_methods(&source, &return_type_name(function), &shared_methods),
@@ -302,7 +302,10 @@ fn describe_method(item: &ImplItem) -> Option<(String, String)> {
     }
     let arguments: Vec<String> = method.sig.inputs.iter().filter_map(argument_name).collect();
     let call = format!(".{}({})", method.sig.ident, arguments.join(", "));
-    Some((call, first_sentence(&doc(&method.attrs)).replace('|', "\\|")))
+    Some((
+        call,
+        first_sentence(&doc_comment_text(&method.attrs)).replace('|', "\\|"),
+    ))
 }
 
 /// Parses a macro call that generates a one-argument method. The call contains a doc comment, the method name and
@@ -315,7 +318,7 @@ fn parse_method_macro(input: ParseStream<'_>) -> syn::Result<(String, String)> {
     }
     Ok((
         format!(".{name}({name})"),
-        first_sentence(&doc(&attributes)).replace('|', "\\|"),
+        first_sentence(&doc_comment_text(&attributes)).replace('|', "\\|"),
     ))
 }
 
@@ -351,7 +354,7 @@ fn shared_methods(directory: &Path) -> BTreeMap<String, Vec<ImplItem>> {
 
 // Parsing of doc comments
 
-fn doc(attributes: &[Attribute]) -> String {
+fn doc_comment_text(attributes: &[Attribute]) -> String {
     let mut doc = String::new();
     for attribute in attributes {
         if let Meta::NameValue(pair) = &attribute.meta

@@ -26,7 +26,7 @@ fn assert_described<'w>(page: &str, words: impl IntoIterator<Item = &'w str>) {
 }
 
 #[test]
-fn running_page_describes_every_command() {
+fn running_md_describes_every_command() {
     let help = Lab::new("stacki_mesos").run(&["--help"]).expect(0).stdout;
     let (_, commands) = help.split_once("Commands:\n").unwrap();
     let (commands, _) = commands.split_once("\n\n").unwrap();
@@ -46,7 +46,7 @@ fn running_page_describes_every_command() {
 }
 
 #[test]
-fn running_page_describes_the_json_output() {
+fn running_md_describes_the_json_output() {
     let lab = Lab::new("stacki_mesos");
     let mut names = BTreeSet::new();
     for command in ["apply", "apply", "plan"] {
@@ -83,7 +83,7 @@ fn field_names(value: &Value) -> impl Iterator<Item = String> {
 /// Finds outdated test names in the commands of `measurements.md`. Running such a command would not reveal the mistake,
 /// because Cargo succeeds if a name matches no test.
 #[test]
-fn measurements_name_existing_tests() {
+fn tests_named_in_measurements_md_exist() {
     let this = std::env::current_exe().unwrap();
     let listed = Command::new(this).arg("--list").output().unwrap();
     let tests = String::from_utf8(listed.stdout).unwrap();
@@ -125,7 +125,7 @@ fn testbed_test_names() -> Vec<String> {
 /// The tables in `troubleshooting.md` quote messages in their first column. Each of these messages must still occur in
 /// the source code.
 #[test]
-fn troubleshooting_quotes_current_messages() {
+fn messages_in_troubleshooting_md_are_current() {
     let mut sources = String::new();
     read_sources(&repository().join("mesos-iac"), &mut sources);
     let page = read_page("troubleshooting.md");

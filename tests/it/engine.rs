@@ -26,7 +26,7 @@ struct Server {
     is_reload_last: bool,
 }
 
-const OLD: Server = Server {
+const OLD_SERVER: Server = Server {
     is_immediate: false,
     restarts: "old",
     reloads: "old",
@@ -73,7 +73,7 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> Vec<Event> 
 fn converged_host() -> (FakeSystem, Store) {
     let (system, mut store) = (FakeSystem::new(), Store::in_memory());
     system.control_unit("server.service", UnitAction::Start).unwrap();
-    run(&catalog(OLD), &system, &mut store);
+    run(&catalog(OLD_SERVER), &system, &mut store);
     (system, store)
 }
 
@@ -109,7 +109,7 @@ fn immediate_refresh_precedes_dependents() {
         let edited = Server {
             is_immediate,
             restarts: "new",
-            ..OLD
+            ..OLD_SERVER
         };
         let events = run(&catalog(edited), &system, &mut store);
         let [(at, RefreshAction::Restart)] = successful_refreshes(&events)[..] else {
@@ -121,7 +121,7 @@ fn immediate_refresh_precedes_dependents() {
 }
 
 #[test]
-fn restart_replaces_reload_in_any_order() {
+fn restart_supersedes_reload_in_either_order() {
     for (is_immediate, is_reload_last) in [(false, false), (false, true), (true, false), (true, true)] {
         let actions = |restarts, reloads| {
             let (system, mut store) = converged_host();
@@ -176,11 +176,17 @@ fn run_within_plan(
 #[test]
 fn planned_reload_does_not_allow_restart() {
     let (system, mut store) = converged_host();
-    let edited = catalog(Server { reloads: "new", ..OLD });
+    let edited = catalog(Server {
+        reloads: "new",
+        ..OLD_SERVER
+    });
     let planned = plan(&edited, &system, store.ledger());
     // Leave a restart pending: apply a definition that changes `/etc/restarts`, make the restart fail, and then restore
     // that file.
-    let other = catalog(Server { restarts: "new", ..OLD });
+    let other = catalog(Server {
+        restarts: "new",
+        ..OLD_SERVER
+    });
     let system = system.failing_at(2);
     let options = ConvergeOptions::default();
     assert_eq!(
@@ -211,7 +217,10 @@ fn planned_reload_does_not_allow_restart() {
 fn unneeded_restart_does_not_violate_saved_plan() {
     let (system, mut store) = converged_host();
     system.control_unit("server.service", UnitAction::Stop).unwrap();
-    let edited = catalog(Server { restarts: "new", ..OLD });
+    let edited = catalog(Server {
+        restarts: "new",
+        ..OLD_SERVER
+    });
     let planned = plan(&edited, &system, store.ledger());
     assert_eq!(planned.refreshes, []);
     let outcome = run_within_plan(&planned, &edited, &system, &mut store);

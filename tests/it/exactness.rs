@@ -159,8 +159,8 @@ fn create_existing_paths(root: &Path, paths: &[TestPath]) {
     }
 }
 
-static PLANNED_RESOURCES: AtomicUsize = AtomicUsize::new(0);
-static UNKNOWN_RESOURCES: AtomicUsize = AtomicUsize::new(0);
+static PLANNED_RESOURCE_COUNT: AtomicUsize = AtomicUsize::new(0);
+static UNKNOWN_RESOURCE_COUNT: AtomicUsize = AtomicUsize::new(0);
 
 fn compare_plan_with_run(paths: &[TestPath]) -> std::result::Result<(), TestCaseError> {
     let root = tempfile::tempdir().unwrap();
@@ -188,12 +188,12 @@ fn compare_plan_with_run(paths: &[TestPath]) -> std::result::Result<(), TestCase
         },
     );
     for resource in &planned.resources {
-        PLANNED_RESOURCES.fetch_add(1, Ordering::Relaxed);
+        PLANNED_RESOURCE_COUNT.fetch_add(1, Ordering::Relaxed);
         let outcome = &outcomes[&resource.id];
         match &resource.planned {
             Planned::NoChange => prop_assert_eq!(outcome, &Outcome::NoChange, "{}", resource.id),
             Planned::WouldChange(diff) => prop_assert_eq!(outcome, &Outcome::Changed(diff.clone()), "{}", resource.id),
-            Planned::Unknown { .. } => drop(UNKNOWN_RESOURCES.fetch_add(1, Ordering::Relaxed)),
+            Planned::Unknown { .. } => drop(UNKNOWN_RESOURCE_COUNT.fetch_add(1, Ordering::Relaxed)),
             Planned::Failed(error) => prop_assert_eq!(outcome, &Outcome::Failed(error.clone()), "{}", resource.id),
             Planned::Skipped { because } => {
                 prop_assert_eq!(
@@ -244,8 +244,8 @@ fn plan_equals_result_of_run() {
         .run(&arbitrary_paths(), |paths| compare_plan_with_run(&paths))
         .unwrap();
     let (planned, unknown) = (
-        PLANNED_RESOURCES.load(Ordering::Relaxed),
-        UNKNOWN_RESOURCES.load(Ordering::Relaxed),
+        PLANNED_RESOURCE_COUNT.load(Ordering::Relaxed),
+        UNKNOWN_RESOURCE_COUNT.load(Ordering::Relaxed),
     );
     println!(
         "exactness: 150 random catalogs planned, applied and compared: {planned} resources, {unknown} of them unknown; 0 unknown on converged hosts"

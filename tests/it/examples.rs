@@ -1,7 +1,7 @@
 //! Tests all examples. Checks their catalogs, generated files, idempotence and lint findings, and applies them in a
 //! sandbox.
 
-use crate::support::{Lab, repository, settings};
+use crate::support::{Lab, repository, snapshot_settings};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::Init;
@@ -71,7 +71,7 @@ pub(crate) const EXAMPLES: [Example; 17] = [
 #[test]
 fn examples_match_snapshots() {
     for (name, cluster, _) in EXAMPLES {
-        settings().bind(|| assert_cluster_snapshot!(name, cluster()));
+        snapshot_settings().bind(|| assert_cluster_snapshot!(name, cluster()));
     }
 }
 
@@ -153,7 +153,7 @@ fn examples_are_short_and_documented() {
 /// The example `storage_profiles` is based on a published setup, and this test reproduces that setup's upgrade. The new
 /// release installs its programs in another directory. Changing just the release setting must update the program paths.
 #[test]
-fn storage_profiles_upgrade_with_one_setting() {
+fn storage_profiles_upgrade_needs_one_setting() {
     let changes = |init, host: &str| {
         let [before, after] = [storage_profiles::Release::V0_21, storage_profiles::Release::V0_22]
             .map(|release| storage_profiles::cluster(release, init).unwrap().compile().unwrap());
@@ -230,7 +230,7 @@ fn host_names_are_set_before_agents_start() {
 }
 
 #[test]
-fn templates_of_examples_render() {
+fn example_templates_can_be_rendered() {
     assert!(render_every_template().unwrap() >= 4);
 }
 

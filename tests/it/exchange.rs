@@ -35,7 +35,7 @@ fn hosts_exchange_values_when_applying_a_plan() {
 }
 
 #[test]
-fn wait_message_names_the_value_and_its_host() {
+fn wait_message_shows_the_value_and_its_host() {
     let text = run(&lab_with_peers(), &["apply", "--limit=peer-*"]).expect(0);
     let is_wait = |line: &str| line.starts_with("peer-1 ") && line.ends_with(" waiting  for token from peer-2");
     assert!(text.stdout.lines().any(is_wait), "{text}");

@@ -25,7 +25,7 @@ fn declare_flag_directory(cx: &mut Cx<'_>) {
     cx.add(service("mesos-master").running().restart_on((directory, quorum)));
 }
 
-fn catalog(declare: fn(&mut Cx<'_>)) -> Catalog {
+fn compile_catalog(declare: fn(&mut Cx<'_>)) -> Catalog {
     compile(declare).hosts.remove(0).catalog
 }
 
@@ -98,15 +98,15 @@ fn changed_resources(events: &[Event]) -> Vec<(String, Diff)> {
 }
 
 #[test]
-fn catalog_lists_owned_entries() {
-    let flags = catalog(declare_flag_directory);
+fn catalog_records_which_entries_are_owned() {
+    let flags = compile_catalog(declare_flag_directory);
     let json = flags.to_canonical_json().unwrap();
     let owned = r#""exclusive":{"keeping":["*.local"],"owned":["attributes","gone","ip","quorum"]}"#;
     assert!(json.contains(owned), "{json}");
     let flags: &Directory = flags.get("/etc/mesos-master").unwrap();
     assert!(flags.is_exclusive() && flags.keeps("ip") && flags.keeps("x.local") && !flags.keeps("zk"));
     // Declaring the same exclusive directory twice is not a conflict.
-    catalog(|cx| {
+    compile_catalog(|cx| {
         for _ in 0..2 {
             cx.add(directory("/etc/mesos-master").exclusive());
         }
@@ -114,8 +114,8 @@ fn catalog_lists_owned_entries() {
 }
 
 #[test]
-fn unowned_entries_are_planned_and_removed() {
-    let (catalog, system) = (catalog(declare_flag_directory), host_with_unowned_entries());
+fn unowned_entries_are_removed_as_planned() {
+    let (catalog, system) = (compile_catalog(declare_flag_directory), host_with_unowned_entries());
     let Planned::WouldChange(diff) = plan_flag_directory(&catalog, &system) else {
         panic!("{:?}", plan_flag_directory(&catalog, &system));
     };
@@ -148,7 +148,7 @@ fn unowned_entries_are_planned_and_removed() {
 
 #[test]
 fn entry_created_after_the_check_is_kept() {
-    let (catalog, system) = (catalog(declare_flag_directory), host_with_unowned_entries());
+    let (catalog, system) = (compile_catalog(declare_flag_directory), host_with_unowned_entries());
     let directory: &Directory = catalog.get("/etc/mesos-master").unwrap();
     let Check::Change(diff) = directory.check(&system).unwrap() else {
         panic!("the check found no entries");
@@ -163,9 +163,9 @@ fn entry_created_after_the_check_is_kept() {
 }
 
 #[test]
-fn unconfirmed_run_restores_removed_entries() {
+fn revert_restores_removed_entries() {
     let temporary = tempfile::tempdir().unwrap();
-    let (catalog, system) = (catalog(declare_flag_directory), host_with_unowned_entries());
+    let (catalog, system) = (compile_catalog(declare_flag_directory), host_with_unowned_entries());
     let state = |system: &FakeSystem| {
         let entries = [
             "link",
@@ -204,11 +204,11 @@ fn unconfirmed_run_restores_removed_entries() {
 
 #[test]
 fn plan_is_unknown_until_package_is_installed() {
-    fn with_package(cx: &mut Cx<'_>) {
+    fn declare_directory_and_package(cx: &mut Cx<'_>) {
         declare_flag_directory(cx);
         cx.add(package("mesos").provides_path("/etc/mesos-master"));
     }
-    let catalog = catalog(with_package);
+    let catalog = compile_catalog(declare_directory_and_package);
     // The package may install more files in the directory. So the planned result is `Unknown`, whether or not the
     // directory already has unmanaged entries.
     assert!(matches!(
@@ -224,7 +224,7 @@ fn plan_is_unknown_until_package_is_installed() {
 
 #[test]
 fn exclusive_directory_rejects_links() {
-    let catalog = catalog(|cx| {
+    let catalog = compile_catalog(|cx| {
         cx.add(directory("/etc/mesos-master").exclusive());
         cx.add(file("/etc/flags/quorum").content("2\n"));
     });
@@ -263,7 +263,7 @@ fn exclusive_directory_rejects_links() {
 #[test]
 fn unowned_entries_are_removed_in_a_sandbox() {
     let temporary = tempfile::tempdir().unwrap();
-    let catalog = catalog(|cx| {
+    let catalog = compile_catalog(|cx| {
         cx.add(directory("/etc/mesos-master").exclusive());
         cx.add(file("/etc/mesos-master/quorum").content("2\n"));
     });

@@ -65,7 +65,7 @@ fn replace_existing_changes_the_type_of_a_path() {
 }
 
 #[test]
-fn file_replacing_a_link_keeps_target_content() {
+fn replacing_a_link_with_a_file_keeps_content() {
     let system = FakeSystem::new().with_file(&path("/srv/app.conf"), "kept");
     system.write_symlink(&path("/etc/app.conf"), "/srv/app.conf").unwrap();
     apply_twice(
@@ -78,7 +78,7 @@ fn file_replacing_a_link_keeps_target_content() {
 }
 
 #[test]
-fn unit_file_replaces_alias_link_not_its_target() {
+fn unit_file_replaces_link_but_not_link_target() {
     let system = FakeSystem::new().with_file(&path("/lib/systemd/system/rsyslog.service"), "packaged");
     let alias = path("/etc/systemd/system/syslog.service");
     system
@@ -137,7 +137,7 @@ fn errors_suggest_replace_existing() {
 }
 
 #[test]
-fn plan_reports_missing_archives() {
+fn plan_fails_if_archive_file_is_missing() {
     let error = plan_error(
         |cx| {
             cx.add(archive("/opt/app").from("/srv/app.tgz").sha256(EMPTY_FILE_DIGEST));

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
 /// Number of servers that the test role declares on its host. Each server has ten resources.
-const SERVERS: usize = 6;
+const SERVER_COUNT: usize = 6;
 
 /// Resource that simulates a running daemon. On each start, it copies the content of its files to `/run/NAME`, so that
 /// the test can see which version of the files the daemon has read.
@@ -75,7 +75,7 @@ struct Servers {
 
 impl Declares for Servers {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        for server in 0..SERVERS {
+        for server in 0..SERVER_COUNT {
             let name = format!("server-{server}");
             let directory = format!("/etc/{name}");
             let installed = cx.add(package(&*name));
@@ -102,7 +102,7 @@ impl Declares for Servers {
 fn catalog(edition: usize) -> Catalog {
     let cluster = Cluster::new("failures").hosts(host("one").role(Servers { edition }));
     let catalog = cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog;
-    assert_eq!(catalog.entries.len(), 10 * SERVERS);
+    assert_eq!(catalog.entries.len(), 10 * SERVER_COUNT);
     catalog
 }
 
@@ -120,7 +120,7 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> (Summary, V
 /// Creates a fake host and its state store. If `start` contains a catalog, applies that catalog to the host. Injects no
 /// failure.
 fn prepare_host(start: Option<&Catalog>) -> (FakeSystem, Store) {
-    let system = (0..SERVERS).fold(FakeSystem::new(), |system, server| {
+    let system = (0..SERVER_COUNT).fold(FakeSystem::new(), |system, server| {
         system.with_command(["index", &*format!("server-{server}")], 0)
     });
     let mut store = Store::in_memory();
@@ -142,7 +142,7 @@ fn final_state(system: &FakeSystem) -> (Machine, Vec<String>, BTreeMap<String, O
         groups: BTreeMap::new(),
         ..found
     };
-    let files = (0..SERVERS).flat_map(|server| {
+    let files = (0..SERVER_COUNT).flat_map(|server| {
         let within = (0..3).map(move |number| format!("/etc/server-{server}/{number}"));
         within.chain([format!("/run/server-{server}")])
     });
@@ -247,7 +247,7 @@ fn repeated_run_recovers_from_any_failed_step() {
     ] {
         let (changes, pending) = fail_at_each_step(Step::Change, start, wanted);
         let (reads, more) = fail_at_each_step(Step::Read, start, wanted);
-        assert!(changes >= 4 * SERVERS && reads > changes && pending + more > 0);
+        assert!(changes >= 4 * SERVER_COUNT && reads > changes && pending + more > 0);
         results.push(format!(
             "{run} failed at each of {changes} changes and {reads} reads, with {} refreshes left for the next run",
             pending + more

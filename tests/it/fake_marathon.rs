@@ -67,17 +67,17 @@ pub(crate) struct FakeMarathon {
 
 impl FakeMarathon {
     pub(crate) fn start() -> Self {
-        Self::at(SocketAddr::from(([127, 0, 0, 1], 0)))
+        Self::start_at(SocketAddr::from(([127, 0, 0, 1], 0)))
     }
 
     /// Starts a server that simulates the given Marathon version.
-    pub(crate) fn of_version(version: (u16, u16)) -> Self {
+    pub(crate) fn start_with_version(version: (u16, u16)) -> Self {
         let fake = Self::start();
         fake.state().version = version;
         fake
     }
 
-    pub(crate) fn at(addr: SocketAddr) -> Self {
+    pub(crate) fn start_at(addr: SocketAddr) -> Self {
         let listener = TcpListener::bind(addr).unwrap();
         let fake = Self {
             addr: listener.local_addr().unwrap(),
@@ -103,7 +103,7 @@ impl FakeMarathon {
     }
 
     /// Clears the request log, and returns the logged requests whose method is not `GET`.
-    pub(crate) fn changes(&self) -> Vec<String> {
+    pub(crate) fn take_write_requests(&self) -> Vec<String> {
         let log = std::mem::take(&mut self.state().log);
         log.into_iter().filter(|line| !line.starts_with("GET")).collect()
     }

@@ -50,12 +50,12 @@ fn cluster(hosts: Hosts) -> Result<Cluster> {
     Cluster::new("lab").hosts(hosts).build()
 }
 
-fn errors(hosts: Hosts) -> String {
+fn compile_errors(hosts: Hosts) -> String {
     cluster(hosts).unwrap().compile().unwrap_err().to_string()
 }
 
 #[test]
-fn names_and_dependencies_follow_the_family() {
+fn names_and_dependencies_match_the_os_family() {
     let hosts = host("debian")
         .os(Os::debian("12"))
         .and(host("rocky").os(Os::rocky("9")))
@@ -90,8 +90,8 @@ fn unknown_family_is_an_error() {
     let hosts = host("none")
         .and(host("unknown").os(Os::any("alma")))
         .and(host("rocky").os(Os::rocky("9")));
-    assert_snapshot("families__unknown", errors(hosts.role(DebianOnly)));
-    let errors = errors(host("a").role(Apache));
+    assert_snapshot("families__unknown", compile_errors(hosts.role(DebianOnly)));
+    let errors = compile_errors(host("a").role(Apache));
     assert!(
         errors.contains("[unknown-family] a: package[apache2]: missing operating system"),
         "{errors}"
@@ -99,7 +99,7 @@ fn unknown_family_is_an_error() {
 }
 
 #[test]
-fn package_names_follow_the_rules_of_the_family() {
+fn package_names_are_validated_per_os_family() {
     for (name, version) in [
         ("ImageMagick", None),
         ("R", None),
@@ -108,9 +108,12 @@ fn package_names_follow_the_rules_of_the_family() {
         ("glibc.i686", Some("2.34^1-5.el9_3")),
     ] {
         let host = host("a").role(OnePackage { name, version });
-        assert!(errors(host.clone()).contains("declare the operating system"), "{name}");
         assert!(
-            errors(host.clone().os(Os::debian("12"))).contains("for rpm hosts only"),
+            compile_errors(host.clone()).contains("declare the operating system"),
+            "{name}"
+        );
+        assert!(
+            compile_errors(host.clone().os(Os::debian("12"))).contains("for rpm hosts only"),
             "{name}"
         );
         let rocky = host.os(Os::rocky("9"));
@@ -125,7 +128,7 @@ fn package_names_follow_the_rules_of_the_family() {
         ("httpd", Some("2.*"), "invalid package version"),
         ("perl(JSON)", Some("4"), "cannot have a version"),
     ] {
-        let errors = errors(host("a").os(Os::photon("5")).role(OnePackage { name, version }));
+        let errors = compile_errors(host("a").os(Os::photon("5")).role(OnePackage { name, version }));
         assert!(errors.contains(reason), "{errors}");
     }
 }
@@ -145,7 +148,7 @@ fn cron_file_names_may_contain_dots_on_rpm_hosts() {
 }
 
 #[test]
-fn explain_shows_family_and_accepts_default_name() {
+fn explain_shows_family_specific_names() {
     let lab = Lab::new("mistakes");
     let explain = |subject| lab.run(&["explain", "alone", subject]).expect(0).stdout;
     assert_snapshot("families__explain", explain("ufw") + &explain("apache2"));

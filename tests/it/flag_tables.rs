@@ -239,7 +239,8 @@ fn defaults_in_flag_tables_are_valid() {
             .flat_map(|facts| versions.iter().map(move |version| (facts, version)))
         {
             let version: Version = version.parse().unwrap();
-            // Skip the value `local`. Chronos uses it as the default of `--master`, but it is meant only for development.
+            // Skip the value `local`. Chronos uses it as the default of `--master`, but it is meant only for
+            // development.
             let Some(default) = facts.default_in(version).filter(|default| *default != "local") else {
                 continue;
             };

@@ -11,7 +11,7 @@ use mesos_iac::roles::mesos::ZkUrl;
 use std::time::Duration;
 
 /// Validates `flags` for `version`, and returns each error message with its hint. Panics if the flags are valid.
-fn problems<P: Program>(flags: &Flags<P>, version: &str) -> Vec<String> {
+fn validation_errors<P: Program>(flags: &Flags<P>, version: &str) -> Vec<String> {
     let rejected = flags.checked(version.parse().unwrap()).unwrap_err();
     let shown = |problem: &Problem| {
         assert_eq!(problem.code, Code::InvalidFlag);
@@ -31,12 +31,12 @@ fn single_flag<P: Program>(name: &str, value: &str) -> Flags<P> {
 
 /// If a flag value is valid only in other Mesos releases, the error must name the value to use instead.
 #[test]
-fn error_for_obsolete_value_names_replacement() {
+fn obsolete_value_error_suggests_a_replacement() {
     let agent = |name, value, version: &str| {
         let flags = single_flag::<Agent>(name, value);
         match flags.checked(version.parse().unwrap()) {
             Ok(_) => String::new(),
-            Err(_) => problems(&flags, version).remove(0),
+            Err(_) => validation_errors(&flags, version).remove(0),
         }
     };
     for version in ["0.20.1", "0.28.3", "1.0.4"] {
@@ -64,8 +64,8 @@ fn error_for_obsolete_value_names_replacement() {
 
 #[test]
 fn invalid_flags_are_reported_with_hints() {
-    let master = |name, value, version| problems(&single_flag::<Master>(name, value), version).remove(0);
-    let agent = |name, value, version| problems(&single_flag::<Agent>(name, value), version).remove(0);
+    let master = |name, value, version| validation_errors(&single_flag::<Master>(name, value), version).remove(0);
+    let agent = |name, value, version| validation_errors(&single_flag::<Agent>(name, value), version).remove(0);
     crate::support::assert_snapshot(
         "flags_mistakes",
         [
@@ -109,7 +109,7 @@ fn invalid_flags_are_reported_with_hints() {
 
 #[test]
 fn invalid_marathon_and_chronos_flags_have_hints() {
-    let marathon = |name, value, version| problems(&single_flag::<Marathon>(name, value), version).remove(0);
+    let marathon = |name, value, version| validation_errors(&single_flag::<Marathon>(name, value), version).remove(0);
     crate::support::assert_snapshot(
         "flags_mistakes_of_marathon",
         [
@@ -121,7 +121,7 @@ fn invalid_marathon_and_chronos_flags_have_hints() {
             marathon("zk", "zk://a:2181", "1.4.13"),
             marathon("failover_timeout", "7days", "1.4.13"),
             marathon("internal_store_backend", "mesos_zk", "1.5.15"),
-            problems(&single_flag::<Chronos>("zk_host", "a:2181"), "3.0.2").remove(0),
+            validation_errors(&single_flag::<Chronos>("zk_host", "a:2181"), "3.0.2").remove(0),
         ]
         .join("\n"),
     );
@@ -130,11 +130,11 @@ fn invalid_marathon_and_chronos_flags_have_hints() {
 #[test]
 fn invalid_combinations_are_reported() {
     let both = |a: &str, b: &str, values: [&str; 2], version| {
-        problems(&single_flag::<Master>(a, values[0]).set_text(b, values[1]), version).join(" | ")
+        validation_errors(&single_flag::<Master>(a, values[0]).set_text(b, values[1]), version).join(" | ")
     };
     let agent = |flags: &[(&str, &str)]| {
         let set = |flags: Flags<Agent>, (name, value): &(&str, &str)| flags.set_text(*name, *value);
-        problems(&flags.iter().fold(Flags::new(), set), "1.11.0").join(" | ")
+        validation_errors(&flags.iter().fold(Flags::new(), set), "1.11.0").join(" | ")
     };
     crate::support::assert_snapshot(
         "flags_combinations",
@@ -221,7 +221,7 @@ fn user_flags_override_flags_of_a_role() {
     assert_eq!(without.checked(Version::new(1, 0, 0)).unwrap().len(), 1);
 
     let merged = Flags::<Master>::new().set(master::QUORUM, 3).merge(role());
-    assert_eq!(problems(&merged, "1.0.0").len(), 1);
+    assert_eq!(validation_errors(&merged, "1.0.0").len(), 1);
     assert_eq!(
         merged
             .checked(Version::new(1, 0, 0))

@@ -80,7 +80,7 @@ impl Declare for StepBuilder {
     type Out = Step;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(id(self.0.number))
+        Ok(step_id(self.0.number))
     }
 
     fn build(self, _: &HostView<'_>) -> Result<Step> {
@@ -88,7 +88,7 @@ impl Declare for StepBuilder {
     }
 }
 
-fn id(number: usize) -> ResourceId {
+fn step_id(number: usize) -> ResourceId {
     ResourceId::new("it.step", number.to_string()).unwrap()
 }
 
@@ -284,7 +284,7 @@ fn outcomes(events: &[Event]) -> Vec<(ResourceId, Outcome)> {
     events.iter().filter_map(outcome).collect()
 }
 
-fn refreshes(events: &[Event]) -> BTreeMap<ResourceId, RefreshOutcome> {
+fn refresh_outcomes(events: &[Event]) -> BTreeMap<ResourceId, RefreshOutcome> {
     let mut refreshes = BTreeMap::new();
     for event in events {
         if let Event::RefreshFinished { target, outcome, .. } = event {
@@ -295,7 +295,7 @@ fn refreshes(events: &[Event]) -> BTreeMap<ResourceId, RefreshOutcome> {
     refreshes
 }
 
-fn all_files(system: &FakeSystem, count: usize) -> Vec<(Option<String>, Option<String>)> {
+fn read_step_files(system: &FakeSystem, count: usize) -> Vec<(Option<String>, Option<String>)> {
     let files = |number| {
         (
             system.text(&format!("/srv/{number}")),
@@ -376,12 +376,12 @@ proptest! {
     fn each_refresh_happens_once_despite_failures(graph in arbitrary_graph(), workers in 1_usize..5) {
         let (catalog, system) = (compile(&graph), prepare_host(&graph, true));
         let mut store = Store::in_memory();
-        let first = refreshes(&run(&catalog, &system, &mut store, workers).0);
+        let first = refresh_outcomes(&run(&catalog, &system, &mut store, workers).0);
         let expected = expected_outcomes(&graph);
         let is_blocked = |number: usize| expected.failed.contains(&number) || expected.skipped.contains(&number);
         for (number, properties) in graph.iter().enumerate() {
             let has_cause = StepProperties::earlier_steps(properties.rerun_on, number).any(|cause| expected.changed.contains(&cause));
-            let outcome = first.get(&id(number));
+            let outcome = first.get(&step_id(number));
             if has_cause {
                 let is_held = matches!(outcome, Some(RefreshOutcome::Held { .. }));
                 prop_assert_eq!(is_held, is_blocked(number), "{}: {:?}", number, outcome);
@@ -397,15 +397,15 @@ proptest! {
         }
         let (events, summary) = run(&catalog, &system, &mut store, workers);
         prop_assert!(summary.is_success());
-        let second = refreshes(&events);
+        let second = refresh_outcomes(&events);
         for (number, properties) in graph.iter().enumerate() {
             let has_cause = StepProperties::earlier_steps(properties.rerun_on, number).any(|cause| !graph[cause].is_done);
-            let was_done = first.get(&id(number)) == Some(&RefreshOutcome::Done);
-            let is_done = second.get(&id(number)) == Some(&RefreshOutcome::Done);
+            let was_done = first.get(&step_id(number)) == Some(&RefreshOutcome::Done);
+            let is_done = second.get(&step_id(number)) == Some(&RefreshOutcome::Done);
             prop_assert_eq!(was_done || is_done, has_cause, "{}", number);
         }
         let (events, summary) = run(&catalog, &system, &mut store, workers);
-        prop_assert_eq!((summary.changed, summary.refreshed, refreshes(&events).len()), (0, 0, 0));
+        prop_assert_eq!((summary.changed, summary.refreshed, refresh_outcomes(&events).len()), (0, 0, 0));
     }
 
     #[test]
@@ -418,7 +418,7 @@ proptest! {
         let result = |catalog: &Catalog, workers| {
             let system = prepare_host(&graph, true);
             run(catalog, &system, &mut Store::in_memory(), workers);
-            all_files(&system, graph.len())
+            read_step_files(&system, graph.len())
         };
         let as_compiled = result(&catalog, 1);
         for seed in seeds {
@@ -452,7 +452,7 @@ proptest! {
             prop_assert!(!summary.is_success(), "change {} failed, but the run succeeded", step);
             let (_, summary) = run(&catalog, &system, &mut store, 1);
             prop_assert!(summary.is_success());
-            prop_assert_eq!(all_files(&system, graph.len()), all_files(&undisturbed, graph.len()), "{}", step);
+            prop_assert_eq!(read_step_files(&system, graph.len()), read_step_files(&undisturbed, graph.len()), "{}", step);
         }
     }
 }

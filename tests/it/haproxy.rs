@@ -3,7 +3,7 @@
 //! HAProxy.
 
 use crate::marathon::{Answers, serve};
-use crate::support::{Lab, settings};
+use crate::support::{Lab, snapshot_settings};
 use mesos_iac::bridge::{self, BRIDGE_FORMAT, BridgeConfig, BridgeError, Done, HaProxyVersion, Routing};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tempfile::TempDir;
 
-const WEB: &str = "web\t20001\t10.0.0.1:31000\t10.0.0.2:31000\t\n";
+const WEB_TASKS: &str = "web\t20001\t10.0.0.1:31000\t10.0.0.2:31000\t\n";
 
 /// Returns the responses of a fake Marathon that has a leader and runs `tasks`. Its apps have no labels.
 fn answers_with_tasks(tasks: &str) -> Answers {
@@ -48,7 +48,7 @@ struct TestBridge {
 impl TestBridge {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let answers = Arc::new(Mutex::new(answers_with_tasks(WEB)));
+        let answers = Arc::new(Mutex::new(answers_with_tasks(WEB_TASKS)));
         let path = |name: &str| AbsPath::new(directory.path().join(name).to_str().unwrap()).unwrap();
         let config = BridgeConfig {
             format: BRIDGE_FORMAT,
@@ -81,7 +81,7 @@ impl TestBridge {
         file
     }
 
-    fn answer_with(&self, answers: Answers) {
+    fn set_marathon_answers(&self, answers: Answers) {
         *self.answers.lock().unwrap() = answers;
     }
 
@@ -125,7 +125,7 @@ fn closed_port() -> SocketAddr {
 }
 
 #[test]
-fn bridge_serves_tasks_and_skips_unchanged_files() {
+fn bridge_rewrites_config_only_if_it_differs() {
     let bridge = TestBridge::new();
     let done = bridge.run().unwrap();
     assert!(done.has_changed);
@@ -136,10 +136,10 @@ fn bridge_serves_tasks_and_skips_unchanged_files() {
     );
     assert!(!bridge.run().unwrap().has_changed);
     // Reordering the tasks must not change the configuration.
-    bridge.answer_with(answers_with_tasks("web\t20001\t10.0.0.2:31000\t10.0.0.1:31000\t\n"));
+    bridge.set_marathon_answers(answers_with_tasks("web\t20001\t10.0.0.2:31000\t10.0.0.1:31000\t\n"));
     assert!(!bridge.run().unwrap().has_changed);
     assert_eq!(bridge.reload_count(), 1);
-    bridge.answer_with(answers_with_tasks(
+    bridge.set_marathon_answers(answers_with_tasks(
         "web\t20001\t10.0.0.1:31000\nnew\t20002\t10.0.0.1:31001\n",
     ));
     assert!(bridge.run().unwrap().has_changed);
@@ -154,7 +154,7 @@ fn bridge_serves_tasks_and_skips_unchanged_files() {
 }
 
 #[test]
-fn invalid_answers_keep_last_configuration() {
+fn invalid_answer_leaves_configuration_unchanged() {
     let mut bridge = TestBridge::new();
     bridge.run().unwrap();
     let no_tasks = |leader: Option<&str>| Answers {
@@ -172,7 +172,7 @@ fn invalid_answers_keep_last_configuration() {
             "invalid response to /v2/apps: expected value",
         ),
     ] {
-        bridge.answer_with(answers);
+        bridge.set_marathon_answers(answers);
         let error = bridge.run().unwrap_err();
         assert_eq!(error.exit_status(), 3);
         assert!(error.to_string().contains(message), "{error}");
@@ -185,7 +185,7 @@ fn invalid_answers_keep_last_configuration() {
     assert_eq!(bridge.run().unwrap_err().exit_status(), 3);
     assert_eq!(bridge.services(), ["web-20001"]);
     // The bridge falls back to the second Marathon if the first is unreachable.
-    bridge.answer_with(no_tasks(Some("10.0.0.1:8080")));
+    bridge.set_marathon_answers(no_tasks(Some("10.0.0.1:8080")));
     bridge.config.marathons = vec![closed_port(), start_marathon(&bridge.answers)];
     let done = bridge.run().unwrap();
     assert_eq!(done.by, bridge.config.marathons[1]);
@@ -198,7 +198,7 @@ fn invalid_configuration_is_not_installed() {
     let mut bridge = TestBridge::new();
     bridge.run().unwrap();
     bridge.config.validate = shell("echo \"[ALERT] no: $0\" >&2; exit 1; {}");
-    bridge.answer_with(answers_with_tasks("new\t20002\t10.0.0.1:31001\n"));
+    bridge.set_marathon_answers(answers_with_tasks("new\t20002\t10.0.0.1:31001\n"));
     let error = bridge.run().unwrap_err();
     assert_eq!(error.exit_status(), 4);
     assert!(error.to_string().contains("[ALERT] no:"), "{error}");
@@ -229,7 +229,7 @@ fn failed_reload_is_retried() {
 fn next_run_reloads_after_a_killed_run() {
     let mut bridge = TestBridge::new();
     // Use a port that no other test uses, because this test binds the port below.
-    bridge.answer_with(answers_with_tasks("own\t20011\t10.0.0.1:31000\t\n"));
+    bridge.set_marathon_answers(answers_with_tasks("own\t20011\t10.0.0.1:31000\t\n"));
     // The reload command kills the process that started it, so run the bridge in a separate process.
     let good = std::mem::replace(&mut bridge.config.reload, shell("kill -9 $PPID"));
     let file = bridge.path("bridge.json");
@@ -252,7 +252,9 @@ fn port_of_another_program_is_skipped() {
     let bridge = TestBridge::new();
     let other = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = other.local_addr().unwrap().port();
-    bridge.answer_with(answers_with_tasks(&format!("{WEB}other\t{port}\t10.0.0.1:31005\n")));
+    bridge.set_marathon_answers(answers_with_tasks(&format!(
+        "{WEB_TASKS}other\t{port}\t10.0.0.1:31005\n"
+    )));
     let done = bridge.run().unwrap();
     assert_eq!(bridge.services(), ["web-20001"]);
     assert!(
@@ -297,9 +299,9 @@ fn host_names_come_from_labels() {
         domain: "example.com".to_owned(),
         port: 20003,
     };
-    bridge.answer_with(Answers {
+    bridge.set_marathon_answers(Answers {
         apps: r#"{"apps":[{"id":"/web","labels":{"HAPROXY_0_VHOST":"shop.example.org"}}]}"#.to_owned(),
-        ..answers_with_tasks(WEB)
+        ..answers_with_tasks(WEB_TASKS)
     });
     bridge.run().unwrap();
     let text = std::fs::read_to_string(bridge.path("marathon.cfg")).unwrap();
@@ -310,9 +312,9 @@ fn host_names_come_from_labels() {
 #[test]
 fn bridge_reads_text_task_list_of_old_marathon() {
     let bridge = TestBridge::new();
-    bridge.answer_with(Answers {
+    bridge.set_marathon_answers(Answers {
         apps: r#"{"version":"0.7","apps":[{"id":"/web","ports":[20001]}]}"#.to_owned(),
-        ..answers_with_tasks(WEB)
+        ..answers_with_tasks(WEB_TASKS)
     });
     assert_eq!(bridge.run().unwrap().servers, 2);
     assert_eq!(bridge.services(), ["web-20001"]);
@@ -321,9 +323,9 @@ fn bridge_reads_text_task_list_of_old_marathon() {
 #[test]
 fn bridge_skips_ports_disabled_by_label() {
     let bridge = TestBridge::new();
-    bridge.answer_with(Answers {
+    bridge.set_marathon_answers(Answers {
         apps: r#"{"apps":[{"id":"/web","labels":{"HAPROXY_0_ENABLED":"false"}}]}"#.to_owned(),
-        ..answers_with_tasks(&format!("{WEB}other\t20002\t10.0.0.1:31005\n"))
+        ..answers_with_tasks(&format!("{WEB_TASKS}other\t20002\t10.0.0.1:31005\n"))
     });
     bridge.run().unwrap();
     assert_eq!(bridge.services(), ["other-20002"]);
@@ -336,7 +338,7 @@ const ANNA_AUTHORIZATION: &str = "Basic YW5uYTpodW50ZXIy";
 fn credentials_are_sent_to_their_marathon() {
     let mut bridge = TestBridge::new();
     let address = bridge.config.marathons[0];
-    bridge.answer_with(answers_with_authorization(ANNA_AUTHORIZATION, WEB));
+    bridge.set_marathon_answers(answers_with_authorization(ANNA_AUTHORIZATION, WEB_TASKS));
     let error = bridge.run().unwrap_err();
     assert_eq!(error.exit_status(), 3);
     let message =
@@ -355,14 +357,14 @@ fn credentials_are_sent_to_their_marathon() {
     assert_eq!(bridge.services(), ["web-20001"]);
     assert!(!bridge.run().unwrap().has_changed);
     // The bridge must also send the credentials when it asks Marathon for the leader and for labels.
-    bridge.answer_with(answers_with_authorization(ANNA_AUTHORIZATION, ""));
+    bridge.set_marathon_answers(answers_with_authorization(ANNA_AUTHORIZATION, ""));
     bridge.run().unwrap();
     assert_eq!(bridge.services(), [""; 0]);
     bridge.config.routing = Routing::HostNames {
         domain: "example.com".to_owned(),
         port: 20003,
     };
-    bridge.answer_with(answers_with_authorization(ANNA_AUTHORIZATION, WEB));
+    bridge.set_marathon_answers(answers_with_authorization(ANNA_AUTHORIZATION, WEB_TASKS));
     bridge.run().unwrap();
 }
 
@@ -375,10 +377,10 @@ fn credentials_are_sent_to_no_other_marathon() {
     let (first, second) = (start_marathon(&other), bridge.config.marathons[0]);
     bridge.config.marathons = vec![first, second];
     bridge.set_credentials(second, "anna:hunter2");
-    *other.lock().unwrap() = answers_with_authorization("other", WEB);
-    bridge.answer_with(answers_with_authorization(ANNA_AUTHORIZATION, WEB));
+    *other.lock().unwrap() = answers_with_authorization("other", WEB_TASKS);
+    bridge.set_marathon_answers(answers_with_authorization(ANNA_AUTHORIZATION, WEB_TASKS));
     assert_eq!(bridge.run().unwrap().by, second);
-    bridge.answer_with(Answers::default());
+    bridge.set_marathon_answers(Answers::default());
     let error = bridge.run().unwrap_err().to_string();
 
     assert!(
@@ -397,20 +399,28 @@ fn passwords_are_not_in_output_or_files() {
     std::fs::write(&config, serde_json::to_string(&bridge.config).unwrap()).unwrap();
     let run = |content: &str, answers: Answers, status: i32| {
         std::fs::write(&credentials, content).unwrap();
-        bridge.answer_with(answers);
+        bridge.set_marathon_answers(answers);
         let ran = lab
             .run(&["haproxy-bridge", "--config", config.to_str().unwrap()])
             .expect(status);
         format!("{ran}")
     };
-    let mut output = run("anna:hunter2\n", answers_with_authorization(ANNA_AUTHORIZATION, WEB), 0);
+    let mut output = run(
+        "anna:hunter2\n",
+        answers_with_authorization(ANNA_AUTHORIZATION, WEB_TASKS),
+        0,
+    );
     assert!(output.contains("HAProxy updated: 1 service ports"), "{output}");
-    output += &run("anna:hunter2", answers_with_authorization("other", WEB), 3);
+    output += &run("anna:hunter2", answers_with_authorization("other", WEB_TASKS), 3);
     output += &run("anna:hunter2", Answers::default(), 3);
-    output += &run("anna hunter2", answers_with_authorization(ANNA_AUTHORIZATION, WEB), 2);
+    output += &run(
+        "anna hunter2",
+        answers_with_authorization(ANNA_AUTHORIZATION, WEB_TASKS),
+        2,
+    );
     output += &run(
         "anna:hunter2\n\n",
-        answers_with_authorization(ANNA_AUTHORIZATION, WEB),
+        answers_with_authorization(ANNA_AUTHORIZATION, WEB_TASKS),
         2,
     );
     assert!(
@@ -469,7 +479,7 @@ impl Declares for MarathonApiRole {
     }
 }
 
-fn lab() -> Result<Cluster> {
+fn lab_cluster() -> Result<Cluster> {
     let stats = Secret::from_env("STATS_PASSWORD");
     Cluster::new("lab")
         .hosts(
@@ -491,13 +501,13 @@ fn lab() -> Result<Cluster> {
 
 #[test]
 fn role_matches_snapshots() {
-    settings().bind(|| assert_cluster_snapshot!("haproxy", lab()));
+    snapshot_settings().bind(|| assert_cluster_snapshot!("haproxy", lab_cluster()));
 }
 
 #[test]
 fn role_is_idempotent() {
     let stats = mesos_iac::words::SecretSource::Environment("STATS_PASSWORD".into());
-    assert_idempotent!(lab(), |system| system.with_secret(stats.clone(), "hunter2"));
+    assert_idempotent!(lab_cluster(), |system| system.with_secret(stats.clone(), "hunter2"));
 }
 
 #[test]

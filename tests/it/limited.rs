@@ -2,7 +2,7 @@
 
 use crate::support::{Lab, ProgramOutput, assert_snapshot};
 
-fn run(lab: &Lab, mistake: &str, arguments: &[&str]) -> ProgramOutput {
+fn run_with_mistake(lab: &Lab, mistake: &str, arguments: &[&str]) -> ProgramOutput {
     let mistake = format!("mistake={mistake}");
     lab.run(&[arguments, &["--sandbox", "{lab}/hosts", "--set", &mistake]].concat())
 }
@@ -18,12 +18,12 @@ fn error_blocks_only_hosts_that_may_depend_on_it() {
         ("conflict", &["broken", "alone"]),
     ] {
         let lab = Lab::new("mistakes");
-        run(&lab, mistake, &["apply"]).expect(1);
+        run_with_mistake(&lab, mistake, &["apply"]).expect(1);
         assert!(!lab.exists("hosts"), "{mistake}");
         for host in ["alone", "broken", "by-role", "by-endpoint"] {
             let is_stopped = stopped.contains(&host);
             for command in ["plan", "apply"] {
-                let ran = run(&lab, mistake, &[command, "--limit", host]);
+                let ran = run_with_mistake(&lab, mistake, &[command, "--limit", host]);
                 assert_eq!(ran.status, i32::from(is_stopped), "{mistake}, {host}: {ran}");
                 assert!(ran.stderr.contains("broken"), "{mistake}, {host}: {ran}");
             }
@@ -38,22 +38,22 @@ fn error_blocks_only_hosts_that_may_depend_on_it() {
 #[test]
 fn saved_plan_of_valid_hosts_is_applied() {
     let lab = Lab::new("mistakes");
-    run(&lab, "declare", &["plan", "by-role", "-o", "plan.json"]).expect(0);
+    run_with_mistake(&lab, "declare", &["plan", "by-role", "-o", "plan.json"]).expect(0);
     assert_snapshot(
         "limited__apply",
-        run(&lab, "declare", &["apply", "plan.json"]).expect(0),
+        run_with_mistake(&lab, "declare", &["apply", "plan.json"]).expect(0),
     );
 }
 
 #[test]
 fn error_explains_why_a_valid_host_is_blocked() {
-    let ran = run(&Lab::new("mistakes"), "expose", &["plan", "alone,by-endpoint"]);
+    let ran = run_with_mistake(&Lab::new("mistakes"), "expose", &["plan", "alone,by-endpoint"]);
     assert_snapshot("limited__dependent", ran.expect(1));
 }
 
 #[test]
-fn lints_of_incomplete_cluster_are_not_reported() {
-    let ran = run(&Lab::new("mistakes"), "both", &["plan", "alone"]).expect(1);
+fn lint_findings_are_hidden_for_partial_cluster() {
+    let ran = run_with_mistake(&Lab::new("mistakes"), "both", &["plan", "alone"]).expect(1);
     assert!(
         ran.stderr.contains("without these hosts, the cluster fails the lints"),
         "{ran}"

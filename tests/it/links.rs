@@ -99,7 +99,7 @@ fn failed_outcome(reason: &str) -> Outcome {
 }
 
 #[test]
-fn same_file_through_declared_link_is_rejected() {
+fn conflict_through_declared_link_is_rejected() {
     let text = compile_errors(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x").content("one\n"));

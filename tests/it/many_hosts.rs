@@ -4,7 +4,7 @@ use crate::support::Lab;
 use std::net::TcpListener;
 
 #[test]
-fn apply_groups_hosts_with_the_same_change() {
+fn identical_changes_are_reported_in_one_line() {
     let changes = |arguments: &[&str]| {
         let lab = Lab::new("stacki_mesos");
         let ran = lab
@@ -20,7 +20,7 @@ fn apply_groups_hosts_with_the_same_change() {
 }
 
 /// Returns a test directory in which `apply` fails on the first host.
-fn broken_lab() -> Lab {
+fn lab_with_failing_host() -> Lab {
     let lab = Lab::new("stacki_mesos");
     std::fs::create_dir_all(lab.path("hosts/backend-0-0/etc/mesos/zk/directory")).unwrap();
     lab
@@ -29,7 +29,7 @@ fn broken_lab() -> Lab {
 #[test]
 fn fail_fast_does_not_start_further_hosts() {
     let apply = ["apply", "--sandbox", "{lab}/hosts"];
-    let lab = broken_lab();
+    let lab = lab_with_failing_host();
     let ran = lab.run(&[&apply[..], &["--fail-fast"]].concat()).expect(4);
     assert!(
         ran.stdout
@@ -38,7 +38,7 @@ fn fail_fast_does_not_start_further_hosts() {
     );
     assert!(!lab.exists("hosts/backend-0-1/etc/mesos"));
 
-    let lab = broken_lab();
+    let lab = lab_with_failing_host();
     lab.run(&apply).expect(4);
     assert!(lab.exists("hosts/backend-0-4/etc/mesos/zk"));
 }
@@ -122,7 +122,7 @@ fn explain_hints_at_an_if_statement_in_the_role() {
 }
 
 #[test]
-fn explain_of_a_path_shows_its_edits() {
+fn explain_shows_the_edits_of_a_path() {
     let lab = Lab::new("server_roles");
     let path = "/var/lib/pgsql/data/postgresql.conf";
     let explained = lab.run(&["explain", "rocky", path]).expect(0).stdout;

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use std::fs;
 
 /// Returns a test directory with four Debian packages and their lock file, or `None` if `dpkg-deb` is not installed.
-fn locked_packages() -> Option<Lab> {
+fn lab_with_locked_packages() -> Option<Lab> {
     if std::process::Command::new("dpkg-deb").output().is_err() {
         assert!(std::env::var_os("CI").is_none(), "missing dpkg-deb");
         return None;
@@ -39,8 +39,8 @@ fn locked_packages() -> Option<Lab> {
 }
 
 #[test]
-fn lock_and_indexes_are_reproducible() {
-    let Some(lab) = locked_packages() else { return };
+fn lock_file_and_indexes_are_reproducible() {
+    let Some(lab) = lab_with_locked_packages() else { return };
     fs::rename(lab.path("packages"), lab.path("moved")).unwrap();
     lab.run(&["mirror", "lock", "{lab}/moved"]).expect(0);
     let lock = lab.read("packages.lock");
@@ -64,8 +64,8 @@ fn lock_and_indexes_are_reproducible() {
 }
 
 #[test]
-fn mirror_names_each_difference_from_the_lock() {
-    let Some(lab) = locked_packages() else { return };
+fn each_difference_from_lock_file_is_reported() {
+    let Some(lab) = lab_with_locked_packages() else { return };
     let (lock, directory) = (lab.read("packages.lock"), lab.path("packages"));
     let assert_fails = |words: &[&str], texts: &[&str]| {
         let ran = lab.run(&[&["mirror"], words, &["packages"]].concat()).expect(1);
@@ -141,7 +141,7 @@ fn mesos_mirror(versions: &[(&str, &str)]) -> Mirror {
     Mirror::new("pallet", "missing", &fake_lock("mesos", versions)).unwrap()
 }
 
-fn mirror_clients(mirror: &Mirror) -> ClusterBuilder {
+fn cluster_with_mirror_clients(mirror: &Mirror) -> ClusterBuilder {
     let client = |name, os| host(name).os(os).role(MirrorClient::new([mirror]));
     Cluster::new("lab")
         .hosts(client("apt", Os::debian("12")))
@@ -153,7 +153,7 @@ fn mirror_clients(mirror: &Mirror) -> ClusterBuilder {
 fn served_mirror_needs_only_the_lock_file() {
     let pallet = mesos_mirror(DEB_AND_RPM_VERSIONS);
     let cluster = || {
-        mirror_clients(&pallet)
+        cluster_with_mirror_clients(&pallet)
             .hosts(host("frontend").addr("10.1.1.1").role(MirrorServer::new([&pallet])))
             .build()
     };
@@ -167,7 +167,7 @@ fn served_mirror_needs_only_the_lock_file() {
 #[test]
 fn hosts_store_packages_unless_mirror_has_a_url() {
     let stored = |mirror: Mirror| {
-        let compiled = mirror_clients(&mirror)
+        let compiled = cluster_with_mirror_clients(&mirror)
             .build()
             .unwrap()
             .compile()
@@ -195,7 +195,7 @@ fn hosts_store_packages_unless_mirror_has_a_url() {
 
 #[test]
 fn failed_upload_keeps_the_old_packages() {
-    let compiled = mirror_clients(&mesos_mirror(DEB_AND_RPM_VERSIONS))
+    let compiled = cluster_with_mirror_clients(&mesos_mirror(DEB_AND_RPM_VERSIONS))
         .build()
         .unwrap()
         .compile()
@@ -260,7 +260,7 @@ fn pinned_version_and_lints(source: Source) -> String {
 }
 
 #[test]
-fn lock_file_pins_the_source_of_a_role() {
+fn package_version_is_pinned_by_lock_file() {
     let source = |name, versions| Source::packages([name]).repository(&mesos_mirror(versions));
     let two: &[_] = &[("rpm", "0.21.0-1"), ("rpm", "1:0.22.1-1")];
     assert_eq!(

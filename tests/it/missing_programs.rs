@@ -52,7 +52,7 @@ fn resources_wait_until_program_is_installed() {
 }
 
 #[test]
-fn plan_fails_if_nothing_installs_a_program() {
+fn plan_fails_if_program_will_not_be_installed() {
     let plan = plan_resources(declare_firewall, &host_without_nft());
     let expected = "cannot start `nft`: it is not installed, and nothing in the definition would install it";
     assert_eq!(plan[0], Planned::Failed(expected.into()));

@@ -167,7 +167,7 @@ fn selecting_a_role_selects_its_included_roles() {
 }
 
 #[test]
-fn value_provider_changes_only_if_within_limit() {
+fn provider_host_outside_limit_is_not_changed() {
     let lab = Lab::new("coordinated");
     assert_snapshot("only__value", run(&lab, "apply --only /etc/backup"));
     assert!(!lab.exists("hosts/db/etc/schema") && !lab.exists("hosts/lb"));

@@ -1,7 +1,7 @@
 //! Tests dependencies on whole roles and stages. Covers the order of resources, the number of graph edges, and the
 //! effect of failures.
 
-use crate::compile::{Recipe, Test, compile, compile_errors, edges, order};
+use crate::compile::{Recipe, RecipeRole, compile, compile_errors, edges, order};
 use mesos_iac::converge::{Event, Outcome, RefreshOutcome};
 use mesos_iac::plan::{Because, Planned, plan};
 use mesos_iac::prelude::*;
@@ -112,29 +112,31 @@ fn after_attribute_applies_to_the_whole_role() {
     #[after(role::<EmptyRole>(), when = { ALWAYS_FALSE })]
     #[resource(file("/srv/a"))]
     #[resource(file("/srv/b"))]
-    struct Lines;
+    struct RoleWithAfterAttributes;
 
-    let compiled = on_one_host(host("a").role(Lines).role(Zoo)).compile().unwrap();
+    let compiled = on_one_host(host("a").role(RoleWithAfterAttributes).role(Zoo))
+        .compile()
+        .unwrap();
     for then in ["file[/srv/a]", "file[/srv/b]"] {
         assert!(comes_before(&compiled, "file[/srv/zoo]", then), "{then}");
     }
 }
 
 #[test]
-fn before_role_does_not_affect_included_roles() {
+fn ordering_before_a_role_ignores_included_roles() {
     #[derive(Role, Clone)]
     #[role(name = "early")]
     #[resource(file("/srv/early").before(role::<Zoo>()))]
-    struct Early;
+    struct BeforeZoo;
 
-    let compiled = on_one_host(host("a").role(Zoo).role(Early)).compile().unwrap();
+    let compiled = on_one_host(host("a").role(Zoo).role(BeforeZoo)).compile().unwrap();
     assert!(comes_before(&compiled, "file[/srv/early]", "file[/srv/zoo]"));
     assert!(comes_before(&compiled, "file[/srv/early]", "package[zookeeperd]"));
     assert!(!comes_before(&compiled, "file[/srv/early]", "package[openjdk]"));
 }
 
 #[test]
-fn nested_stages_are_ordered_as_a_whole() {
+fn stage_dependency_covers_nested_stages() {
     let compiled = compile(|cx| {
         let base = cx.stage("base", |cx| {
             cx.add(file("/srv/a"));
@@ -235,7 +237,7 @@ fn dependency_on_missing_role_is_rejected() {
 }
 
 #[test]
-fn dependency_on_empty_role_shows_its_condition() {
+fn error_about_empty_role_shows_its_condition() {
     #[derive(Role, Clone)]
     #[role(name = "hopeful")]
     #[resource(file("/srv/hopeful").after(role::<EmptyRole>()))]
@@ -305,7 +307,7 @@ fn cycle_error_shows_roles_stages_and_locations() {
 fn role_cannot_depend_on_itself() {
     let text = compile_errors(|cx| {
         cx.add(file("/srv/a"));
-        cx.after(role::<Test>());
+        cx.after(role::<RecipeRole>());
     });
     assert!(
         text.contains(
@@ -315,7 +317,7 @@ fn role_cannot_depend_on_itself() {
         "{text}"
     );
     let text = compile_errors(|cx| {
-        cx.add(file("/srv/a").after(role::<Test>()));
+        cx.add(file("/srv/a").after(role::<RecipeRole>()));
     });
     assert!(
         text.contains("file[/srv/a] after all of role test-recipe after file[/srv/a]"),
@@ -352,7 +354,7 @@ fn stage_of_another_host_is_rejected() {
         let stage = *saved.get_or_insert_with(|| cx.stage("one", |_| ()));
         cx.add(file("/b").after(stage));
     });
-    let text = on_one_host(hosts("a[0-1]").role(Test { recipe }))
+    let text = on_one_host(hosts("a[0-1]").role(RecipeRole { recipe }))
         .compile()
         .unwrap_err()
         .to_string();
@@ -361,7 +363,7 @@ fn stage_of_another_host_is_rejected() {
 
 /// Compiles a definition in which one stage fails because the directory of a file is missing. A second stage depends on
 /// the failing stage.
-fn failing_stage() -> Compiled {
+fn compile_with_failing_stage() -> Compiled {
     compile(|cx| {
         let base = cx.stage("base", |cx| {
             cx.add(file("/srv/fine").content("fine\n"));
@@ -388,7 +390,7 @@ fn host_with_existing_file() -> FakeSystem {
 
 #[test]
 fn failure_skips_only_dependent_resources() {
-    let compiled = failing_stage();
+    let compiled = compile_with_failing_stage();
     let mut fake = FakeHost::with_system(host_with_existing_file());
     let summary = fake.converge(&compiled.hosts[0]);
     assert_eq!((summary.failed, summary.skipped, summary.changed), (1, 2, 2));
@@ -469,7 +471,7 @@ fn plan_follows_dependencies_on_stages() {
             .planned
     };
     assert_eq!(
-        planned(&failing_stage().hosts[0], "file[/srv/skipped]"),
+        planned(&compile_with_failing_stage().hosts[0], "file[/srv/skipped]"),
         Planned::Skipped {
             because: "file[/nowhere/broken]".parse().unwrap()
         }
@@ -497,7 +499,7 @@ fn plan_follows_dependencies_on_stages() {
 }
 
 #[test]
-fn restart_on_role_covers_all_its_resources() {
+fn any_resource_of_a_role_can_trigger_a_restart() {
     #[derive(Role, Clone)]
     #[role(name = "daemon")]
     #[resource(service("zoo").running().restart_on(role::<Zoo>()))]
@@ -512,7 +514,7 @@ fn restart_on_role_covers_all_its_resources() {
 
 #[test]
 fn catalog_with_anchors_survives_serialization() {
-    let catalog = &failing_stage().hosts[0].catalog;
+    let catalog = &compile_with_failing_stage().hosts[0].catalog;
     let parsed: Catalog = serde_json::from_str(&catalog.to_canonical_json().unwrap()).unwrap();
     assert_eq!(&parsed, catalog);
 }

@@ -96,11 +96,11 @@ fn forget_rejects_unknown_resources() {
 /// Role that declares only the file `/etc/stays` if `is_removed` is set. Its other resources then become orphans.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "tenant")]
-struct Tenant {
+struct RemovableRole {
     is_removed: bool,
 }
 
-impl Declares for Tenant {
+impl Declares for RemovableRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add(file("/etc/stays").content("stays\n"));
         if !self.is_removed {
@@ -118,7 +118,7 @@ impl Declares for Tenant {
 }
 
 fn catalog(is_removed: bool) -> Catalog {
-    let cluster = Cluster::new("orphans").hosts(host("one").role(Tenant { is_removed }));
+    let cluster = Cluster::new("orphans").hosts(host("one").role(RemovableRole { is_removed }));
     cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
 }
 
@@ -212,7 +212,7 @@ fn prune_removes_nothing_after_a_failure() {
 /// If any package on the host is unconfigured, dpkg reports a failure even when it removes the orphaned package
 /// successfully. The run must still count the orphaned package as removed.
 #[test]
-fn removed_package_counts_despite_dpkg_failure() {
+fn package_counts_as_removed_despite_dpkg_error() {
     let system = FakeSystem::new().with_command(["true"], 0);
     let mut store = Store::in_memory();
     run(&catalog(false), &system, &mut store, false);
@@ -225,7 +225,7 @@ fn removed_package_counts_despite_dpkg_failure() {
 }
 
 #[test]
-fn plan_lists_the_orphans_that_prune_removes() {
+fn plan_predicts_which_orphans_are_pruned() {
     let system = FakeSystem::new().with_file(&path("/etc/adopted"), "adopted\n");
     let mut store = Store::in_memory();
     run(&catalog(false), &system, &mut store, false);
@@ -344,7 +344,7 @@ impl Declares for Daemon {
 }
 
 #[test]
-fn prune_stops_and_disables_started_service() {
+fn prune_stops_service_that_apply_started() {
     for (before, creates_unit_file) in [
         (&[][..], true),
         (&[][..], false),
@@ -423,16 +423,16 @@ fn assert_taken_over(system: &dyn System, before: fn(&mut Cx<'_>), after: fn(&mu
 #[test]
 fn prune_keeps_a_file_with_managed_ssh_keys() {
     const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
-    const KEYS: &str = "/srv/anna/.ssh/authorized_keys";
+    const KEYS_PATH: &str = "/srv/anna/.ssh/authorized_keys";
     let system = FakeSystem::new().with_file(&path("/srv/anna/.ssh/config"), "");
     let account = catalog_of(|cx| _ = cx.add(user("anna").home("/srv/anna")));
     run(&account, &system, &mut Store::in_memory(), false);
     assert_taken_over(
         &system,
-        |cx| _ = cx.add(file(KEYS).content(format!("{KEY}\n"))),
+        |cx| _ = cx.add(file(KEYS_PATH).content(format!("{KEY}\n"))),
         |cx| _ = cx.add(authorized_keys("anna", [KEY])),
     );
-    assert_eq!(system.text(KEYS), Some(format!("{KEY}\n")));
+    assert_eq!(system.text(KEYS_PATH), Some(format!("{KEY}\n")));
 
     let system = system.with_file(&path("/srv/source/anna"), format!("{KEY}\n"));
     assert_taken_over(
@@ -444,7 +444,7 @@ fn prune_keeps_a_file_with_managed_ssh_keys() {
 }
 
 #[test]
-fn prune_keeps_a_link_above_managed_ssh_keys() {
+fn prune_keeps_link_on_path_to_managed_ssh_keys() {
     const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
     let root = tempfile::tempdir().unwrap();
     let (place, uid) = (|name: &str| root.path().join(name), rustix::process::getuid().as_raw());
@@ -463,13 +463,13 @@ fn prune_keeps_a_link_above_managed_ssh_keys() {
 }
 
 #[test]
-fn prune_keeps_ssh_key_moved_to_another_kind() {
+fn prune_keeps_ssh_key_if_resource_kind_changes() {
     const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
-    const KEYS: &str = "/srv/anna/.ssh/authorized_keys";
+    const KEYS_PATH: &str = "/srv/anna/.ssh/authorized_keys";
     let as_key: fn(&mut Cx<'_>) = |cx| _ = cx.add(authorized_key("anna", KEY));
-    let as_line: fn(&mut Cx<'_>) = |cx| _ = cx.add(line(KEYS).content(KEY));
-    let as_file: fn(&mut Cx<'_>) = |cx| _ = cx.add(file(KEYS).content(format!("{KEY}\n")));
-    let as_default: fn(&mut Cx<'_>) = |cx| _ = cx.add(file(KEYS).content(format!("{KEY}\n")).only_if_missing());
+    let as_line: fn(&mut Cx<'_>) = |cx| _ = cx.add(line(KEYS_PATH).content(KEY));
+    let as_file: fn(&mut Cx<'_>) = |cx| _ = cx.add(file(KEYS_PATH).content(format!("{KEY}\n")));
+    let as_default: fn(&mut Cx<'_>) = |cx| _ = cx.add(file(KEYS_PATH).content(format!("{KEY}\n")).only_if_missing());
     let as_tree: fn(&mut Cx<'_>) = |cx| _ = cx.add(copy("/srv/anna/.ssh").from("/srv/keys"));
     for (before, after) in [
         (as_line, as_key),
@@ -479,7 +479,7 @@ fn prune_keeps_ssh_key_moved_to_another_kind() {
         (as_key, as_default),
         (as_key, as_tree),
     ] {
-        let system = FakeSystem::new().with_file(&path(KEYS), "");
+        let system = FakeSystem::new().with_file(&path(KEYS_PATH), "");
         let system = system.with_file(&path("/srv/keys/authorized_keys"), format!("{KEY}\n"));
         let account = catalog_of(|cx| _ = cx.add(user("anna").home("/srv/anna")));
         run(&account, &system, &mut Store::in_memory(), false);
@@ -487,26 +487,26 @@ fn prune_keeps_ssh_key_moved_to_another_kind() {
         assert_eq!(run(&catalog_of(before), &system, &mut store, false).1.changed, 1);
         let (orphans, _) = run(&catalog_of(after), &system, &mut store, true);
         assert_eq!(orphans.len(), 1);
-        assert_eq!(system.text(KEYS), Some(format!("{KEY}\n")), "{orphans:?}");
+        assert_eq!(system.text(KEYS_PATH), Some(format!("{KEY}\n")), "{orphans:?}");
     }
 }
 
 #[test]
 fn prune_revokes_key_redeclared_as_restricted() {
     const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
-    const KEYS: &str = "/srv/anna/.ssh/authorized_keys";
-    let (system, mut store) = (FakeSystem::new().with_file(&path(KEYS), ""), Store::in_memory());
+    const KEYS_PATH: &str = "/srv/anna/.ssh/authorized_keys";
+    let (system, mut store) = (FakeSystem::new().with_file(&path(KEYS_PATH), ""), Store::in_memory());
     let account = catalog_of(|cx| _ = cx.add(user("anna").home("/srv/anna")));
     run(&account, &system, &mut Store::in_memory(), false);
     let unlimited = catalog_of(|cx| _ = cx.add(authorized_key("anna", KEY)));
     assert_eq!(run(&unlimited, &system, &mut store, false).1.changed, 1);
-    let limited = catalog_of(|cx| _ = cx.add(file(KEYS).content(format!("restrict {KEY}\n")).only_if_missing()));
+    let limited = catalog_of(|cx| _ = cx.add(file(KEYS_PATH).content(format!("restrict {KEY}\n")).only_if_missing()));
     run(&limited, &system, &mut store, true);
-    assert_eq!(system.text(KEYS).unwrap(), "");
+    assert_eq!(system.text(KEYS_PATH).unwrap(), "");
 }
 
 #[test]
-fn prune_keeps_what_is_managed_through_a_link() {
+fn prune_keeps_files_managed_through_a_link() {
     let linked = || {
         let system = FakeSystem::new().with_file(&path("/srv/real/old"), "");
         system.write_symlink(&path("/srv/alias"), "/srv/real").unwrap();

@@ -8,7 +8,7 @@ fn assert_output(name: &str, arguments: &[&str], status: i32) {
 }
 
 #[test]
-fn check_output_matches_snapshots() {
+fn output_of_check_matches_snapshots() {
     assert_output("check", &["check"], 0);
     assert_output("check_json", &["check", "--format", "json"], 0);
     assert_output(
@@ -19,7 +19,7 @@ fn check_output_matches_snapshots() {
 }
 
 #[test]
-fn list_output_matches_snapshots() {
+fn output_of_list_matches_snapshots() {
     for what in ["hosts", "roles", "attributes", "resources"] {
         assert_output(&format!("list_{what}"), &["list", what], 0);
     }
@@ -37,7 +37,7 @@ fn list_output_matches_snapshots() {
 }
 
 #[test]
-fn explain_output_matches_snapshots() {
+fn output_of_explain_matches_snapshots() {
     assert_output("explain_attribute", &["explain", "backend-0-0", "is_mesos_master"], 0);
     assert_output(
         "explain_resource",
@@ -81,7 +81,7 @@ fn explain_output_matches_snapshots() {
 }
 
 #[test]
-fn render_output_matches_snapshots() {
+fn output_of_render_matches_snapshots() {
     assert_output("render", &["render", "--limit", "backend-0-[0-1]"], 0);
     let lab = Lab::new("stacki_mesos");
     lab.run(&["render", "-o", "{lab}/files"]).expect(0);
@@ -89,7 +89,7 @@ fn render_output_matches_snapshots() {
 }
 
 #[test]
-fn graph_output_matches_snapshots() {
+fn output_of_graph_matches_snapshots() {
     assert_output("graph_dot", &["graph", "--limit", "backend-0-0"], 0);
     assert_output(
         "graph_mermaid",
@@ -99,7 +99,7 @@ fn graph_output_matches_snapshots() {
 }
 
 #[test]
-fn apply_output_matches_snapshots() {
+fn output_of_apply_matches_snapshots() {
     assert_output("apply", &["apply", "--sandbox", "{lab}/hosts"], 0);
     assert_output(
         "apply_verbose",
@@ -134,7 +134,7 @@ fn help_and_usage_match_snapshots() {
 }
 
 #[test]
-fn invalid_number_error_names_option_and_range() {
+fn error_for_invalid_number_shows_valid_range() {
     let lab = Lab::new("stacki_mesos");
     for (option, value, expected) in [
         ("--pause-after", "0", "a whole number, 1 or more"),

@@ -37,7 +37,7 @@ fn plan_and_apply(
 }
 
 #[test]
-fn plan_reports_missing_directory_as_error() {
+fn plan_fails_if_parent_directory_is_missing() {
     let (planned, failed) = plan_and_apply(|cx| {
         cx.add(file("/srv/a/file").content("x"));
         cx.add(directory("/srv/b/directory"));
@@ -87,7 +87,8 @@ fn plan_is_unknown_if_directory_may_be_created() {
         let created = cx.add(command(["make"]).creates("/srv/made"));
         let between = cx.add(file("/srv/between").content("x").after(created));
         cx.add(file("/srv/b/file").content("x").after(between));
-        // This file depends on neither the package nor the command, so the plan can be sure that `/srv/c` will be missing.
+        // This file depends on neither the package nor the command, so the plan can be sure that `/srv/c` will be
+        // missing.
         cx.add(file("/srv/c/file").content("x"));
     });
     for (id, first) in [

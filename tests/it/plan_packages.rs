@@ -107,7 +107,7 @@ fn installs_are_reported_despite_dpkg_failure() {
 }
 
 #[test]
-fn plan_lists_exact_versions_and_dependencies() {
+fn plan_shows_exact_versions_and_dependencies() {
     let compiled = compile(|cx| {
         cx.add(package("zookeeperd"));
         cx.add(package("old").absent());

@@ -86,7 +86,7 @@ fn failed_run_lists_unfinished_work() {
 }
 
 #[test]
-fn report_names_failed_step_that_a_host_awaited() {
+fn report_shows_why_a_waiting_host_skipped_work() {
     let lab = installed_lab();
     std::fs::remove_file(lab.path("hosts/db/etc/schema")).unwrap();
     std::fs::create_dir(lab.path("hosts/db/etc/schema")).unwrap();
@@ -119,7 +119,7 @@ fn health_check_of_host_outside_limit_is_shown() {
 }
 
 #[test]
-fn stopped_update_explains_unavailable_peers() {
+fn stopped_update_says_why_hosts_are_unavailable() {
     let lab = installed_lab();
     run(&lab, "plan --set release=2 -o plan").expect(0);
     std::fs::write(lab.path("hosts/app-3/etc/release"), "edited").unwrap();
@@ -161,7 +161,7 @@ fn printed_command_continues_a_paused_update() {
 }
 
 #[test]
-fn json_has_events_for_waits_turns_and_drains() {
+fn json_output_includes_coordination_events() {
     let lab = installed_lab();
     let mut lines = BTreeSet::new();
     for command in ["plan", "apply"] {
@@ -212,7 +212,7 @@ impl FakeScreen {
             match (number.parse::<usize>().unwrap(), &rest[..1]) {
                 (count, "A") => screen.cursor -= count,
                 (count, "B") => screen.cursor += count,
-                (2, "K") => screen.row().clear(),
+                (2, "K") => screen.current_row().clear(),
                 _ => panic!("unknown control sequence: {part:?}"),
             }
             screen.write(&rest[1..], columns);
@@ -220,15 +220,15 @@ impl FakeScreen {
         screen
     }
 
-    fn row(&mut self) -> &mut String {
+    fn current_row(&mut self) -> &mut String {
         self.rows.resize(self.rows.len().max(self.cursor + 1), String::new());
         &mut self.rows[self.cursor]
     }
 
     fn write(&mut self, text: &str, columns: usize) {
         for c in text.chars().filter(|c| *c != '\r') {
-            self.cursor += usize::from(c == '\n' || self.row().chars().count() == columns);
-            self.row().extend((c != '\n').then_some(c));
+            self.cursor += usize::from(c == '\n' || self.current_row().chars().count() == columns);
+            self.current_row().extend((c != '\n').then_some(c));
         }
         if text.contains(STATUS_HEADING) {
             let live = self.rows[..=self.cursor]
@@ -287,7 +287,7 @@ fn status_lines_fit_a_small_terminal() {
 }
 
 #[test]
-fn options_decide_if_failed_update_continues() {
+fn options_control_whether_failure_stops_update() {
     // The failed host counts as unavailable, so `--max-failures 1` alone would not let a second host start. Every case
     // therefore passes `--allow-down 1`.
     for (options, expected) in [

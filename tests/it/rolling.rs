@@ -13,39 +13,40 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 const VERSION: Key<String> = Key::new("rolling_version");
-const BROKEN: &str = "broken";
+const BROKEN_VERSION: &str = "broken";
 
 /// Settings of a test role: its rolling update, and a function that declares additional resources.
 #[derive(Debug, Clone, Copy)]
-struct Recipe {
+struct RoleSettings {
     update: fn() -> RollingUpdate,
     extra: fn(&mut Cx<'_>),
 }
 
-impl PartialEq for Recipe {
+impl PartialEq for RoleSettings {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-const fn recipe(update: fn() -> RollingUpdate) -> Recipe {
-    Recipe { update, extra: |_| {} }
+const fn settings_with_update(update: fn() -> RollingUpdate) -> RoleSettings {
+    RoleSettings { update, extra: |_| {} }
 }
 
-const ONE_AT_A_TIME: Recipe = recipe(RollingUpdate::one_at_a_time);
-const TWO_AT_A_TIME: Recipe = recipe(|| RollingUpdate::new(MaxUnavailable::Count(2)));
-const CANARY: Recipe = recipe(|| RollingUpdate::one_at_a_time().then(MaxUnavailable::Percent(50)));
-const QUORUM: Recipe =
-    recipe(|| RollingUpdate::new(MaxUnavailable::OneWithQuorum).leader_last(file("/leader").content("yes")));
-const AFTER_STORE: Recipe = recipe(|| RollingUpdate::one_at_a_time().after::<Store>());
+const ONE_AT_A_TIME: RoleSettings = settings_with_update(RollingUpdate::one_at_a_time);
+const TWO_AT_A_TIME: RoleSettings = settings_with_update(|| RollingUpdate::new(MaxUnavailable::Count(2)));
+const CANARY: RoleSettings = settings_with_update(|| RollingUpdate::one_at_a_time().then(MaxUnavailable::Percent(50)));
+const QUORUM: RoleSettings = settings_with_update(|| {
+    RollingUpdate::new(MaxUnavailable::OneWithQuorum).leader_last(file("/leader").content("yes"))
+});
+const AFTER_STORE: RoleSettings = settings_with_update(|| RollingUpdate::one_at_a_time().after::<Store>());
 
-/// Defines a role with a service. The role's health check fails if the version is [`BROKEN`], or if the file `/sick`
-/// exists.
+/// Defines a role with a service. The role's health check fails if the version is [`BROKEN_VERSION`], or if the file
+/// `/sick` exists.
 macro_rules! daemon {
     ($role:ident, $name:literal) => {
         #[derive(Role, Clone)]
         #[role(name = $name)]
-        struct $role(Recipe);
+        struct $role(RoleSettings);
 
         impl Declares for $role {
             fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
@@ -58,7 +59,7 @@ macro_rules! daemon {
 
             fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
                 let version = cx.get(VERSION)?;
-                cx.add(file(concat!("/etc/", $name, ".works")).content((version != BROKEN).to_string()));
+                cx.add(file(concat!("/etc/", $name, ".works")).content((version != BROKEN_VERSION).to_string()));
                 let config = cx.add(file(concat!("/etc/", $name)).content(version));
                 cx.add(service($name).running().restart_on(config));
                 (self.0.extra)(cx);
@@ -92,11 +93,11 @@ impl Declares for Proxy {
 struct Site {
     fake: FakeCluster,
     size: usize,
-    front: Recipe,
-    store: Option<Recipe>,
+    front: RoleSettings,
+    store: Option<RoleSettings>,
 }
 
-fn definition(size: usize, front: Recipe, store: Option<Recipe>, version: &str) -> Cluster {
+fn site_definition(size: usize, front: RoleSettings, store: Option<RoleSettings>, version: &str) -> Cluster {
     let mut servers = hosts(&format!("h[1-{size}]")).role(Front(front));
     if let Some(store) = store {
         servers = servers.role(Store(store));
@@ -106,14 +107,14 @@ fn definition(size: usize, front: Recipe, store: Option<Recipe>, version: &str) 
 }
 
 impl Site {
-    fn new(size: usize, front: Recipe) -> Self {
+    fn new(size: usize, front: RoleSettings) -> Self {
         Self::with_store(size, front, None)
     }
 
-    fn with_store(size: usize, front: Recipe, store: Option<Recipe>) -> Self {
-        let mut fake = FakeCluster::new(&definition(size, front, store, "1")).unwrap();
+    fn with_store(size: usize, front: RoleSettings, store: Option<RoleSettings>) -> Self {
+        let mut fake = FakeCluster::new(&site_definition(size, front, store, "1")).unwrap();
         let run = fake.apply();
-        assert_eq!((run.failures(), batches(&run)), (vec![], String::new()));
+        assert_eq!((run.failures(), format_batches(&run)), (vec![], String::new()));
         Self {
             fake,
             size,
@@ -124,11 +125,11 @@ impl Site {
 
     fn set_version(&mut self, version: &str) -> &mut FakeCluster {
         self.fake
-            .redefine(&definition(self.size, self.front, self.store, version))
+            .redefine(&site_definition(self.size, self.front, self.store, version))
             .unwrap()
     }
 
-    fn write(&mut self, hosts: &str, path: &str, text: &str) {
+    fn write_file(&mut self, hosts: &str, path: &str, text: &str) {
         self.fake
             .prepare(hosts, |system| system.with_file(&AbsPath::new(path).unwrap(), text));
     }
@@ -146,7 +147,7 @@ impl Site {
 
 /// Returns the hosts in the order in which the run updated them, or in which the plan would update them. `|` separates
 /// batches, as in `h1|h2 h3`.
-fn batches(run: &FakeRun) -> String {
+fn format_batches(run: &FakeRun) -> String {
     let turns = run.events().iter().filter_map(|(host, event)| match event {
         Event::TurnStarted(turn) => Some(((&turn.role, turn.batch), host.as_str())),
         Event::TurnPlanned(turn) => Some(((&turn.role, turn.batch), host.as_str())),
@@ -182,10 +183,10 @@ fn assert_stopped(run: &FakeRun, host: &str, text: &str) {
 #[test]
 fn canary_precedes_larger_batches_as_planned() {
     let mut site = Site::new(5, CANARY);
-    assert_eq!(batches(&site.set_version("2").plan()), "h1|h2 h3|h4 h5");
-    assert_eq!(batches(&site.fake.apply()), "h1|h2 h3|h4 h5");
+    assert_eq!(format_batches(&site.set_version("2").plan()), "h1|h2 h3|h4 h5");
+    assert_eq!(format_batches(&site.fake.apply()), "h1|h2 h3|h4 h5");
     let again = site.fake.apply();
-    assert_eq!((again.changes(), batches(&again)), (vec![], String::new()));
+    assert_eq!((again.changes(), format_batches(&again)), (vec![], String::new()));
 }
 
 #[test]
@@ -195,7 +196,10 @@ fn drain_and_hooks_run_before_and_after_update() {
             .before_turn(file("/etc/away").content(""))
             .after_turn(file("/etc/away").absent())
     };
-    let run = Site::new(2, recipe(steps)).set_version("2").limit("h2").apply();
+    let run = Site::new(2, settings_with_update(steps))
+        .set_version("2")
+        .limit("h2")
+        .apply();
     let switch = ["lb: file[/etc/h2]", "lb: reload of service[proxy]"];
     let turn = [
         "h2: file[/etc/away]",
@@ -210,9 +214,9 @@ fn drain_and_hooks_run_before_and_after_update() {
 fn leader_goes_last_even_in_an_ensemble_of_two() {
     for (size, expected) in [(1, "h1"), (2, "h2|h1"), (3, "h2|h3|h1")] {
         let mut site = Site::new(size, QUORUM);
-        site.write("h1", "/leader", "yes");
-        assert_eq!(batches(&site.set_version("2").plan()), expected);
-        assert_eq!(batches(&site.fake.apply()), expected);
+        site.write_file("h1", "/leader", "yes");
+        assert_eq!(format_batches(&site.set_version("2").plan()), expected);
+        assert_eq!(format_batches(&site.fake.apply()), expected);
     }
 }
 
@@ -220,15 +224,15 @@ fn leader_goes_last_even_in_an_ensemble_of_two() {
 fn broken_release_never_reaches_a_second_host() {
     let mut site = Site::new(4, CANARY);
     for _ in 0..2 {
-        let run = site.set_version(BROKEN).apply();
-        assert_eq!([batches(&run), site.drained_hosts()], ["h1", "h1"]);
+        let run = site.set_version(BROKEN_VERSION).apply();
+        assert_eq!([format_batches(&run), site.drained_hosts()], ["h1", "h1"]);
         assert!(run.failures()[0].contains("the health check did not pass within 2m"));
         assert_stopped(&run, "h2", "the update of front failed on h1");
     }
     assert_stopped(&site.fake.limit("h2").apply(), "h2", "h1: unfinished update");
     assert_stopped(&site.fake.disconnect("h1").apply(), "h2", "h1: unreachable");
     assert_eq!(site.fake.limit("lb").apply().changes(), [""; 0]);
-    assert_eq!(batches(&site.set_version("3").apply()), "h1|h2 h3|h4");
+    assert_eq!(format_batches(&site.set_version("3").apply()), "h1|h2 h3|h4");
     assert_eq!(site.drained_hosts(), "");
 }
 
@@ -237,12 +241,12 @@ fn interrupted_partial_update_resumes_safely() {
     for only in ["/etc/front", "service[front]", "role=front"] {
         for events in [0, 30, 40, 50, 60, 70] {
             let mut site = Site::with_store(3, QUORUM, Some(ONE_AT_A_TIME));
-            site.write("h1", "/leader", "yes");
-            assert_eq!(batches(&site.set_version("2").only(only).plan()), "h2|h3|h1");
+            site.write_file("h1", "/leader", "yes");
+            assert_eq!(format_batches(&site.set_version("2").only(only).plan()), "h2|h3|h1");
             let mut auditor = TurnChecker::default();
-            auditor.audit(&site.fake.only(only).interrupt_after(events).apply(), 1, None);
+            auditor.check_run(&site.fake.only(only).interrupt_after(events).apply(), 1, None);
             let run = site.fake.only(only).apply();
-            auditor.audit(&run, 1, None);
+            auditor.check_run(&run, 1, None);
             assert_eq!((run.failures(), site.drained_hosts()), (vec![], String::new()));
             let rest = site.fake.apply().changes();
             assert_eq!(rest.len(), 6, "{rest:?}");
@@ -255,23 +259,26 @@ fn interrupted_partial_update_resumes_safely() {
 fn partial_runs_leave_a_broken_host_drained() {
     let mut site = Site::with_store(3, ONE_AT_A_TIME, Some(ONE_AT_A_TIME));
     for (only, turns) in [("role=front", "h1"), ("/etc/front", "h1"), ("role=front-proxy", "")] {
-        let run = site.set_version(BROKEN).only(only).apply();
-        assert_eq!([batches(&run), site.drained_hosts()], [turns, "h1"], "{only}");
+        let run = site.set_version(BROKEN_VERSION).only(only).apply();
+        assert_eq!([format_batches(&run), site.drained_hosts()], [turns, "h1"], "{only}");
     }
     site.set_version("2").only("role=store").apply();
     assert_eq!(site.drained_hosts(), "h1");
     let other = site.fake.only("/etc/front").limit("h2").apply();
     assert_stopped(&other, "h2", "h1: unfinished update");
-    assert_eq!(batches(&site.fake.only("role=front").apply()), "h1|h2|h3");
+    assert_eq!(format_batches(&site.fake.only("role=front").apply()), "h1|h2|h3");
     assert_eq!(site.drained_hosts(), "");
 }
 
 #[test]
 fn unhealthy_host_blocks_update_unless_allowed() {
     let mut site = Site::new(3, ONE_AT_A_TIME);
-    site.write("h3", "/sick", "");
+    site.write_file("h3", "/sick", "");
     assert_stopped(&site.set_version("2").limit("h[1-2]").apply(), "h1", "h3: unhealthy");
-    assert_eq!(batches(&site.fake.limit("h[1-2]").allow_down(1).apply()), "h1|h2");
+    assert_eq!(
+        format_batches(&site.fake.limit("h[1-2]").allow_down(1).apply()),
+        "h1|h2"
+    );
 }
 
 #[test]
@@ -284,14 +291,14 @@ fn allow_down_option_never_risks_the_quorum() {
             .apply()
     };
     assert_stopped(&run(3), "h2", "would lose its quorum");
-    assert_eq!(batches(&run(5)), "h2|h3|h4|h5");
+    assert_eq!(format_batches(&run(5)), "h2|h3|h4|h5");
 }
 
 #[test]
 fn unhealthy_hosts_are_updated_first_one_by_one() {
     let mut site = Site::new(3, ONE_AT_A_TIME);
-    site.write("h[2-3]", "/etc/front.works", "false");
-    assert_eq!(batches(&site.set_version("2").apply()), "h2|h3|h1");
+    site.write_file("h[2-3]", "/etc/front.works", "false");
+    assert_eq!(format_batches(&site.set_version("2").apply()), "h2|h3|h1");
 }
 
 #[test]
@@ -300,29 +307,29 @@ fn stopped_ensemble_starts_in_a_single_batch() {
     for host in ["h1", "h2", "h3"] {
         stop_unit(&site.fake, host, "front.service");
     }
-    assert_eq!(batches(&site.fake.apply()), "h1 h2 h3");
+    assert_eq!(format_batches(&site.fake.apply()), "h1 h2 h3");
 }
 
 #[test]
 fn tolerated_failure_reduces_the_batch_size() {
     let mut site = Site::new(3, TWO_AT_A_TIME);
-    site.write("h2", "/sick", "");
-    assert_eq!(batches(&site.set_version("2").apply()), "h2");
-    assert_eq!(batches(&site.fake.max_failures(1).apply()), "h2|h1|h3");
+    site.write_file("h2", "/sick", "");
+    assert_eq!(format_batches(&site.set_version("2").apply()), "h2");
+    assert_eq!(format_batches(&site.fake.max_failures(1).apply()), "h2|h1|h3");
 }
 
 #[test]
 fn update_stops_after_too_many_failures() {
     let mut site = Site::new(4, ONE_AT_A_TIME);
-    let run = site.set_version(BROKEN).max_failures(1).allow_down(4).apply();
-    assert_eq!([batches(&run), site.drained_hosts()], ["h1|h2", "h1 h2"]);
+    let run = site.set_version(BROKEN_VERSION).max_failures(1).allow_down(4).apply();
+    assert_eq!([format_batches(&run), site.drained_hosts()], ["h1|h2", "h1 h2"]);
     assert_stopped(&run, "h3", "the update of front failed on h[1-2]");
 }
 
 #[test]
 fn pause_separates_the_batches() {
     const PAUSE: Duration = Duration::from_millis(200);
-    let mut site = Site::new(3, recipe(|| RollingUpdate::one_at_a_time().pause(PAUSE)));
+    let mut site = Site::new(3, settings_with_update(|| RollingUpdate::one_at_a_time().pause(PAUSE)));
     // A fake host normally skips the pause between batches. `with_real_http` makes it pause like a real host.
     let fake = site.set_version("2").prepare("h*", FakeSystem::with_real_http);
     let started = Instant::now();
@@ -369,7 +376,10 @@ fn rollout_of_a_role_sets_limit_and_health_check() {
         system.control_unit("gate.service", UnitAction::Start).unwrap();
         system
     });
-    assert_eq!(batches(&fake.redefine(&cluster("2")).unwrap().apply()), "h1 h2|h3");
+    assert_eq!(
+        format_batches(&fake.redefine(&cluster("2")).unwrap().apply()),
+        "h1 h2|h3"
+    );
     stop_unit(&fake, "h2", "gate.service");
     let run = fake.redefine(&cluster("3")).unwrap().apply();
     assert!(run.failures()[0].contains("gate.service is inactive"), "{run:?}");
@@ -384,7 +394,7 @@ fn host_is_not_updated_if_its_drain_fails() {
     for run in [unreachable, site.fake.apply()] {
         let reason = "the drain on lb failed, so the role was not changed";
         assert_eq!(last_turn_outcome(&run, "h1"), TurnOutcome::Failed(reason.into()));
-        assert_eq!([batches(&run), site.drained_hosts()], ["", ""]);
+        assert_eq!([format_batches(&run), site.drained_hosts()], ["", ""]);
     }
 }
 
@@ -402,7 +412,7 @@ fn update_fails_if_drain_cannot_be_ended() {
         last_turn_outcome(&run, "h1"),
         TurnOutcome::Failed("the drain on lb could not be ended".into())
     );
-    assert_eq!([batches(&site.fake.apply()), site.drained_hosts()], ["", ""]);
+    assert_eq!([format_batches(&site.fake.apply()), site.drained_hosts()], ["", ""]);
 }
 
 #[test]
@@ -423,10 +433,11 @@ fn peers_are_contacted_only_if_update_is_needed() {
     assert!(site.set_version("2").limit("h1").apply().summary("h2").is_some());
 }
 
-/// Role that has no service or health check of its own. The [`Recipe`] provides the resources and the rolling update.
+/// Role that has no service or health check of its own. The [`RoleSettings`] provides the resources and the rolling
+/// update.
 #[derive(Role, Clone)]
 #[role(name = "bare")]
-struct MinimalRole(Recipe);
+struct MinimalRole(RoleSettings);
 
 impl Declares for MinimalRole {
     fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
@@ -445,7 +456,7 @@ fn cluster_behind_proxy(extra: fn(&mut Cx<'_>), version: &str) -> Cluster {
         .set(VERSION, version)
         .hosts(hosts("h[1-3]").role(Front(ONE_AT_A_TIME)));
     cluster
-        .hosts(host("lb").role(MinimalRole(Recipe { extra, ..ONE_AT_A_TIME })))
+        .hosts(host("lb").role(MinimalRole(RoleSettings { extra, ..ONE_AT_A_TIME })))
         .build()
         .unwrap()
 }
@@ -481,9 +492,12 @@ fn shared_drain_does_not_increase_batch_size() {
     let mut fake = installed_cluster(&cluster_behind_proxy(declare_proxy_with_shared_drain, "1"));
     // Make the health check fail on all hosts, while their services keep running.
     fake.prepare("h*", |system| system.with_file(&AbsPath::new("/sick").unwrap(), ""));
-    fake.redefine(&cluster_behind_proxy(declare_proxy_with_shared_drain, BROKEN))
+    fake.redefine(&cluster_behind_proxy(declare_proxy_with_shared_drain, BROKEN_VERSION))
         .unwrap();
-    assert_eq!([batches(&fake.apply()), batches(&fake.apply())], ["h1", "h1"]);
+    assert_eq!(
+        [format_batches(&fake.apply()), format_batches(&fake.apply())],
+        ["h1", "h1"]
+    );
 }
 
 #[test]
@@ -520,8 +534,8 @@ fn drain_does_not_load_an_incomplete_configuration() {
     stop_unit(&fake, "lb", "proxy.service");
     fake.prepare("lb", |system| system.failing_at(2));
     let run = fake.redefine(&cluster_behind_proxy(proxy, "2")).unwrap().apply();
-    assert_eq!((batches(&run).as_str(), run.changes().len()), ("lb", 1));
-    assert_eq!(batches(&fake.apply()), "lb|h1|h2|h3");
+    assert_eq!((format_batches(&run).as_str(), run.changes().len()), ("lb", 1));
+    assert_eq!(format_batches(&fake.apply()), "lb|h1|h2|h3");
 }
 
 #[test]
@@ -529,10 +543,10 @@ fn stopped_proxy_is_started_before_its_backends() {
     let mut fake = installed_cluster(&cluster_behind_proxy(declare_proxy_with_shared_drain, "1"));
     stop_unit(&fake, "h1", "front.service");
     stop_unit(&fake, "lb", "proxy.service");
-    assert_eq!(batches(&fake.apply()), "lb|h1");
+    assert_eq!(format_batches(&fake.apply()), "lb|h1");
 }
 
-fn two_minimal_hosts(recipe: Recipe, version: &str) -> Cluster {
+fn two_minimal_hosts(recipe: RoleSettings, version: &str) -> Cluster {
     let cluster = Cluster::new("pair").set(VERSION, version);
     cluster
         .hosts(hosts("h[1-2]").role(MinimalRole(recipe)))
@@ -546,17 +560,17 @@ fn host_with_stopped_service_counts_as_unhealthy() {
         declare_shared_package(cx);
         cx.add(service("app").running());
     };
-    let recipe = Recipe { extra, ..ONE_AT_A_TIME };
+    let recipe = RoleSettings { extra, ..ONE_AT_A_TIME };
     let mut fake = installed_cluster(&two_minimal_hosts(recipe, "1"));
     stop_unit(&fake, "h2", "app.service");
     fake.redefine(&two_minimal_hosts(recipe, "2")).unwrap();
     assert_stopped(&fake.limit("h1").apply(), "h1", "h2: unhealthy");
-    assert_eq!(batches(&fake.apply()), "h2|h1");
+    assert_eq!(format_batches(&fake.apply()), "h2|h1");
 }
 
 #[test]
-fn partly_installed_hosts_update_one_at_a_time() {
-    let recipe = Recipe {
+fn partly_installed_hosts_are_updated_one_by_one() {
+    let recipe = RoleSettings {
         update: || RollingUpdate::one_at_a_time().health_check(file("/etc/app").content("up")),
         extra: |cx| {
             cx.add(file("/etc/app").content("up"));
@@ -571,30 +585,30 @@ fn partly_installed_hosts_update_one_at_a_time() {
             .len(),
         2
     );
-    assert_eq!(batches(&fake.apply()), "h1|h2");
+    assert_eq!(format_batches(&fake.apply()), "h1|h2");
 }
 
 #[test]
 fn unfinished_role_is_updated_before_other_roles() {
     let mut site = Site::with_store(2, AFTER_STORE, Some(ONE_AT_A_TIME));
-    site.set_version(BROKEN).apply();
+    site.set_version(BROKEN_VERSION).apply();
     site.front = ONE_AT_A_TIME;
     assert_eq!(restarts(&site.set_version("2").apply())[0], "h1[store]");
 }
 
 #[test]
-fn prune_updates_one_host_at_a_time() {
+fn pruning_is_done_one_host_at_a_time() {
     for version in ["1", "2"] {
         let mut site = Site::new(
             2,
-            Recipe {
+            RoleSettings {
                 extra: declare_shared_package,
                 ..ONE_AT_A_TIME
             },
         );
         site.front = ONE_AT_A_TIME;
         let run = site.set_version(version).prune().pause_after(1).apply();
-        assert_eq!(batches(&run), "h1");
+        assert_eq!(format_batches(&run), "h1");
         assert_eq!(["h1", "h2"].map(|host| run.summary(host).unwrap().pruned), [1, 0]);
     }
 }
@@ -602,7 +616,7 @@ fn prune_updates_one_host_at_a_time() {
 #[test]
 fn groups_and_environments_have_separate_limits() {
     let cluster = |version: &str| {
-        let named = recipe(|| RollingUpdate::one_at_a_time().group("other"));
+        let named = settings_with_update(|| RollingUpdate::one_at_a_time().group("other"));
         let cluster = Cluster::new("apart").set(VERSION, version).separate_environments();
         cluster
             .environment(attributes_of("live"))
@@ -615,11 +629,14 @@ fn groups_and_environments_have_separate_limits() {
     };
     let mut fake = FakeCluster::new(&cluster("1")).unwrap();
     fake.apply();
-    assert_eq!(batches(&fake.redefine(&cluster("2")).unwrap().apply()), "h1 h3 h4|h2");
+    assert_eq!(
+        format_batches(&fake.redefine(&cluster("2")).unwrap().apply()),
+        "h1 h3 h4|h2"
+    );
 }
 
 #[test]
-fn command_line_pauses_and_continues_a_saved_plan() {
+fn saved_plan_can_be_paused_and_continued() {
     let lab = Lab::new("ordinary_hosts");
     let run = |line: &str, release: u8| {
         let line = format!("{line} --sandbox hosts --set ordinary.case=release-{release}");
@@ -643,9 +660,9 @@ fn command_line_pauses_and_continues_a_saved_plan() {
 fn paused_update_continues_in_the_next_run() {
     let mut site = Site::new(5, TWO_AT_A_TIME);
     let run = site.set_version("2").pause_after(1).apply();
-    assert_eq!([batches(&run), site.drained_hosts()], ["h1 h2", ""]);
+    assert_eq!([format_batches(&run), site.drained_hosts()], ["h1 h2", ""]);
     assert_eq!(last_turn_outcome(&run, "h3"), TurnOutcome::Paused);
-    assert_eq!(batches(&site.fake.apply()), "h3 h4|h5");
+    assert_eq!(format_batches(&site.fake.apply()), "h3 h4|h5");
 }
 
 #[test]
@@ -677,7 +694,7 @@ fn plan_lists_roles_in_update_order() {
 
 #[test]
 fn roles_with_a_shared_package_keep_their_order() {
-    let sharing = |recipe| Recipe {
+    let sharing = |recipe| RoleSettings {
         extra: declare_shared_package,
         ..recipe
     };
@@ -686,7 +703,7 @@ fn roles_with_a_shared_package_keep_their_order() {
         restarts(&site.set_version("2").apply()),
         ["h1[store]", "h2[store]", "h1[front]", "h2[front]"]
     );
-    let run = site.set_version(BROKEN).apply();
+    let run = site.set_version(BROKEN_VERSION).apply();
     assert_eq!(restarts(&run), ["h1[store]"]);
     assert_stopped(&run, "h1", "the update of store failed on h1");
 }
@@ -695,23 +712,27 @@ fn roles_with_a_shared_package_keep_their_order() {
 fn interrupted_install_needs_no_rolling_update() {
     // Install the version that fails its health check. This simulates a new ZooKeeper server, which is unhealthy until
     // its ensemble has a majority.
-    let cluster = definition(3, QUORUM, None, BROKEN);
+    let cluster = site_definition(3, QUORUM, None, BROKEN_VERSION);
     for events in 1..30 {
         let mut fake = FakeCluster::new(&cluster).unwrap();
         fake.interrupt_after(events).apply();
         let run = fake.apply();
-        assert_eq!((run.failures(), batches(&run)), (vec![], String::new()), "{events}");
+        assert_eq!(
+            (run.failures(), format_batches(&run)),
+            (vec![], String::new()),
+            "{events}"
+        );
     }
 }
 
 #[test]
-fn first_run_updates_running_hosts_one_by_one() {
-    let mut fake = FakeCluster::new(&definition(2, ONE_AT_A_TIME, None, "1")).unwrap();
+fn running_hosts_get_rolling_update_on_first_run() {
+    let mut fake = FakeCluster::new(&site_definition(2, ONE_AT_A_TIME, None, "1")).unwrap();
     fake.prepare("h*", |system| {
         system.control_unit("front.service", UnitAction::Start).unwrap();
         system.with_file(&AbsPath::new("/etc/front.works").unwrap(), "true")
     });
-    assert_eq!(batches(&fake.apply()), "h1|h2");
+    assert_eq!(format_batches(&fake.apply()), "h1|h2");
 }
 
 /// Role that exposes the installed version of [`Front`] to other hosts. The version is the content of `/etc/front`.
@@ -752,7 +773,7 @@ fn values_shared_during_update_cause_no_deadlock() {
             };
             let cluster = Cluster::new("mesh")
                 .set(VERSION, version)
-                .role(Front(Recipe { extra, ..QUORUM }));
+                .role(Front(RoleSettings { extra, ..QUORUM }));
             cluster
                 .hosts(first)
                 .hosts(host("h2").role(VersionSource))
@@ -764,55 +785,62 @@ fn values_shared_during_update_cause_no_deadlock() {
             system.with_file(&AbsPath::new("/leader").unwrap(), "yes")
         })
         .apply();
-        assert_eq!(batches(&fake.redefine(&cluster("2")).unwrap().apply()), expected);
+        assert_eq!(format_batches(&fake.redefine(&cluster("2")).unwrap().apply()), expected);
         assert_eq!(fake.host("h1").system().text("/etc/seen-h2").unwrap(), "2");
     }
 }
 
 #[test]
 fn check_rejects_invalid_settings() {
-    fn drain(cx: &mut Cx<'_>, path: &str, content: &str) {
+    fn declare_drain(cx: &mut Cx<'_>, path: &str, content: &str) {
         cx.during_update_of::<Front>(&cx.host(), file(path).content(content.to_owned()))
             .unwrap();
     }
-    let with = |extra| Recipe { extra, ..ONE_AT_A_TIME };
+    let with = |extra| RoleSettings { extra, ..ONE_AT_A_TIME };
     for (front, message) in [
         (
-            recipe(|| RollingUpdate::new(MaxUnavailable::Count(0))),
+            settings_with_update(|| RollingUpdate::new(MaxUnavailable::Count(0))),
             "invalid limit Count(0)",
         ),
         (
-            recipe(|| (ONE_AT_A_TIME.update)().then(MaxUnavailable::Percent(101))),
+            settings_with_update(|| (ONE_AT_A_TIME.update)().then(MaxUnavailable::Percent(101))),
             "expected 1-100",
         ),
         (
-            recipe(|| (ONE_AT_A_TIME.update)().timeout(Duration::ZERO)),
+            settings_with_update(|| (ONE_AT_A_TIME.update)().timeout(Duration::ZERO)),
             "invalid timeout 0s",
         ),
         (
-            recipe(|| (ONE_AT_A_TIME.update)().pause(Duration::MAX)),
+            settings_with_update(|| (ONE_AT_A_TIME.update)().pause(Duration::MAX)),
             "expected at most 24h",
         ),
-        (recipe(|| (ONE_AT_A_TIME.update)().group("")), "invalid group"),
         (
-            recipe(|| (ONE_AT_A_TIME.update)().health_check(HostCheck::http(80, "/up\r\n"))),
+            settings_with_update(|| (ONE_AT_A_TIME.update)().group("")),
+            "invalid group",
+        ),
+        (
+            settings_with_update(|| (ONE_AT_A_TIME.update)().health_check(HostCheck::http(80, "/up\r\n"))),
             "invalid URL path",
         ),
         (
-            recipe(|| (ONE_AT_A_TIME.update)().after::<Front>()),
+            settings_with_update(|| (ONE_AT_A_TIME.update)().after::<Front>()),
             "has a cycle: front",
         ),
         (
-            recipe(|| (ONE_AT_A_TIME.update)().before_turn(package("aa").after(role::<Front>()))),
+            settings_with_update(|| (ONE_AT_A_TIME.update)().before_turn(package("aa").after(role::<Front>()))),
             "cannot have dependencies",
         ),
-        (with(|cx| drain(cx, "/etc/other", "")), "missing normal state"),
+        (with(|cx| declare_drain(cx, "/etc/other", "")), "missing normal state"),
         (
-            with(|cx| ["a", "b"].into_iter().for_each(|text| drain(cx, "/etc/front", text))),
+            with(|cx| {
+                ["a", "b"]
+                    .into_iter()
+                    .for_each(|text| declare_drain(cx, "/etc/front", text))
+            }),
             "different settings",
         ),
     ] {
-        let problems = definition(1, front, None, "1").compile().unwrap_err().to_string();
+        let problems = site_definition(1, front, None, "1").compile().unwrap_err().to_string();
         assert!(problems.contains(message), "{message}: {problems}");
     }
 }
@@ -827,7 +855,7 @@ struct TurnChecker {
 }
 
 impl TurnChecker {
-    fn audit(&mut self, run: &FakeRun, front_limit: usize, down: Option<&String>) {
+    fn check_run(&mut self, run: &FakeRun, front_limit: usize, down: Option<&String>) {
         for (host, event) in run.events() {
             let host = host.to_string();
             match event {
@@ -880,41 +908,41 @@ impl TurnChecker {
 
 /// Faults to inject into one run. The fields are, in order: true if the release is broken, the index of an unreachable
 /// host, the index of the only host to select, and the number of events after which the run is interrupted.
-type Disturbance = (bool, Option<usize>, Option<usize>, Option<usize>);
+type RunFaults = (bool, Option<usize>, Option<usize>, Option<usize>);
 
-fn assert_update_survives(size: usize, front: usize, store: Option<usize>, runs: &[Disturbance]) {
+fn assert_update_survives_faults(size: usize, front: usize, store: Option<usize>, runs: &[RunFaults]) {
     let (front, limit) = [(QUORUM, 1), (AFTER_STORE, 1), (TWO_AT_A_TIME, 2), (CANARY, size / 2)][front];
     let extras: [fn(&mut Cx<'_>); 3] = [|_| {}, declare_shared_package, |cx| cx.after(role::<Front>())];
-    let store = store.map(|index| Recipe {
+    let store = store.map(|index| RoleSettings {
         extra: extras[index],
         ..QUORUM
     });
     let mut site = Site::with_store(
         size,
-        Recipe {
+        RoleSettings {
             extra: declare_shared_package,
             ..front
         },
         store,
     );
-    site.write("h2", "/leader", "yes");
+    site.write_file("h2", "/leader", "yes");
     let mut auditor = TurnChecker::default();
     let name = |number: usize| format!("h{}", number % size + 1);
     for &(is_broken, down, selected, events) in runs {
-        let fake = site.set_version(if is_broken { BROKEN } else { "2" });
+        let fake = site.set_version(if is_broken { BROKEN_VERSION } else { "2" });
         let down = down.map(name);
         if let Some(down) = &down {
             fake.disconnect(down);
         }
         fake.limit(&selected.map_or("*".to_owned(), name))
             .interrupt_after(events.unwrap_or(usize::MAX));
-        auditor.audit(&fake.apply(), limit, down.as_ref());
+        auditor.check_run(&fake.apply(), limit, down.as_ref());
     }
     let run = site.set_version("2").apply();
-    auditor.audit(&run, limit, None);
+    auditor.check_run(&run, limit, None);
     assert_eq!((run.failures(), site.drained_hosts()), (vec![], String::new()));
     let plans = site.fake.plan();
-    assert_eq!(batches(&plans), "");
+    assert_eq!(format_batches(&plans), "");
     assert!((0..size).all(|host| run.summary(&name(host)).unwrap().is_success()));
 }
 
@@ -922,13 +950,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn disturbed_updates_keep_the_limit_and_complete(
+    fn update_finishes_within_limit_despite_faults(
         size in 2..7_usize,
         front in 0..4_usize,
         store in option::of(0..3_usize),
         runs in collection::vec((any::<bool>(), option::weighted(0.2, 0..6_usize), option::weighted(0.2, 0..6_usize), option::of(20..250_usize)), 1..4),
     ) {
-        assert_update_survives(size, front, store, &runs);
+        assert_update_survives_faults(size, front, store, &runs);
     }
 }
 

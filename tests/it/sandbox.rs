@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
-fn applied_lab() -> Lab {
+fn lab_after_apply() -> Lab {
     let lab = Lab::new("stacki_mesos");
     lab.run(&["apply", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])
         .expect(2);
@@ -25,7 +25,7 @@ const HOSTS: [&str; 5] = [
 
 #[test]
 fn apply_writes_the_expected_files() {
-    let lab = applied_lab();
+    let lab = lab_after_apply();
     for host in HOSTS {
         assert_eq!(
             lab.read(&format!("hosts/{host}/etc/mesos/zk")),
@@ -51,7 +51,7 @@ fn apply_writes_the_expected_files() {
 
 #[test]
 fn second_apply_changes_nothing() {
-    let lab = applied_lab();
+    let lab = lab_after_apply();
     let again = lab
         .run(&["apply", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])
         .expect(0);
@@ -61,13 +61,14 @@ fn second_apply_changes_nothing() {
 
 #[test]
 fn plan_shows_only_the_edited_file() {
-    let lab = applied_lab();
+    let lab = lab_after_apply();
     std::fs::write(lab.path("hosts/backend-0-2/etc/mesos/zk"), "zk://10.9.9.9:2181/mesos\n").unwrap();
     let plan = lab
         .run(&["plan", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])
         .expect(2);
     assert_snapshot("output__plan_after_an_edit", plan);
-    // Without `--detailed-exitcode`, `plan` exits with 0 even if it finds changes. It must leave the edited file as it is.
+    // Without `--detailed-exitcode`, `plan` exits with 0 even if it finds changes. It must leave the edited file as it
+    // is.
     lab.run(&["plan", "--sandbox", "{lab}/hosts"]).expect(0);
     assert_eq!(lab.read("hosts/backend-0-2/etc/mesos/zk"), "zk://10.9.9.9:2181/mesos\n");
     lab.run(&["apply", "--sandbox", "{lab}/hosts", "--detailed-exitcode"])
@@ -80,7 +81,7 @@ fn plan_shows_only_the_edited_file() {
 
 #[test]
 fn temporary_files_of_killed_run_are_removed() {
-    let lab = applied_lab();
+    let lab = lab_after_apply();
     let temporary = "hosts/backend-0-2/etc/mesos/.zk.0123456789abcdef.mesos-iac~";
     std::fs::write(lab.path(temporary), "zk://10.9.9").unwrap();
     lab.run(&["apply", "--sandbox", "{lab}/hosts"]).expect(0);
@@ -104,7 +105,7 @@ fn plan_does_not_create_the_sandbox() {
 }
 
 #[test]
-fn limit_applies_only_to_selected_hosts() {
+fn limit_option_skips_unselected_hosts() {
     let lab = Lab::new("stacki_mesos");
     lab.run(&["apply", "--sandbox", "{lab}/hosts", "--limit", "backend-0-[1,3]"])
         .expect(0);
@@ -141,7 +142,7 @@ fn inputs_override_attributes_and_addresses() {
 
 #[test]
 fn apply_writes_nothing_outside_of_the_sandbox() {
-    let lab = applied_lab();
+    let lab = lab_after_apply();
     let outside = lab.path("outside");
     std::fs::create_dir(&outside).unwrap();
     std::fs::remove_dir_all(lab.path("hosts/backend-0-1/etc/mesos")).unwrap();
@@ -157,7 +158,7 @@ fn invalid_machine_json_is_rejected_and_kept() {
         ("[]", "expected a JSON object with the number `format`"),
         (r#"{"format": 99}"#, "format is 99"),
     ] {
-        let lab = applied_lab();
+        let lab = lab_after_apply();
         let model = lab.path("hosts/backend-0-4/.mesos-iac/machine.json");
         std::fs::write(&model, text).unwrap();
         let ran = lab.run(&["apply", "--sandbox", "{lab}/hosts"]).expect(4);
@@ -168,7 +169,7 @@ fn invalid_machine_json_is_rejected_and_kept() {
 
 #[test]
 fn oversized_file_is_reported_but_not_read() {
-    let lab = applied_lab();
+    let lab = lab_after_apply();
     let path = lab.path("hosts/backend-0-0/etc/mesos/zk");
     let file = std::fs::File::options().write(true).open(&path).unwrap();
     // Create a 1 TiB sparse file. It takes no disk space, but reading it would exhaust the memory.
@@ -217,7 +218,7 @@ fn sandbox_with_symbolic_links_is_rejected() {
 #[test]
 fn pipe_in_sandbox_state_is_rejected() {
     for pipe in ["machine.json", "state/ledger.json", "state/journal", "state/lock"] {
-        let lab = applied_lab();
+        let lab = lab_after_apply();
         let pipe = lab.path(&format!("hosts/backend-0-4/.mesos-iac/{pipe}"));
         std::fs::remove_file(&pipe).ok();
         let mkfifo = std::process::Command::new("mkfifo").arg(&pipe).status().unwrap();

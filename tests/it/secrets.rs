@@ -19,15 +19,15 @@ const SECRET_VALUE: &str = "canary-7c1e5f";
 
 #[derive(Attributes)]
 #[attributes(prefix = "secrets")]
-struct Vault {
+struct SecretAttributes {
     /// Database password.
     #[attr(default = Secret::from_env("SECRETS_TEST"))]
     password: Secret<String>,
 }
 
 #[derive(Role, Clone)]
-#[role(name = "with-secret", attributes = Vault)]
-#[resource(file("/etc/db.conf").content(template!(source = "user = db\npassword = {{ password }}\n", Vault)))]
+#[role(name = "with-secret", attributes = SecretAttributes)]
+#[resource(file("/etc/db.conf").content(template!(source = "user = db\npassword = {{ password }}\n", SecretAttributes)))]
 struct WithSecret;
 
 fn compile_host() -> CompiledHost {

@@ -25,14 +25,14 @@ const ROLES: [(&str, &[&str], &[usize]); 5] = [
     ("node_exporter", &[], &[20, 8, 58, 91, 57, 46, 35, 54, 14, 9]),
 ];
 
-fn read(path: &str) -> String {
+fn read_repository_file(path: &str) -> String {
     std::fs::read_to_string(repository().join(path)).unwrap()
 }
 
 /// Counts the code lines in the file `name` under `examples/server_roles`. Skips blank lines and lines that start with
 /// `comment`.
 fn count_code_lines(name: &str, comment: &str) -> usize {
-    let text = read(&format!("examples/server_roles/{name}"));
+    let text = read_repository_file(&format!("examples/server_roles/{name}"));
     let lines = text.lines().map(str::trim);
     lines
         .filter(|line| !line.is_empty() && !line.starts_with(comment))
@@ -41,9 +41,9 @@ fn count_code_lines(name: &str, comment: &str) -> usize {
 
 #[test]
 fn roles_are_at_most_half_as_long_as_originals() {
-    let page = read("docs/server-roles.md");
+    let page = read_repository_file("docs/server-roles.md");
     for (role, templates, files) in ROLES {
-        let source = read(&format!("examples/server_roles/{role}.rs"));
+        let source = read_repository_file(&format!("examples/server_roles/{role}.rs"));
         assert_eq!(source.matches(".j2\"").count(), templates.len(), "templates of {role}");
         let templates = templates
             .iter()
@@ -59,7 +59,7 @@ fn roles_are_at_most_half_as_long_as_originals() {
     }
 }
 
-fn docker_on(os: Os, key: Key<String>, value: &str) -> Result<Catalog> {
+fn compile_docker_host(os: Os, key: Key<String>, value: &str) -> Result<Catalog> {
     let host = host("a").os(os).role(Docker).set(key, value);
     let cluster = Cluster::new("test").set(Settings::VERSION, Some("5:27.3.1-1".to_owned()));
     Ok(cluster.hosts(host).build()?.compile()?.hosts.remove(0).catalog)
@@ -67,12 +67,12 @@ fn docker_on(os: Os, key: Key<String>, value: &str) -> Result<Catalog> {
 
 #[test]
 fn docker_selects_release_channel_and_version() {
-    let ubuntu = docker_on(Os::ubuntu("24.04"), Settings::CHANNEL, "test").unwrap();
+    let ubuntu = compile_docker_host(Os::ubuntu("24.04"), Settings::CHANNEL, "test").unwrap();
     let sources = ubuntu.get::<AptRepository>("docker").unwrap().sources().text().unwrap();
     for text in ["/linux/ubuntu\n", "Suites: noble\n", "Components: test\n"] {
         assert!(sources.contains(text), "{sources}");
     }
-    let fedora = docker_on(Os::fedora("41"), Settings::CHANNEL, "test").unwrap();
+    let fedora = compile_docker_host(Os::fedora("41"), Settings::CHANNEL, "test").unwrap();
     let repository = fedora.get::<YumRepository>("docker-ce").unwrap();
     let definition = repository.definition().text().unwrap();
     assert!(definition.contains("/linux/fedora/$releasever/$basearch/test\n"));
@@ -84,12 +84,12 @@ fn docker_selects_release_channel_and_version() {
 #[test]
 fn docker_rejects_invalid_settings() {
     for (release, json, message) in [("10", "{}", "unknown release"), ("12", "[]", "expected a JSON object")] {
-        let error = docker_on(Os::debian(release), Settings::DAEMON_JSON, json).unwrap_err();
+        let error = compile_docker_host(Os::debian(release), Settings::DAEMON_JSON, json).unwrap_err();
         assert!(error.to_string().contains(message), "{error}");
     }
 }
 
-const KEY: &str = include_str!("../../examples/templates/anna.pub");
+const SSH_PUBLIC_KEY: &str = include_str!("../../examples/templates/anna.pub");
 
 fn compile_host(host: Hosts) -> Result<Catalog> {
     let cluster = Cluster::new("test").hosts(host.os(Os::debian("12")));
@@ -111,8 +111,8 @@ fn ssh_hardening_rejects_lockouts() {
         ),
         (hardened_host("deploy").port(2222), "closes port 2222"),
         (revoking("SHA256:abc"), "invalid revoked key"),
-        (revoking(&KEY[..40]), "invalid revoked key"),
-        (revoking(&format!("git {KEY}")), "invalid revoked key"),
+        (revoking(&SSH_PUBLIC_KEY[..40]), "invalid revoked key"),
+        (revoking(&format!("git {SSH_PUBLIC_KEY}")), "invalid revoked key"),
     ] {
         let error = compile_host(host).unwrap_err();
         assert!(error.to_string().contains(message), "{error}");
@@ -121,7 +121,7 @@ fn ssh_hardening_rejects_lockouts() {
         hardened_host("root").set(Ssh::PERMIT_ROOT_LOGIN, "prohibit-password"),
         hardened_host("root").set(Ssh::MATCH_BLOCKS, ["Match Address 10.*", "PermitRootLogin yes"]),
         hardened_host("deploy").port(22).set(Ssh::ALLOW_USERS, ["deploy@10.*"]),
-        revoking(KEY),
+        revoking(SSH_PUBLIC_KEY),
     ] {
         compile_host(host).unwrap();
     }
@@ -129,12 +129,12 @@ fn ssh_hardening_rejects_lockouts() {
 
 #[test]
 fn pruning_ssh_hardening_keeps_revoked_keys() {
-    let hardened = compile_host(hardened_host("deploy").set(Ssh::REVOKED_KEYS, [KEY])).unwrap();
+    let hardened = compile_host(hardened_host("deploy").set(Ssh::REVOKED_KEYS, [SSH_PUBLIC_KEY])).unwrap();
     let paths = ["revoked_keys", "trusted_user_ca_keys", "banner"].map(|name| format!("/etc/ssh/{name}"));
     let installed = FakeSystem::new().with_file(&AbsPath::new("/etc/ssh/sshd_config").unwrap(), "");
     let system = paths.iter().fold(installed, |system, path| {
         system.with_command_that_makes(["touch", path], &AbsPath::new(path).unwrap())
     });
     apply_each_with_prune(&[&hardened, &compile_host(host("a")).unwrap()], &system);
-    assert_eq!(system.text("/etc/ssh/revoked_keys").unwrap(), KEY);
+    assert_eq!(system.text("/etc/ssh/revoked_keys").unwrap(), SSH_PUBLIC_KEY);
 }

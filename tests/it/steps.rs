@@ -18,10 +18,10 @@ use std::time::Duration;
 const ONE_MILLISECOND: Duration = Duration::from_millis(1);
 const PASSWORD: &str = "hunter {} '2";
 
-type Declaration = dyn Fn(&mut Cx<'_>) + Send + Sync;
+type DeclareFn = dyn Fn(&mut Cx<'_>) + Send + Sync;
 
 #[derive(Clone)]
-struct Declarations(Arc<Declaration>);
+struct Declarations(Arc<DeclareFn>);
 
 impl PartialEq for Declarations {
     fn eq(&self, other: &Self) -> bool {
@@ -201,7 +201,7 @@ fn http_wait_needs_both_status_and_text() {
 }
 
 #[test]
-fn wait_ends_at_its_time_limit_or_on_stop() {
+fn wait_ends_on_timeout_or_when_run_is_stopped() {
     let with_limit = |timeout| {
         catalog(cluster(move |cx| {
             let wait = cx.add(wait_for().file_absent("/etc").timeout(timeout).interval(timeout));

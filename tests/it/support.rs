@@ -13,8 +13,8 @@ pub(crate) fn repository() -> &'static Path {
 
 /// Returns the path of an example program. The first call builds all examples, so that no test runs an outdated one.
 pub(crate) fn example(name: &str) -> PathBuf {
-    static DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
-    let directory = DIRECTORY.get_or_init(|| {
+    static EXAMPLES_DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
+    let directory = EXAMPLES_DIRECTORY.get_or_init(|| {
         let built = Command::new(env!("CARGO"))
             .args(["build", "--quiet", "--examples"])
             .current_dir(repository())
@@ -47,7 +47,7 @@ impl Lab {
     }
 
     /// Replaces the program with a copy that has extra bytes at the end, to simulate another build of the same sources.
-    pub(crate) fn rebuild(&mut self) {
+    pub(crate) fn simulate_rebuild(&mut self) {
         let rebuilt = self.path("rebuilt");
         let mut program = std::fs::read(&self.program).expect("cannot read the program");
         program.extend(b"another build");
@@ -198,12 +198,12 @@ fn without_duration(text: &str) -> String {
 /// Asserts that `text` matches the snapshot called `name`.
 #[track_caller]
 pub(crate) fn assert_snapshot(name: &str, text: impl std::fmt::Display) {
-    settings().bind(|| insta::assert_snapshot!(name, text.to_string()));
+    snapshot_settings().bind(|| insta::assert_snapshot!(name, text.to_string()));
 }
 
 /// Returns `insta` settings that store all snapshots in `snapshots/`, and that omit the module name from the file
 /// names.
-pub(crate) fn settings() -> insta::Settings {
+pub(crate) fn snapshot_settings() -> insta::Settings {
     let mut settings = insta::Settings::clone_current();
     settings.set_snapshot_path(repository().join("snapshots"));
     settings.set_prepend_module_to_snapshot(false);

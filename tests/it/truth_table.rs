@@ -22,7 +22,7 @@ struct TestFile {
 }
 
 impl TestFile {
-    fn file(&self) -> AbsPath {
+    fn file_path(&self) -> AbsPath {
         path(&format!("/srv/{}", self.name))
     }
 }
@@ -38,14 +38,16 @@ fn must_fail(system: &dyn System, step: &str) -> Result<bool> {
 
 impl Converge for TestFile {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let found = system.read(&self.file())?.map(|text| String::from_utf8(text).unwrap());
+        let found = system
+            .read(&self.file_path())?
+            .map(|text| String::from_utf8(text).unwrap());
         let mut diff = Diff::new();
         diff.compare("text", Some(found.unwrap_or_default()), Some(self.text.clone()));
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        system.write_file(&self.file(), &FileWrite::new(self.text.as_bytes()))?;
+        system.write_file(&self.file_path(), &FileWrite::new(self.text.as_bytes()))?;
         if must_fail(system, &self.name)? {
             return Err(Error::message("the test requested a failure"));
         }
@@ -53,7 +55,7 @@ impl Converge for TestFile {
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        Ok(Some(format!("{:?}", system.read(&self.file())?)))
+        Ok(Some(format!("{:?}", system.read(&self.file_path())?)))
     }
 
     fn refresh(&self, system: &dyn System, _: RefreshAction) -> Result<Refreshed> {
@@ -108,7 +110,7 @@ struct RefreshKind {
 /// (needed by `cause`), `other` (needed by `target`) and the unrelated `apart`.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "refreshes")]
-struct Definition {
+struct RefreshRole {
     relation: RefreshKind,
     policy: &'static str,
     text: &'static str,
@@ -116,7 +118,7 @@ struct Definition {
     refreshes_cause: bool,
 }
 
-impl Declares for Definition {
+impl Declares for RefreshRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let root = cx.add(Declaration("root", "root".into()));
         let other = cx.add(Declaration("other", "other".into()));
@@ -150,7 +152,7 @@ impl Declares for Definition {
 struct TestHost {
     system: FakeSystem,
     state: tempfile::TempDir,
-    definition: Definition,
+    definition: RefreshRole,
 }
 
 impl TestHost {
@@ -163,7 +165,7 @@ impl TestHost {
         Self {
             system: system.with_file(&path("/srv/cause"), "old"),
             state: tempfile::tempdir().unwrap(),
-            definition: Definition {
+            definition: RefreshRole {
                 relation,
                 policy,
                 text: "new",
@@ -185,8 +187,8 @@ impl TestHost {
         self.system.write_file(&marker, &FileWrite::new(b"")).unwrap();
     }
 
-    /// Applies the definition, and returns the outcome of the target's refresh. The run is killed at the first event for
-    /// which `is_killed` returns true.
+    /// Applies the definition, and returns the outcome of the target's refresh. The run is killed at the first event
+    /// for which `is_killed` returns true.
     fn run(&self, mut is_killed: impl FnMut(&Event, &Control) -> bool) -> String {
         let cluster = Cluster::new("lab").hosts(host("a").role(self.definition.clone()));
         let catalog = cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog;
@@ -230,7 +232,7 @@ impl TestHost {
         self.run(|_, _| false)
     }
 
-    fn run_killed_after_the_cause(&self) -> String {
+    fn run_killed_after_cause_changes(&self) -> String {
         self.run(|event, _| is_change_of_cause(event))
     }
 
@@ -334,7 +336,7 @@ fn run_row(row: &str, relation: RefreshKind) -> (String, String) {
             }
             false
         }),
-        "is changed, and the run is killed" => host.run_killed_after_the_cause(),
+        "is changed, and the run is killed" => host.run_killed_after_cause_changes(),
         "is about to be changed, and the run is killed before the change" => {
             // Make the first change fail, so that the run ends after writing the journal but without changing the host.
             host.system = std::mem::take(&mut host.system).failing_at(1);
@@ -349,12 +351,12 @@ fn run_row(row: &str, relation: RefreshKind) -> (String, String) {
             })
         }
         "is changed, the run is killed, and the host reboots" => {
-            let first = host.run_killed_after_the_cause();
+            let first = host.run_killed_after_cause_changes();
             host.system = std::mem::take(&mut host.system).with_boot("second");
             first
         }
         "is changed, the run is killed, and the definition and the host return to their previous state" => {
-            let first = host.run_killed_after_the_cause();
+            let first = host.run_killed_after_cause_changes();
             host.reset_cause();
             first
         }
@@ -432,6 +434,6 @@ fn every_row_is_correct_for_all_refreshes() {
 #[test]
 fn killed_run_leaves_a_journal() {
     let host = TestHost::new(refresh_kinds().next().unwrap(), "");
-    host.run_killed_after_the_cause();
+    host.run_killed_after_cause_changes();
     assert!(Path::new(&host.state.path().join("journal")).exists());
 }

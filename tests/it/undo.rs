@@ -62,7 +62,7 @@ fn open_store(state: &Path) -> Result<Store, StateError> {
     Store::open(state, &identity, &Takeover::default(), "anna@workstation")
 }
 
-fn run(state: &Path, system: &FakeSystem) -> Vec<Event> {
+fn apply_without_confirming(state: &Path, system: &FakeSystem) -> Vec<Event> {
     let within = HumanDuration(Duration::from_secs(60));
     let options = ConvergeOptions {
         confirm: Some(Armed::new("anna@workstation".to_owned(), "token".to_owned(), within, 0)),
@@ -99,7 +99,7 @@ fn revertible_state(system: &FakeSystem) -> String {
 }
 
 #[test]
-fn plan_lists_changes_that_cannot_be_reverted() {
+fn irreversible_changes_are_listed_in_the_plan() {
     #[derive(Role, Clone)]
     #[role(name = "lasting")]
     struct Irreversible;
@@ -145,7 +145,7 @@ fn revert_restores_everything_except_packages() {
     let directory = tempfile::tempdir().unwrap();
     let system = host_before_run();
     let before = revertible_state(&system);
-    let events = run(directory.path(), &system);
+    let events = apply_without_confirming(directory.path(), &system);
     assert_ne!(revertible_state(&system), before);
     assert!(
         events.iter().any(|event| matches!(event, Event::Armed(_))),
@@ -176,7 +176,7 @@ fn run_can_be_reverted_after_each_of_its_changes() {
         let directory = tempfile::tempdir().unwrap();
         let system = host_before_run();
         let changes_before = system.changes();
-        run(directory.path(), &system);
+        apply_without_confirming(directory.path(), &system);
         system.changes() - changes_before
     };
     for nth in 1..=2 * change_count {
@@ -185,7 +185,7 @@ fn run_can_be_reverted_after_each_of_its_changes() {
         let before = revertible_state(&system);
         let changes_before = system.changes();
         let system = system.failing_at(changes_before + nth);
-        let events = run(directory.path(), &system);
+        let events = apply_without_confirming(directory.path(), &system);
         let (steps, _) = UndoLog::of(directory.path()).steps().unwrap();
         let mut undone = undo(&steps, &system, UndoOptions::default());
         if !undone.is_whole {
@@ -206,7 +206,7 @@ fn next_run_reverts_an_unconfirmed_run() {
     let directory = tempfile::tempdir().unwrap();
     let system = host_before_run();
     let before = revertible_state(&system);
-    run(directory.path(), &system);
+    apply_without_confirming(directory.path(), &system);
     let waiting = UndoLog::of(directory.path()).wait_for_confirmation().unwrap();
     let result = open_store(directory.path()).unwrap_err();
     assert_eq!(result, StateError::Unconfirmed("anna@workstation".to_owned()));
@@ -246,7 +246,7 @@ fn undo_log_is_kept_if_the_disk_is_not_flushed() {
     let directory = tempfile::tempdir().unwrap();
     let system = host_before_run();
     let before = revertible_state(&system);
-    run(directory.path(), &system);
+    apply_without_confirming(directory.path(), &system);
     let system = system.failing_to_sync();
     let log = UndoLog::of(directory.path());
     let mut owned = None;
@@ -280,7 +280,9 @@ fn run_without_undo_log_changes_nothing() {
     let changes = system.changes();
     // Create a file where the directory `undo` belongs, so that the run cannot write its undo log.
     std::fs::write(directory.path().join("undo"), "").unwrap();
-    let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| run(directory.path(), &system)));
+    let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+        apply_without_confirming(directory.path(), &system)
+    }));
     if let Ok(events) = result {
         let failed = |event: &Event| {
             matches!(

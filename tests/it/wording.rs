@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::{env, fmt, fs};
 
 /// Paths to skip. The programs of the first release are exempt because they must not change.
-const EXEMPT: [&str; 3] = ["tests/released/programs", "tests/it/wording.rs", "target"];
+const EXEMPT_PATHS: [&str; 3] = ["tests/released/programs", "tests/it/wording.rs", "target"];
 
 /// Maximum number of findings in each folder. Folders that are not listed allow none. Never raise a maximum.
-const MAXIMA: &[(&str, usize)] = &[
+const MAX_FINDINGS_BY_FOLDER: &[(&str, usize)] = &[
     (".", 1),
     ("docs", 11),
     ("mesos-iac-macros/docs", 1),
@@ -196,7 +196,7 @@ fn list_text_files(root: &Path, directory: &Path) -> Vec<PathBuf> {
         let name = entry.unwrap().file_name();
         let path = directory.join(&name);
         let is_hidden = name.to_str().unwrap().starts_with('.');
-        if is_hidden || EXEMPT.iter().any(|exempt| path.starts_with(exempt)) {
+        if is_hidden || EXEMPT_PATHS.iter().any(|exempt| path.starts_with(exempt)) {
             continue;
         }
         if root.join(&path).is_dir() {
@@ -331,7 +331,7 @@ fn compare_with_maxima(findings: &[Finding], maxima: &[(&str, usize)]) -> Vec<St
     messages
 }
 
-fn list_with_severity(findings: &[Finding], severity: Severity) -> Vec<String> {
+fn format_findings_with_severity(findings: &[Finding], severity: Severity) -> Vec<String> {
     let selected = findings.iter().filter(|finding| finding.severity == severity);
     selected.map(Finding::to_string).collect()
 }
@@ -341,9 +341,9 @@ fn texts_are_in_plain_english() {
     let file_count = list_text_files(repository(), Path::new("")).len();
     assert!(file_count > 500, "{file_count} files");
     let findings = scan_checkout(repository());
-    let rejected = list_with_severity(&findings, Severity::Rejected);
+    let rejected = format_findings_with_severity(&findings, Severity::Rejected);
     assert!(rejected.is_empty(), "use plainer phrases:\n{}", rejected.join("\n"));
-    let messages = compare_with_maxima(&findings, MAXIMA);
+    let messages = compare_with_maxima(&findings, MAX_FINDINGS_BY_FOLDER);
     assert!(messages.is_empty(), "{}", messages.join("\n"));
 }
 
@@ -363,7 +363,7 @@ fn unclear_wording_is_rejected() {
     let name = "n".repeat(MAX_NAME_LENGTH + 1);
     let code = format!("/// Whether it runs.\n/// That is all.\nfn {name}() {{\nb(\"\\\"it was told\", \"owed\");\n}}");
     assert_eq!(
-        list_with_severity(&scan_file(Path::new("a.rs"), &code), Severity::Rejected),
+        format_findings_with_severity(&scan_file(Path::new("a.rs"), &code), Severity::Rejected),
         ["a.rs:1: `Whether`", &format!("a.rs:3: `{name}`"), "a.rs:4: `was told`"]
     );
 }
@@ -377,7 +377,7 @@ fn doubtful_wording_is_discouraged() {
     );
     let findings = scan_file(Path::new("a.rs"), &code);
     assert_eq!(
-        list_with_severity(&findings, Severity::Discouraged),
+        format_findings_with_severity(&findings, Severity::Discouraged),
         [
             "a.rs:1: `nobody`",
             "a.rs:1: `nobody`",

@@ -29,9 +29,9 @@ fn bridged_app() -> App {
 }
 
 /// Test case for a rule: its name, the version of Marathon, an app that violates the rule, and a similar valid app.
-type Rule = (&'static str, Version, App, App);
+type RuleCase = (&'static str, Version, App, App);
 
-fn rules() -> Vec<Rule> {
+fn rule_cases() -> Vec<RuleCase> {
     let id = |id: &str| App::clone(&app(id).cmd("x"));
     let constrained = |constraint: Constraint| valid_app().constraint(constraint);
     let mapped = |mapping: PortMapping| app("/web").container(docker("a").bridge().map(mapping));
@@ -462,7 +462,7 @@ fn rules() -> Vec<Rule> {
 #[test]
 fn invalid_apps_are_rejected() {
     let mut output = String::new();
-    for (rule, version, invalid, valid) in rules() {
+    for (rule, version, invalid, valid) in rule_cases() {
         let problems = invalid.problems(version);
         assert!(!problems.is_empty(), "{rule}: the invalid app is accepted");
         let unexpected = valid.problems(version);
@@ -488,6 +488,6 @@ fn invalid_apps_are_rejected() {
             .unwrap();
         }
     }
-    writeln!(output, "\n{} rules", rules().len()).unwrap();
+    writeln!(output, "\n{} rules", rule_cases().len()).unwrap();
     assert_snapshot("workloads__invalid_apps", output);
 }

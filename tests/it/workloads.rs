@@ -271,7 +271,7 @@ impl Declares for Agent {
     }
 }
 
-fn lab() -> ClusterBuilder {
+fn lab_cluster() -> ClusterBuilder {
     Cluster::new("lab")
         .hosts(hosts("master-[0-1]").role(Master))
         .hosts(hosts("agent-[0-2]").role(Agent))
@@ -305,22 +305,26 @@ fn conflicts_between_apps_are_rejected() {
         (
             "duplicate app",
             compile_errors(
-                lab()
+                lab_cluster()
                     .workload(plain("/web"))
                     .workload(app_group("/").app(plain("/web"))),
             ),
         ),
         (
             "app below an app",
-            compile_errors(lab().workloads([plain("/shop"), plain("/shop/web")])),
+            compile_errors(lab_cluster().workloads([plain("/shop"), plain("/shop/web")])),
         ),
         (
             "unknown dependency",
-            compile_errors(lab().workload(plain("/web").depends_on("/dbs")).workload(plain("/db"))),
+            compile_errors(
+                lab_cluster()
+                    .workload(plain("/web").depends_on("/dbs"))
+                    .workload(plain("/db")),
+            ),
         ),
         (
             "dependency cycle",
-            compile_errors(lab().workloads([
+            compile_errors(lab_cluster().workloads([
                 plain("/a").depends_on("/b"),
                 plain("/b").depends_on("/c"),
                 plain("/c").depends_on("/a"),
@@ -329,24 +333,28 @@ fn conflicts_between_apps_are_rejected() {
         ),
         (
             "no agent with this value",
-            compile_errors(lab().workload(plain("/web").constraint(Constraint::cluster(Lab::RACK, "r3")))),
+            compile_errors(lab_cluster().workload(plain("/web").constraint(Constraint::cluster(Lab::RACK, "r3")))),
         ),
         (
             "no agent with this attribute",
-            compile_errors(lab().workload(plain("/web").constraint(Constraint::like("storage", "ssd")))),
+            compile_errors(lab_cluster().workload(plain("/web").constraint(Constraint::like("storage", "ssd")))),
         ),
         (
             "too many instances for the racks",
-            compile_errors(lab().workload(plain("/web").instances(3).constraint(Constraint::unique(Lab::RACK)))),
+            compile_errors(
+                lab_cluster().workload(plain("/web").instances(3).constraint(Constraint::unique(Lab::RACK))),
+            ),
         ),
         (
             "too many instances for the agents",
-            compile_errors(lab().workload(plain("/web").instances(4).constraint(Constraint::unique("hostname")))),
+            compile_errors(
+                lab_cluster().workload(plain("/web").instances(4).constraint(Constraint::unique("hostname"))),
+            ),
         ),
         (
             "too few groups",
             compile_errors(
-                lab().workload(
+                lab_cluster().workload(
                     plain("/web")
                         .instances(3)
                         .constraint(Constraint::group_by(Lab::RACK, 3)),
@@ -355,14 +363,14 @@ fn conflicts_between_apps_are_rejected() {
         ),
         (
             "too many instances with the same port",
-            compile_errors(lab().workloads([
+            compile_errors(lab_cluster().workloads([
                 app_with_fixed_port("/web").instances(2),
                 app_with_fixed_port("/shop").instances(2),
             ])),
         ),
         (
             "app outside of its group",
-            compile_errors(lab().workload(app_group("/shop").app(plain("/web")))),
+            compile_errors(lab_cluster().workload(app_group("/shop").app(plain("/web")))),
         ),
         (
             "no Marathon",
@@ -383,7 +391,7 @@ fn conflicts_between_apps_are_rejected() {
 
 #[test]
 fn apps_are_ordered_by_dependencies() {
-    let compiled = lab()
+    let compiled = lab_cluster()
         .workload(
             app("/web")
                 .cmd("x")

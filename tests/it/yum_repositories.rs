@@ -5,7 +5,7 @@ use mesos_iac::YumRepositoryBuilder;
 use mesos_iac::prelude::*;
 use mesos_iac::system::FakeSystem;
 
-const KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n";
+const SIGNING_KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n";
 
 fn catalog(declare: fn(&mut Cx<'_>)) -> Catalog {
     compile(declare).hosts.remove(0).catalog
@@ -25,7 +25,7 @@ fn yum_repository_writes_definition_and_key() {
     ];
     let declare = |cx: &mut Cx<'_>| {
         cx.add(package("mesos"));
-        cx.add(mesosphere_repository().signed_by(KEY));
+        cx.add(mesosphere_repository().signed_by(SIGNING_KEY));
     };
     let catalog = catalog(declare);
     let repository: &YumRepository = catalog.get("mesosphere").unwrap();
@@ -34,7 +34,7 @@ fn yum_repository_writes_definition_and_key() {
         "[mesosphere]\nname=mesosphere\nbaseurl=http://repos.example.com/el/$releasever/$basearch/\nenabled=1\n\
          gpgcheck=1\ngpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-mesosphere\npriority=10\n"
     );
-    assert_eq!(repository.key().unwrap().text().unwrap(), KEY);
+    assert_eq!(repository.key().unwrap().text().unwrap(), SIGNING_KEY);
     // The repository is set up before packages are installed.
     assert_eq!(
         order(&compile(declare)),
@@ -100,7 +100,7 @@ fn yum_repository_requires_a_key_or_its_url() {
         ),
         (
             |cx| {
-                cx.add(mesosphere_repository().signed_by(KEY).unsigned());
+                cx.add(mesosphere_repository().signed_by(SIGNING_KEY).unsigned());
             },
             "`.unsigned()` cannot be combined with a signing key",
         ),

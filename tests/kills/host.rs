@@ -1,7 +1,7 @@
 //! Simulates hosts with directories, and checks the files that a killed run leaves there.
 
-use crate::CALLS;
-use crate::lab::{DAEMONS, Edition, FILES, RECOVERED_PREFIX, SECRET, digest_of};
+use crate::DISK_SYSCALLS;
+use crate::lab::{DAEMON_COUNT, Edition, FILES_PER_DAEMON, RECOVERED_PREFIX, SECRET, digest_of};
 use mesos_iac::state::{Store, Takeover};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -88,7 +88,7 @@ impl Host {
     /// Applies an edition under `strace`, and returns the system calls that changed the disk, in order.
     pub(crate) fn trace_steps(&self, edition: Edition) -> Vec<Step> {
         let trace = tempfile::NamedTempFile::new().unwrap();
-        let calls = format!("trace={}", CALLS.join(","));
+        let calls = format!("trace={}", DISK_SYSCALLS.join(","));
         let to = trace.path().to_str().unwrap();
         let output = self.run_under_wrapper(edition, "strace", &["-f", "-y", "-o", to, "-e", &calls]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -99,7 +99,7 @@ impl Host {
             let call = line
                 .split_once(' ')
                 .and_then(|(_, call)| call.trim_start().split_once('('));
-            let Some(call) = call.and_then(|(name, _)| CALLS.iter().find(|call| **call == name)) else {
+            let Some(call) = call.and_then(|(name, _)| DISK_SYSCALLS.iter().find(|call| **call == name)) else {
                 continue;
             };
             steps.push(Step {
@@ -146,8 +146,8 @@ impl Host {
 
     /// Asserts that the files match the edition, and that every daemon has read their current content.
     pub(crate) fn assert_converged(&self, edition: Edition, when: &str) {
-        for daemon in 0..DAEMONS {
-            let contents = (0..FILES).map(|number| {
+        for daemon in 0..DAEMON_COUNT {
+            let contents = (0..FILES_PER_DAEMON).map(|number| {
                 let content = self.read_config_file(daemon, number).expect("the file exists");
                 assert!(
                     content == edition.content(daemon, number),
@@ -168,8 +168,8 @@ impl Host {
     /// Asserts that a killed run has left no file partially written, and that only the owner can read any file that
     /// contains the secret.
     pub(crate) fn assert_no_damage(&self, editions: &[Edition], when: &str) {
-        for daemon in 0..DAEMONS {
-            for number in 0..FILES {
+        for daemon in 0..DAEMON_COUNT {
+            for number in 0..FILES_PER_DAEMON {
                 let Some(content) = self.read_config_file(daemon, number) else {
                     continue;
                 };
@@ -194,7 +194,12 @@ impl Host {
     /// Returns the number of pending restarts.
     pub(crate) fn count_pending_restarts(&self) -> usize {
         let identity = crate::lab::identity();
-        let ledger = Store::look(&crate::lab::state(self.0.path()), &identity, &Takeover::default()).unwrap();
+        let ledger = Store::look(
+            &crate::lab::state_directory(self.0.path()),
+            &identity,
+            &Takeover::default(),
+        )
+        .unwrap();
         ledger.owed.len()
     }
 }

@@ -16,9 +16,9 @@ use std::str::FromStr;
 /// Text that must appear only in files with restricted permissions.
 pub(crate) const SECRET: &str = "open sesame";
 
-/// Number of daemons. Each daemon has `FILES` configuration files.
-pub(crate) const DAEMONS: usize = 6;
-pub(crate) const FILES: usize = 7;
+/// Number of daemons. Each daemon has `FILES_PER_DAEMON` configuration files.
+pub(crate) const DAEMON_COUNT: usize = 6;
+pub(crate) const FILES_PER_DAEMON: usize = 7;
 
 /// Version of the cluster definition. The two editions differ in the content of the even-numbered files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,7 +66,7 @@ pub(crate) struct Daemon {
 }
 
 impl Daemon {
-    fn run_file(&self) -> Result<AbsPath> {
+    fn digest_path(&self) -> Result<AbsPath> {
         Ok(AbsPath::new(format!("/run/{}", self.name))?)
     }
 
@@ -76,7 +76,7 @@ impl Daemon {
             contents.push(String::from_utf8_lossy(&system.read(file)?.unwrap_or_default()).into_owned());
         }
         Ok(system.write_file(
-            &self.run_file()?,
+            &self.digest_path()?,
             &FileWrite::new(digest_of(contents.into_iter()).as_bytes()),
         )?)
     }
@@ -92,7 +92,7 @@ pub(crate) fn digest_of(contents: impl Iterator<Item = String>) -> String {
 impl Converge for Daemon {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let is_running = system.entry(&self.run_file()?)?.is_some();
+        let is_running = system.entry(&self.digest_path()?)?.is_some();
         diff.compare("running", Some(is_running), Some(true));
         Ok(diff.into())
     }
@@ -109,7 +109,7 @@ impl Converge for Daemon {
     fn effects(&self) -> Effects {
         // A killed run can leave temporary files next to the daemon's file in `/run`. Declare that file as an effect,
         // so that the next run removes the temporary files.
-        match self.run_file() {
+        match self.digest_path() {
             Ok(path) => Effects::none().write(Effect::Path(path)),
             Err(_) => Effects::none(),
         }
@@ -145,12 +145,12 @@ struct Daemons {
 
 impl Declares for Daemons {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        for daemon in 0..DAEMONS {
+        for daemon in 0..DAEMON_COUNT {
             let directory = format!("/etc/daemon-{daemon}");
             cx.add(mesos_iac::prelude::directory(&*directory).mode("0755"));
             let mut files = Vec::new();
             let mut handles = Vec::new();
-            for number in 0..FILES {
+            for number in 0..FILES_PER_DAEMON {
                 let path = format!("{directory}/{number}.conf");
                 let declared = file(&*path).content(self.edition.content(daemon, number));
                 // Make the first file private, to test that its temporary copies are private too.
@@ -172,7 +172,7 @@ impl Declares for Daemons {
 }
 
 /// Returns the state directory of the simulated host at `root`.
-pub(crate) fn state(root: &Path) -> PathBuf {
+pub(crate) fn state_directory(root: &Path) -> PathBuf {
     root.join(".state")
 }
 
@@ -197,9 +197,9 @@ pub(crate) fn converge_at(root: &Path, edition: Edition) -> ExitCode {
         .unwrap();
     let compiled = cluster.compile().unwrap();
     let catalog = &compiled.host("victim").unwrap().catalog;
-    assert_eq!(catalog.entries.len(), DAEMONS * (FILES + 3));
+    assert_eq!(catalog.entries.len(), DAEMON_COUNT * (FILES_PER_DAEMON + 3));
     let system = LocalSystem::with_root(root).unwrap();
-    let mut store = Store::open(&state(root), &identity(), &Takeover::default(), "the test").unwrap();
+    let mut store = Store::open(&state_directory(root), &identity(), &Takeover::default(), "the test").unwrap();
     let options = ConvergeOptions {
         workers: NonZeroUsize::MIN,
         ..ConvergeOptions::default()

@@ -27,7 +27,7 @@ use std::thread;
 
 /// System calls that change or sync the disk. `open` is omitted: it only creates an empty file, and a kill at the first
 /// write already tests that state.
-pub(crate) const CALLS: [&str; 18] = [
+pub(crate) const DISK_SYSCALLS: [&str; 18] = [
     "write",
     "pwrite64",
     "writev",
@@ -53,11 +53,11 @@ fn main() -> ExitCode {
     match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["converge", root, edition] => lab::converge_at(root.as_ref(), edition.parse().unwrap()),
         // Ignore the options that Cargo passes to test programs.
-        _ => run_all(),
+        _ => run_all_scenarios(),
     }
 }
 
-fn run_all() -> ExitCode {
+fn run_all_scenarios() -> ExitCode {
     let strace = Command::new("strace").arg("-V").stdout(Stdio::null()).status();
     if !strace.is_ok_and(|status| status.success()) {
         println!("kills: missing `strace`: install Debian's package `strace`");
@@ -95,7 +95,7 @@ fn kill_at_each_step(start: &Host, edition: Edition) -> Totals {
     let expected = start.copy();
     expected.run(edition);
     expected.assert_converged(edition, "undisturbed");
-    sum_in_parallel(&CALLS, |_, call| {
+    sum_in_parallel(&DISK_SYSCALLS, |_, call| {
         let mut totals = Totals::default();
         for nth in 1.. {
             let Some(count) = kill_and_check_recovery(start, &expected, edition, call, nth) else {
@@ -128,11 +128,11 @@ fn sum_in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + S
 }
 
 /// Distance, in steps, between the points at which `kill_change_and_its_revert` kills its second run.
-const STRIDE: usize = 32;
+const KILL_STRIDE: usize = 32;
 
 /// Kills two consecutive runs and checks the recovery. The first run applies `Edition::Second`, and is killed at each
-/// step of its restart phase. The second run goes back to `Edition::First`, and is killed once every `STRIDE` steps.
-/// The starting offset shifts with each kill of the first run, so that all steps are covered.
+/// step of its restart phase. The second run goes back to `Edition::First`, and is killed once every `KILL_STRIDE`
+/// steps. The starting offset shifts with each kill of the first run, so that all steps are covered.
 fn kill_change_and_its_revert(first: &Host) -> Totals {
     let expected = first.copy();
     let steps = expected.trace_steps(Edition::Second);
@@ -149,7 +149,7 @@ fn kill_change_and_its_revert(first: &Host) -> Totals {
         let reverted = first.copy();
         assert!(reverted.run_killed_at(Edition::Second, step.call, step.nth), "{step:?}");
         let steps = reverted.copy().trace_steps(Edition::First);
-        for Step { call, nth, .. } in steps.iter().skip(at % STRIDE).step_by(STRIDE) {
+        for Step { call, nth, .. } in steps.iter().skip(at % KILL_STRIDE).step_by(KILL_STRIDE) {
             let count = kill_and_check_recovery(&reverted, &expected, Edition::First, call, *nth);
             totals.add(&count.expect("the traced step exists"));
         }
@@ -158,7 +158,7 @@ fn kill_change_and_its_revert(first: &Host) -> Totals {
     let restart_steps = restart_steps.len();
     println!(
         "kills: a reverted definition, with the first run killed at each of its last {restart_steps} steps, and the second \
-         one at one in {STRIDE} steps: {count}"
+         one at one in {KILL_STRIDE} steps: {count}"
     );
     count
 }

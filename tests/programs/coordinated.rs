@@ -14,7 +14,7 @@ const AWAITS_SCHEMA: Key<bool> = Key::new("awaits_schema");
 const HAS_NEIGHBORS: Key<bool> = Key::new("has_neighbors");
 /// If true, `ssh` has two more restart triggers: a changed certificate, and the removal of a file from an exclusive
 /// directory.
-const HAS_SSH_EXTRAS: Key<bool> = Key::new("has_ssh_extras");
+const HAS_EXTRA_SSH_TRIGGERS: Key<bool> = Key::new("has_ssh_extras");
 
 #[derive(Debug, Clone)]
 struct SchemaReady(Observed<()>);
@@ -115,15 +115,15 @@ impl Declares for Cache {
 
 #[derive(Role, Clone)]
 #[role(name = "access")]
-struct Access;
+struct SshAccess;
 
-impl Declares for Access {
+impl Declares for SshAccess {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         if cx.get(HAS_NEIGHBORS)? {
             let certificate = cx.add(file("/etc/certificate").content("new"));
             let config = cx.add(file("/etc/sshd_config").content("new"));
             let mut ssh = service("ssh").running().restart_on(config).unless_anything_failed();
-            if cx.get(HAS_SSH_EXTRAS)? {
+            if cx.get(HAS_EXTRA_SSH_TRIGGERS)? {
                 let drop_ins = cx.add(directory("/etc/sshd_config.d").exclusive());
                 ssh = ssh
                     .restart_on(certificate)
@@ -162,9 +162,9 @@ fn cluster() -> Result<Cluster> {
         .set(PORT, "5432")
         .set(AWAITS_SCHEMA, false)
         .set(HAS_NEIGHBORS, false)
-        .set(HAS_SSH_EXTRAS, false)
+        .set(HAS_EXTRA_SSH_TRIGGERS, false)
         .hosts(host("lb").role(Balancer))
-        .hosts(hosts("app-[1-4]").role(App).role(Greeting).role(Cache).role(Access))
+        .hosts(hosts("app-[1-4]").role(App).role(Greeting).role(Cache).role(SshAccess))
         .hosts(host("store").role(Backup))
         .hosts(host("db").role(Database))
         .build()

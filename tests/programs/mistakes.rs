@@ -6,13 +6,13 @@ use std::process::ExitCode;
 const MISTAKE: Key<String> = Key::new("mistake").default(String::new);
 
 #[derive(Debug, Clone)]
-struct WebAt;
+struct WebEndpoint;
 
-impl Endpoint for WebAt {}
+impl Endpoint for WebEndpoint {}
 
 #[derive(Role, Clone)]
 #[role(name = "web")]
-#[expose(WebAt)]
+#[expose(WebEndpoint)]
 #[resource(package("apache2").named_on(Family::RedHat, "httpd"))]
 #[resource(package("ufw"), when = { Condition::family(Family::Debian) })]
 struct Web;
@@ -20,19 +20,19 @@ struct Web;
 #[derive(Role, Clone)]
 #[role(name = "by-role")]
 #[resource(file("/etc/peers").content(cx.hosts_with::<Web>().len().to_string()))]
-struct ByRole;
+struct PeersByRole;
 
 #[derive(Role, Clone)]
 #[role(name = "by-endpoint")]
-#[resource(file("/etc/peers").content(cx.endpoints::<WebAt>().len().to_string()))]
-struct ByEndpoint;
+#[resource(file("/etc/peers").content(cx.endpoints::<WebEndpoint>().len().to_string()))]
+struct PeersByEndpoint;
 
 /// Gives two hosts the same ZooKeeper ID. A lint reports the conflict on the second host.
 #[derive(Role, Clone)]
 #[role(name = "same-id")]
-struct SameId;
+struct SameZooKeeperId;
 
-impl Declares for SameId {
+impl Declares for SameZooKeeperId {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.when(MISTAKE.is("conflict"), |cx| {
             let config = "tickTime=2000\ninitLimit=10\nsyncLimit=5\nclientPort=2181\ndataDir=/var/lib/zookeeper\n\
@@ -52,7 +52,7 @@ impl Declares for SameId {
 #[role(name = "broken")]
 struct Broken;
 
-fn fail_in(phase: &str, host: &HostView<'_>) -> Result<()> {
+fn fail_if_mistake_is(phase: &str, host: &HostView<'_>) -> Result<()> {
     match host.get(MISTAKE)? == phase {
         true => Err(Error::message(format!("mistake in {phase}"))),
         false => Ok(()),
@@ -62,18 +62,18 @@ fn fail_in(phase: &str, host: &HostView<'_>) -> Result<()> {
 impl Declares for Broken {
     fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
         cx.include(Web);
-        fail_in("include", cx)
+        fail_if_mistake_is("include", cx)
     }
 
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        fail_in("expose", cx)
+        fail_if_mistake_is("expose", cx)
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add_when(MISTAKE.is("lint"), file("/etc/yum.repos.d/a.repo").content("[a]\n"));
         cx.add_when(MISTAKE.is("graph"), group("a").after(resource::<User>("unknown")));
         cx.add_when(MISTAKE.is("both"), group("b").after(resource::<User>("unknown")));
-        fail_in("declare", cx)
+        fail_if_mistake_is("declare", cx)
     }
 }
 
@@ -81,10 +81,10 @@ fn main() -> ExitCode {
     mesos_iac::main(|| {
         Cluster::new("mistakes")
             .attribute(MISTAKE)
-            .hosts(host("alone").os(Os::rocky("9")).role(Web).role(SameId))
-            .hosts(host("broken").os(Os::debian("12")).role(Broken).role(SameId))
-            .hosts(host("by-role").role(ByRole))
-            .hosts(host("by-endpoint").role(ByEndpoint))
+            .hosts(host("alone").os(Os::rocky("9")).role(Web).role(SameZooKeeperId))
+            .hosts(host("broken").os(Os::debian("12")).role(Broken).role(SameZooKeeperId))
+            .hosts(host("by-role").role(PeersByRole))
+            .hosts(host("by-endpoint").role(PeersByEndpoint))
             .build()
     })
 }

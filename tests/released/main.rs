@@ -49,7 +49,7 @@ fn copy_as_private(from: &Path, to: &Path) {
     }
 }
 
-fn released_lab() -> Lab {
+fn lab_with_old_release_state() -> Lab {
     let lab = Lab::new("released_stacki_mesos");
     copy_as_private(&repository().join("tests/released/lab"), &lab.path("lab"));
     fs::copy(repository().join("tests/released/plan.json"), lab.path("plan.json")).unwrap();
@@ -59,8 +59,8 @@ fn released_lab() -> Lab {
 const SANDBOX_OPTIONS: [&str; 4] = ["--sandbox", "{lab}/lab", "--limit", "backend-0-[0-1]"];
 
 #[test]
-fn restarts_left_pending_by_old_release_are_run() {
-    let lab = released_lab();
+fn pending_restarts_from_old_release_are_run() {
+    let lab = lab_with_old_release_state();
     let pending = lab.run(&[&["pending"][..], &SANDBOX_OPTIONS].concat()).expect(0);
     for (host, unit) in [("backend-0-0", "mesos-master"), ("backend-0-1", "mesos-slave")] {
         let is_listed = |line: &str| line.contains(host) && line.contains(&format!("restart service[{unit}]"));
@@ -74,8 +74,8 @@ fn restarts_left_pending_by_old_release_are_run() {
 }
 
 #[test]
-fn keeps_the_ownership_of_resources() {
-    let lab = released_lab();
+fn resources_from_old_release_can_be_pruned() {
+    let lab = lab_with_old_release_state();
     let removed = [
         &["apply", "--prune", "--set", "is_mesos_slave=false"][..],
         &SANDBOX_OPTIONS,
@@ -87,8 +87,8 @@ fn keeps_the_ownership_of_resources() {
 }
 
 #[test]
-fn applies_a_plan_that_the_release_saved() {
-    let lab = released_lab();
+fn plan_saved_by_old_release_is_applied() {
+    let lab = lab_with_old_release_state();
     lab.run(&["show", "{lab}/plan.json"]).expect(0);
     let apply = lab
         .run(&["apply", "{lab}/plan.json", "--sandbox", "{lab}/lab"])

@@ -26,7 +26,7 @@ impl Agent {
         Self { socket, process }
     }
 
-    pub(crate) fn add(&self, key: &Path) {
+    pub(crate) fn add_key(&self, key: &Path) {
         let status = Command::new("ssh-add")
             .arg("-q")
             .arg(key)

@@ -8,7 +8,7 @@ use mesos_iac::transport::{Method, SshOptions};
 use tempfile::TempDir;
 
 use crate::agent::Agent;
-use crate::sshd::{METHODS, Sshd, generate_key, on_ssh_thread, try_connect, user};
+use crate::sshd::{METHODS, Sshd, current_user, generate_key, on_ssh_thread, try_connect};
 
 /// A certificate authority and an SSH server. The server accepts only keys that this authority has certified.
 struct Authority {
@@ -21,18 +21,18 @@ impl Authority {
         let directory = TempDir::new().unwrap();
         let key = directory.path().join("authority");
         generate_key("ed25519", &key);
-        let sshd = Sshd::with(&format!("TrustedUserCAKeys {}.pub", key.display()));
+        let sshd = Sshd::start_with_config(&format!("TrustedUserCAKeys {}.pub", key.display()));
         sshd.trust("ed25519");
         fs::write(sshd.path("authorized_keys"), "").unwrap();
         Self { directory, sshd }
     }
 
     /// Generates a key and a certificate for it, side by side. Returns the path of the key.
-    fn issue(&self, kind: &str, arguments: &[&str]) -> PathBuf {
+    fn issue_certified_key(&self, kind: &str, arguments: &[&str]) -> PathBuf {
         let key = self.sshd.path(&format!("certified_{kind}"));
         generate_key(kind, &key);
         let status = Command::new("ssh-keygen")
-            .args(["-q", "-I", "test", "-n", &user(), "-s"])
+            .args(["-q", "-I", "test", "-n", &current_user(), "-s"])
             .arg(self.directory.path().join("authority"))
             .args(arguments)
             .arg(key.with_extension("pub"))
@@ -42,7 +42,7 @@ impl Authority {
         key
     }
 
-    fn options(&self, key: &Path) -> SshOptions {
+    fn options_with_key(&self, key: &Path) -> SshOptions {
         SshOptions {
             identities: vec![key.to_owned()],
             ..self.sshd.options()
@@ -54,7 +54,7 @@ impl Authority {
 fn certificate_beside_the_key_is_used() {
     let authority = Authority::new();
     for kind in ["ed25519", "ecdsa", "rsa"] {
-        let options = authority.options(&authority.issue(kind, &[]));
+        let options = authority.options_with_key(&authority.issue_certified_key(kind, &[]));
         on_ssh_thread(async || {
             for method in METHODS {
                 let outcome = try_connect(method, &authority.sshd.target(), &options).await;
@@ -69,8 +69,8 @@ fn encrypted_certified_key_uses_ssh_agent() {
     let authority = Authority::new();
     let agent = Agent::start(authority.directory.path());
     for kind in ["ed25519", "ecdsa", "rsa"] {
-        let key = authority.issue(kind, &[]);
-        agent.add(&key);
+        let key = authority.issue_certified_key(kind, &[]);
+        agent.add_key(&key);
         let status = Command::new("ssh-keygen")
             .args(["-q", "-p", "-P", "", "-N", "a passphrase", "-f"])
             .arg(&key)
@@ -80,7 +80,7 @@ fn encrypted_certified_key_uses_ssh_agent() {
         assert!(status.success());
         let options = SshOptions {
             agent_socket: Some(agent.socket.clone()),
-            ..authority.options(&key)
+            ..authority.options_with_key(&key)
         };
         on_ssh_thread(async || {
             for method in METHODS {
@@ -92,9 +92,9 @@ fn encrypted_certified_key_uses_ssh_agent() {
 }
 
 #[test]
-fn error_names_the_expired_certificate() {
+fn expired_certificate_is_named_in_error() {
     let authority = Authority::new();
-    let options = authority.options(&authority.issue("ed25519", &["-V", "20200101:20200102"]));
+    let options = authority.options_with_key(&authority.issue_certified_key("ed25519", &["-V", "20200101:20200102"]));
     let error =
         on_ssh_thread(async || try_connect(Method::Libssh2, &authority.sshd.target(), &options).await).unwrap_err();
     assert!(

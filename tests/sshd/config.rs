@@ -9,7 +9,7 @@ use std::time::Duration;
 use mesos_iac::transport::{LocalUser, Route, SshConfig, SshConfigError, SshOptions, Target};
 use tempfile::TempDir;
 
-use crate::sshd::user;
+use crate::sshd::current_user;
 
 /// A temporary home directory with an SSH configuration.
 pub(crate) struct Home(TempDir);
@@ -32,13 +32,16 @@ impl Home {
         fs::set_permissions(self.path(name), fs::Permissions::from_mode(0o600)).unwrap();
     }
 
-    pub(crate) fn read(&self) -> Result<SshConfig, SshConfigError> {
+    pub(crate) fn read_config(&self) -> Result<SshConfig, SshConfigError> {
         let variable = |name: &str| (name == "VAULT").then(|| "/vault".to_owned());
-        SshConfig::read(None, LocalUser::new(user(), Some(self.0.path().into()), variable))
+        SshConfig::read(
+            None,
+            LocalUser::new(current_user(), Some(self.0.path().into()), variable),
+        )
     }
 
     pub(crate) fn route(&self, address: &str) -> Result<Route, SshConfigError> {
-        self.read()?.route(&target(address), &options())
+        self.read_config()?.route(&target(address), &options())
     }
 }
 
@@ -64,7 +67,7 @@ pub(crate) fn options() -> SshOptions {
     }
 }
 
-fn logins(route: &Route) -> Vec<String> {
+fn hop_logins(route: &Route) -> Vec<String> {
     let targets = route.hops().into_iter().map(Route::target);
     targets
         .map(|target| format!("{}@{}", target.login(), target.endpoint()))
@@ -131,7 +134,7 @@ fn resolved_settings_match_openssh() {
             assert!(output.status.success(), "{output:?}");
             let text = String::from_utf8(output.stdout).unwrap();
             let route = home.route(name).unwrap();
-            let (target, options, mut jumps) = (route.target(), route.options(), logins(&route));
+            let (target, options, mut jumps) = (route.target(), route.options(), hop_logins(&route));
             jumps.pop();
             let texts = |paths: &[PathBuf]| paths.iter().map(|path| path.display().to_string()).collect();
             for (keyword, actual) in [
@@ -162,8 +165,8 @@ fn explicit_settings_override_the_file() {
         known_hosts: vec!["/b".into()],
         ..options()
     };
-    let route = home.read().unwrap().route(&target, &options).unwrap();
-    assert_eq!(logins(&route), ["b@for-b:2"]);
+    let route = home.read_config().unwrap().route(&target, &options).unwrap();
+    assert_eq!(hop_logins(&route), ["b@for-b:2"]);
     assert_eq!(*route.options(), options);
 }
 
@@ -180,17 +183,17 @@ fn paths_are_resolved_from_the_home_directory() {
 }
 
 #[test]
-fn only_first_jump_host_can_have_a_jump_host() {
+fn only_first_hop_uses_its_own_proxy_jump() {
     let home = Home::new("Host web\nProxyJump x@a,b:2\nHost a b\nProxyJump outer\nUser y\nPort 3");
-    let outer = format!("{}@outer:22", user());
+    let outer = format!("{}@outer:22", current_user());
     assert_eq!(
-        logins(&home.route("web").unwrap()),
+        hop_logins(&home.route("web").unwrap()),
         [&outer, "x@a:3", "y@b:2", "root@web:22"]
     );
 }
 
 #[test]
-fn errors_name_the_line() {
+fn invalid_config_is_reported_with_line_number() {
     for (text, reason) in [
         ("Port 65536", "expected a port"),
         ("User", "missing value"),
@@ -216,12 +219,12 @@ fn errors_name_the_line() {
 }
 
 #[test]
-fn config_command_fails_only_matching_hosts() {
+fn only_hosts_needing_a_local_command_fail() {
     let home = Home::new("Host a\nProxyCommand touch HERE/ran\nMatch exec \"touch HERE/ran\" host b\nPort 2");
     for host in ["a", "b"] {
         assert!(home.route(host).unwrap_err().hint().contains("--transport openssh"));
     }
-    assert_eq!(logins(&home.route("c").unwrap()), ["root@c:22"]);
+    assert_eq!(hop_logins(&home.route("c").unwrap()), ["root@c:22"]);
     assert!(!home.path("ran").exists());
 }
 
@@ -229,5 +232,10 @@ fn config_command_fails_only_matching_hosts() {
 fn world_writable_file_is_rejected() {
     let home = Home::new("");
     fs::set_permissions(home.path("config"), fs::Permissions::from_mode(0o666)).unwrap();
-    assert!(home.read().unwrap_err().to_string().contains("all users may write"));
+    assert!(
+        home.read_config()
+            .unwrap_err()
+            .to_string()
+            .contains("all users may write")
+    );
 }

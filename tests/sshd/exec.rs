@@ -29,7 +29,7 @@ fn exec_returns_outputs_and_status() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         for method in METHODS {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             let (stdout, stderr, status) = run(&session, "echo out; echo err >&2; exit 3").await;
             assert_eq!((stdout.as_str(), stderr.as_str()), ("out\n", "err\n"), "{method:?}");
             assert_eq!(status, ExitStatus::exited(3), "{method:?}");
@@ -44,24 +44,24 @@ fn exec_returns_outputs_and_status() {
 fn exec_reports_fatal_signal() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
-        let session = sshd.session(Method::Libssh2).await;
+        let session = sshd.open_session(Method::Libssh2).await;
         let (_, _, status) = run(&session, "kill -KILL $$").await;
         assert_eq!(status, ExitStatus::signalled("KILL"));
         assert!(!status.success());
         // Expect `Lost`, because the `ssh` program exits with the same status whether a signal killed the remote
         // command or the connection was lost.
-        let session = sshd.session(Method::OpenSsh).await;
+        let session = sshd.open_session(Method::OpenSsh).await;
         let channel = session.exec("kill -KILL $$").await.unwrap();
         assert!(matches!(channel.wait().await, Err(TransportError::Lost { .. })));
     });
 }
 
 #[test]
-fn shutdown_and_drop_close_stdin() {
+fn stdin_is_closed_by_shutdown_or_drop() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         for method in METHODS {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             let mut channel = session.exec("cat; echo end").await.unwrap();
             channel.stdin.write_all(b"in ").await.unwrap();
             channel.stdin.shutdown().await.unwrap();
@@ -90,7 +90,7 @@ fn stdin_works_after_outputs_are_closed() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         for method in METHODS {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             let file = sshd.path(&format!("{method:?}"));
             let command = format!("exec >&- 2>&-; cat > {}; exit 4", file.display());
             let Channel {
@@ -121,7 +121,7 @@ fn unread_input_does_not_block() {
     on_ssh_thread(async || {
         let input = vec![b'x'; 20 << 20];
         for method in METHODS {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             let channel = session.exec("echo done").await.unwrap();
             let captured = channel.capture(&input, MEGABYTE).await.unwrap();
             assert_eq!(captured.stdout, b"done\n", "{method:?}");
@@ -137,7 +137,7 @@ fn concurrent_commands_get_their_own_outputs() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         for method in METHODS {
-            let session = std::rc::Rc::new(sshd.session(method).await);
+            let session = std::rc::Rc::new(sshd.open_session(method).await);
             let rounds = if method == Method::Libssh2 { 12 } else { 1 };
             for round in 0..rounds {
                 let tasks: Vec<_> = (0..16)
@@ -162,11 +162,11 @@ fn concurrent_commands_get_their_own_outputs() {
 }
 
 #[test]
-fn dropped_channel_keeps_session_usable() {
+fn session_is_usable_after_channel_is_dropped() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         for method in METHODS {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             for command in ["yes", "cat", "sleep 30", "yes >&2", "cat /dev/zero | tee /dev/stderr"] {
                 let mut channel = session.exec(command).await.unwrap();
                 // Drop the channel in the middle of a write and a read.
@@ -187,9 +187,9 @@ fn dropped_channel_keeps_session_usable() {
 
 #[test]
 fn session_limit_is_reported() {
-    let sshd = Sshd::with("MaxSessions 2");
+    let sshd = Sshd::start_with_config("MaxSessions 2");
     on_ssh_thread(async || {
-        let session = sshd.session(Method::Libssh2).await;
+        let session = sshd.open_session(Method::Libssh2).await;
         let first = session.exec("cat").await.unwrap();
         let second = session.exec("cat").await.unwrap();
         let refused = session.exec("cat").await.err().unwrap();
@@ -206,7 +206,7 @@ fn channel_survives_dropped_session() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         for method in METHODS {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             let mut channel = session.exec("cat").await.unwrap();
             drop(session);
             tokio::time::sleep(Duration::from_millis(200)).await;
@@ -220,11 +220,11 @@ fn channel_survives_dropped_session() {
 }
 
 #[test]
-fn host_crash_is_a_lost_connection() {
+fn host_crash_is_reported_as_lost_connection() {
     for method in METHODS {
         let mut sshd = Sshd::start();
         on_ssh_thread(async || {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             let mut reading = session.exec("echo ready; cat").await.unwrap();
             let mut writing = session.exec("echo ready; cat > /dev/null").await.unwrap();
             reading.stdout.read_exact(&mut [0; 6]).await.unwrap();
@@ -245,7 +245,7 @@ fn invalid_commands_are_rejected() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         for method in METHODS {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             for command in ["", "a\0b"] {
                 let refused = session.exec(command).await.err().unwrap();
                 assert!(matches!(refused, TransportError::Exec { .. }), "{method:?}");
@@ -260,7 +260,7 @@ fn timeout_closes_stdin_of_the_command() {
     on_ssh_thread(async || {
         let second = Duration::from_secs(1);
         for method in METHODS {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             let run = async |command: &str, time_out, grace| {
                 let channel = session.exec(command).await.unwrap();
                 channel.capture_within(time_out, grace, MEGABYTE).await.unwrap()

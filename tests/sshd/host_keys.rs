@@ -39,7 +39,7 @@ fn write_known_hosts(sshd: &Sshd, text: &str) {
 }
 
 #[test]
-fn known_hosts_determine_accepted_keys() {
+fn known_hosts_file_determines_accepted_keys() {
     let sshd = Sshd::start();
     let port = sshd.address().port();
     let key = |kind: &str| {
@@ -49,7 +49,7 @@ fn known_hosts_determine_accepted_keys() {
     let other = {
         let path = sshd.path("other");
         crate::sshd::generate_key("ed25519", &path);
-        let key = crate::sshd::public_key(&sshd.path("other.pub"));
+        let key = crate::sshd::read_public_key(&sshd.path("other.pub"));
         format!("{} {}", key.key_type(), key.base64())
     };
     for (text, expected) in [
@@ -151,7 +151,7 @@ fn pinned_key_of_any_type_is_accepted() {
 }
 
 #[test]
-fn rejection_names_key_and_location() {
+fn host_key_error_includes_key_and_location() {
     let sshd = Sshd::start();
     let port = sshd.address().port();
     let known = sshd.host_key("ed25519");
@@ -180,7 +180,7 @@ fn rejection_names_key_and_location() {
 }
 
 #[test]
-fn invalid_known_hosts_are_an_error() {
+fn invalid_known_hosts_file_is_an_error() {
     let sshd = Sshd::start();
     sshd.trust("ed25519");
     on_ssh_thread(async || {
@@ -227,7 +227,7 @@ fn host_certificate_is_not_requested() {
         .status()
         .unwrap();
     assert!(status.success());
-    let with_certificate = Sshd::with(&format!(
+    let with_certificate = Sshd::start_with_config(&format!(
         "HostKey {0}\nHostCertificate {0}-cert.pub",
         sshd.path("host_ed25519").display()
     ));

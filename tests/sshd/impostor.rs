@@ -26,7 +26,7 @@ fn serve(listener: TcpListener, handle: impl Fn(TcpStream) -> io::Result<()> + C
 
 /// Starts a slow proxy for `server` and returns the proxy's address. The proxy uses small buffers and limits the speed
 /// in each direction.
-pub(crate) fn slow_proxy(server: SocketAddr, bytes_per_millisecond: usize) -> SocketAddr {
+pub(crate) fn start_slow_proxy(server: SocketAddr, bytes_per_millisecond: usize) -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     // Use a small buffer. Otherwise the kernel would accept megabytes before slowing down the sender.
     set_socket_recv_buffer_size(&listener, 4096).unwrap();

@@ -8,7 +8,7 @@ use mesos_iac::transport::{Route, Target, TransportError, append};
 
 use crate::agent::Agent;
 use crate::config::{Home, options, target};
-use crate::sshd::{Sshd, on_ssh_thread, user};
+use crate::sshd::{Sshd, current_user, on_ssh_thread};
 
 /// Returns a home directory whose SSH configuration names the last server `web`. The other servers become the jump
 /// hosts of `web`, named `gate-0`, `gate-1` and so on.
@@ -16,7 +16,7 @@ fn home_with_jump_chain(servers: &[&Sshd], first_lines: &str) -> Home {
     let mut names: Vec<String> = (0..servers.len() - 1).map(|index| format!("gate-{index}")).collect();
     let mut text = vec![format!(
         "HostName 127.0.0.1\nUser {}\n{first_lines}\nHost web\nProxyJump {}",
-        user(),
+        current_user(),
         names.join(",")
     )];
     names.push("web".to_owned());
@@ -32,12 +32,12 @@ fn home_with_jump_chain(servers: &[&Sshd], first_lines: &str) -> Home {
 }
 
 fn start_trusted_server(configuration: &str) -> Sshd {
-    let sshd = Sshd::with(configuration);
+    let sshd = Sshd::start_with_config(configuration);
     sshd.trust("ed25519");
     sshd
 }
 
-async fn echo(route: &Route, input: &[u8]) -> Result<(), TransportError> {
+async fn connect_and_check_echo(route: &Route, input: &[u8]) -> Result<(), TransportError> {
     let session = route.connect().await?;
     let captured = session.exec("cat").await?.capture(input, usize::MAX).await?;
     assert!(captured.status.success() && captured.stdout == input);
@@ -56,7 +56,7 @@ fn jump_chain_carries_data_both_ways_and_closes() {
     // Send more data than the SSH channel windows hold, to exercise flow control.
     let input: Vec<u8> = (0..1_500_000_u32).flat_map(u32::to_le_bytes).collect();
     on_ssh_thread(async || {
-        echo(&route, &input).await.unwrap();
+        connect_and_check_echo(&route, &input).await.unwrap();
         while outer.has_connections() || inner.has_connections() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
@@ -88,7 +88,7 @@ fn each_hop_is_verified_before_its_login() {
         gate.trust("ed25519");
         assert_eq!(route.scan_host_key().await.unwrap(), web.host_key("ed25519"));
         append(&web.path("known_hosts"), &web.target(), &gate.host_key("ed25519")).unwrap();
-        let error = echo(&route, b"").await.unwrap_err().to_string();
+        let error = connect_and_check_echo(&route, b"").await.unwrap_err().to_string();
         assert!(
             error.starts_with("cannot verify web at") && error.contains("differs"),
             "{error}"
@@ -101,23 +101,26 @@ fn each_hop_is_verified_before_its_login() {
             host_keys: vec![web.fingerprint("rsa")],
             ..target("web")
         };
-        echo(&home.read().unwrap().route(&pinned, &options()).unwrap(), b"pinned")
-            .await
-            .unwrap();
+        connect_and_check_echo(
+            &home.read_config().unwrap().route(&pinned, &options()).unwrap(),
+            b"pinned",
+        )
+        .await
+        .unwrap();
     });
 }
 
 #[test]
-fn forbidden_forwarding_is_explained() {
+fn disabled_forwarding_fails_with_hint() {
     let gate = start_trusted_server("AllowTcpForwarding no");
     let route = home_with_jump_chain(&[&gate, &gate], "").route("web").unwrap();
-    let error = on_ssh_thread(async || echo(&route, b"").await).unwrap_err();
+    let error = on_ssh_thread(async || connect_and_check_echo(&route, b"").await).unwrap_err();
     assert!(error.to_string().contains("did not forward"), "{error}");
     assert!(error.hint().unwrap().contains("AllowTcpForwarding"));
 }
 
 #[test]
-fn crash_of_the_jump_host_disconnects() {
+fn jump_host_crash_ends_the_connection() {
     let (mut gate, web) = (start_trusted_server(""), start_trusted_server(""));
     let route = home_with_jump_chain(&[&gate, &web], "").route("web").unwrap();
     on_ssh_thread(async || {
@@ -128,11 +131,11 @@ fn crash_of_the_jump_host_disconnects() {
 }
 
 #[test]
-fn many_hosts_stay_below_the_login_limit() {
+fn concurrent_logins_respect_max_startups() {
     let (gate, web) = (start_trusted_server("MaxStartups 10"), start_trusted_server(""));
     let route = home_with_jump_chain(&[&gate, &web], "").route("web").unwrap();
     on_ssh_thread(async || {
-        let start = |route| tokio::task::spawn_local(async move { echo(&route, b"hello").await });
+        let start = |route| tokio::task::spawn_local(async move { connect_and_check_echo(&route, b"hello").await });
         let tasks: Vec<_> = std::iter::repeat_n(route, 25).map(start).collect();
         for task in tasks {
             task.await.unwrap().unwrap();
@@ -141,7 +144,7 @@ fn many_hosts_stay_below_the_login_limit() {
 }
 
 #[test]
-fn queued_hosts_share_a_jump_host_timeout() {
+fn jump_host_timeout_also_fails_queued_hosts() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let web = start_trusted_server("");
     let home = home_with_jump_chain(
@@ -150,9 +153,9 @@ fn queued_hosts_share_a_jump_host_timeout() {
     );
     let mut options = options();
     options.connect_timeout = Duration::from_secs(1);
-    let route = home.read().unwrap().route(&target("web"), &options).unwrap();
+    let route = home.read_config().unwrap().route(&target("web"), &options).unwrap();
     on_ssh_thread(async || {
-        let start = |route| tokio::task::spawn_local(async move { echo(&route, b"").await });
+        let start = |route| tokio::task::spawn_local(async move { connect_and_check_echo(&route, b"").await });
         let tasks: Vec<_> = std::iter::repeat_n(route, 25).map(start).collect();
         for task in tasks {
             let error = task.await.unwrap().unwrap_err().to_string();
@@ -170,7 +173,7 @@ fn queued_hosts_share_a_jump_host_timeout() {
 fn ssh_config_sets_agent_and_host_key_alias() {
     let sshd = Sshd::start();
     let agent = Agent::start(&sshd.path(""));
-    agent.add(&sshd.path("id_ed25519"));
+    agent.add_key(&sshd.path("id_ed25519"));
     fs::remove_file(sshd.path("id_ed25519")).unwrap();
     fs::remove_file(sshd.path("id_ed25519.pub")).unwrap();
     append(&sshd.path("known_hosts"), &target("alias"), &sshd.host_key("ed25519")).unwrap();
@@ -183,7 +186,7 @@ fn ssh_config_sets_agent_and_host_key_alias() {
         let lines = format!("{line}\nHostKeyAlias alias\nIdentityAgent {}", agent.socket.display());
         let route = home_with_jump_chain(&[&sshd, &sshd], &lines).route("web").unwrap();
         assert_eq!(
-            on_ssh_thread(async || echo(&route, b"").await).map_err(|error| error.kind()),
+            on_ssh_thread(async || connect_and_check_echo(&route, b"").await).map_err(|error| error.kind()),
             expected,
             "{line}"
         );

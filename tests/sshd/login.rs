@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use mesos_iac::transport::{Attempt, Method, Session, SshOptions, Target, TransportError};
 
 use crate::agent::Agent;
-use crate::sshd::{METHODS, Sshd, generate_key, generate_key_with, on_ssh_thread, try_connect, user};
+use crate::sshd::{METHODS, Sshd, current_user, generate_key, generate_key_with, on_ssh_thread, try_connect};
 
 fn login_attempts(error: TransportError) -> Vec<Attempt> {
     match error {
@@ -54,7 +54,7 @@ fn all_key_types_and_formats_are_accepted() {
 }
 
 #[test]
-fn failed_login_lists_tried_keys() {
+fn login_error_includes_attempted_keys() {
     let sshd = Sshd::start();
     sshd.trust("ed25519");
     generate_key("ed25519", &sshd.path("wrong"));
@@ -88,7 +88,7 @@ fn encrypted_key_requires_ssh_agent() {
     generate_key("ed25519", &key);
     fs::copy(sshd.path("encrypted.pub"), sshd.path("authorized_keys")).unwrap();
     let agent = Agent::start(sshd.path(".").as_path());
-    agent.add(&key);
+    agent.add_key(&key);
     let status = Command::new("ssh-keygen")
         .args(["-q", "-p", "-P", "", "-N", "a passphrase", "-f"])
         .arg(&key)
@@ -121,7 +121,7 @@ fn ssh_agent_works_without_key_files() {
     let agent = Agent::start(sshd.path(".").as_path());
     for kind in ["ed25519", "ecdsa", "rsa"] {
         generate_key(kind, &sshd.path(kind));
-        agent.add(&sshd.path(kind));
+        agent.add_key(&sshd.path(kind));
     }
     let options = SshOptions {
         identities: Vec::new(),
@@ -140,20 +140,20 @@ fn ssh_agent_works_without_key_files() {
 
 #[test]
 fn other_agent_keys_do_not_prevent_login() {
-    let sshd = Sshd::with("MaxAuthTries 3");
+    let sshd = Sshd::start_with_config("MaxAuthTries 3");
     sshd.trust("ed25519");
     let agent = Agent::start(sshd.path(".").as_path());
     for number in 0..8 {
         let key = sshd.path(&format!("other{number}"));
         generate_key("ed25519", &key);
-        agent.add(&key);
+        agent.add_key(&key);
     }
     let options = SshOptions {
         agent_socket: Some(agent.socket.clone()),
         ..sshd.options()
     };
     on_ssh_thread(async || try_connect(Method::Libssh2, &sshd.target(), &options).await).unwrap();
-    agent.add(&sshd.path("id_ed25519"));
+    agent.add_key(&sshd.path("id_ed25519"));
     on_ssh_thread(async || try_connect(Method::Libssh2, &sshd.target(), &options).await).unwrap();
 }
 
@@ -185,7 +185,7 @@ fn broken_agent_does_not_prevent_login() {
 fn ssh_config_provides_defaults() {
     let sshd = Sshd::start();
     sshd.trust("ed25519");
-    let (port, user) = (sshd.address().port(), user());
+    let (port, user) = (sshd.address().port(), current_user());
     fs::write(
         sshd.path("ssh_config"),
         format!("Host 127.0.0.1\n  Port {port}\n  User {user}\n"),

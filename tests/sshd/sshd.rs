@@ -25,11 +25,11 @@ pub(crate) struct Sshd {
 impl Sshd {
     /// Starts a server with an Ed25519, an ECDSA and an RSA host key.
     pub(crate) fn start() -> Self {
-        Self::with("")
+        Self::start_with_config("")
     }
 
     /// Starts a server with additional lines in `sshd_config`.
-    pub(crate) fn with(configuration: &str) -> Self {
+    pub(crate) fn start_with_config(configuration: &str) -> Self {
         let directory = TempDir::new().unwrap();
         let path = |name: &str| directory.path().join(name);
         for (kind, name) in [
@@ -96,7 +96,7 @@ impl Sshd {
             host: "testhost".to_owned(),
             address: "127.0.0.1".to_owned(),
             port: Some(self.port),
-            user: Some(user()),
+            user: Some(current_user()),
             host_keys: Vec::new(),
         }
     }
@@ -116,7 +116,7 @@ impl Sshd {
 
     /// Returns the server's host key of type `kind`, which is `ed25519`, `ecdsa` or `rsa`.
     pub(crate) fn host_key(&self, kind: &str) -> HostKey {
-        public_key(&self.path(&format!("host_{kind}.pub")))
+        read_public_key(&self.path(&format!("host_{kind}.pub")))
     }
 
     pub(crate) fn fingerprint(&self, kind: &str) -> Fingerprint {
@@ -129,13 +129,13 @@ impl Sshd {
     }
 
     /// Connects to the server after adding its Ed25519 key to the known hosts.
-    pub(crate) async fn session(&self, method: Method) -> Session {
+    pub(crate) async fn open_session(&self, method: Method) -> Session {
         self.trust("ed25519");
         Session::connect(method, &self.target(), &self.options()).await.unwrap()
     }
 
     pub(crate) fn has_connections(&self) -> bool {
-        !child_pids(self.server.id()).is_empty()
+        !sshd_child_pids(self.server.id()).is_empty()
     }
 
     /// Kills the server and all its connections, like a crash of the host.
@@ -145,7 +145,7 @@ impl Sshd {
         let mut processes = vec![listener];
         let mut next = 0;
         while let Some(parent) = processes.get(next) {
-            processes.extend(child_pids(*parent));
+            processes.extend(sshd_child_pids(*parent));
             next += 1;
         }
         for process in processes.iter().skip(1) {
@@ -163,7 +163,7 @@ impl Drop for Sshd {
     }
 }
 
-fn child_pids(parent: u32) -> Vec<u32> {
+fn sshd_child_pids(parent: u32) -> Vec<u32> {
     fs::read_to_string(format!("/proc/{parent}/task/{parent}/children"))
         .unwrap_or_default()
         .split_whitespace()
@@ -208,7 +208,7 @@ pub(crate) fn generate_key_with(kind: &str, path: &Path, arguments: &[&str]) {
     assert!(status.success());
 }
 
-pub(crate) fn public_key(path: &Path) -> HostKey {
+pub(crate) fn read_public_key(path: &Path) -> HostKey {
     let text = fs::read_to_string(path).unwrap();
     let base64 = text.split(' ').nth(1).unwrap();
     let blob = base64::Engine::decode(&base64::prelude::BASE64_STANDARD, base64).unwrap();
@@ -224,7 +224,7 @@ pub(crate) fn free_port() -> u16 {
         .port()
 }
 
-pub(crate) fn user() -> String {
+pub(crate) fn current_user() -> String {
     let output = Command::new("id").arg("-un").output().unwrap();
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }

@@ -7,7 +7,7 @@ use mesos_iac::transport::{Channel, Method, Session, Target};
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::impostor::slow_proxy;
+use crate::impostor::start_slow_proxy;
 use crate::sshd::{METHODS, Sshd, on_ssh_thread};
 
 const MEGABYTE: usize = 1 << 20;
@@ -50,7 +50,7 @@ async fn assert_echoed_intact(session: &Session, data: &[u8]) {
     );
 }
 
-async fn connect_through(sshd: &Sshd, address: SocketAddr) -> Session {
+async fn connect_through_proxy(sshd: &Sshd, address: SocketAddr) -> Session {
     let target = Target {
         port: Some(address.port()),
         host_keys: vec![sshd.fingerprint("ed25519")],
@@ -68,7 +68,7 @@ fn large_streams_arrive_intact() {
     std::fs::write(sshd.path("data"), &data).unwrap();
     on_ssh_thread(async || {
         for method in METHODS {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             let down = session
                 .exec(&format!("cat {}", sshd.path("data").display()))
                 .await
@@ -95,7 +95,7 @@ fn large_stdout_and_stderr_are_captured() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         for method in METHODS {
-            let session = sshd.session(method).await;
+            let session = sshd.open_session(method).await;
             let command = "head -c 8000000 /dev/zero & head -c 9000000 /dev/zero >&2; wait";
             let captured = session
                 .exec(command)
@@ -117,7 +117,7 @@ fn large_stdout_and_stderr_are_captured() {
 fn concurrent_streams_arrive_intact() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
-        let session = Rc::new(sshd.session(Method::Libssh2).await);
+        let session = Rc::new(sshd.open_session(Method::Libssh2).await);
         let tasks: Vec<_> = (0..8)
             .map(|seed| {
                 let session = session.clone();
@@ -134,9 +134,9 @@ fn concurrent_streams_arrive_intact() {
 
 #[test]
 fn streams_survive_rekeying() {
-    let sshd = Sshd::with("RekeyLimit 1M");
+    let sshd = Sshd::start_with_config("RekeyLimit 1M");
     on_ssh_thread(async || {
-        let session = Rc::new(sshd.session(Method::Libssh2).await);
+        let session = Rc::new(sshd.open_session(Method::Libssh2).await);
         let tasks: Vec<_> = (0..4)
             .map(|seed| {
                 let session = session.clone();
@@ -158,9 +158,9 @@ fn streams_survive_rekeying() {
 #[test]
 fn streams_survive_a_slow_network() {
     let sshd = Sshd::start();
-    let proxy = slow_proxy(sshd.address(), 16 * 1024);
+    let proxy = start_slow_proxy(sshd.address(), 16 * 1024);
     on_ssh_thread(async || {
-        let session = Rc::new(connect_through(&sshd, proxy).await);
+        let session = Rc::new(connect_through_proxy(&sshd, proxy).await);
         let tasks: Vec<_> = (0..6)
             .map(|seed| {
                 let session = session.clone();
@@ -180,11 +180,11 @@ fn streams_survive_a_slow_network() {
 }
 
 #[test]
-fn cancelled_transfer_keeps_other_channels() {
+fn other_channels_survive_cancelled_transfer() {
     let sshd = Sshd::start();
-    let proxy = slow_proxy(sshd.address(), 32 * 1024);
+    let proxy = start_slow_proxy(sshd.address(), 32 * 1024);
     on_ssh_thread(async || {
-        let session = Rc::new(connect_through(&sshd, proxy).await);
+        let session = Rc::new(connect_through_proxy(&sshd, proxy).await);
         let cancelling = {
             let session = session.clone();
             tokio::task::spawn_local(async move {

@@ -21,9 +21,9 @@ impl<'b> Host<'b> {
     pub(crate) fn new(bed: &'b Bed, file: &Path, selector: &'static str, area: &Area) -> Self {
         let names: Vec<_> = area.hosts.iter().copied().map(host_name).collect();
         let program = Program::new(bed, file)
-            .with(["--inputs", &bed.inputs(area.name, &names)])
-            .variable("TESTBED_AREA", area.name)
-            .variable("TESTBED_HOSTS", &area.hosts.join(" "));
+            .with_options(["--inputs", &bed.write_inputs_file(area.name, &names)])
+            .with_env_var("TESTBED_AREA", area.name)
+            .with_env_var("TESTBED_HOSTS", &area.hosts.join(" "));
         Self {
             bed,
             name: names[0],
@@ -34,14 +34,14 @@ impl<'b> Host<'b> {
     }
 
     /// Returns all hosts of the area, including this one.
-    pub(crate) fn all(&self) -> Vec<Self> {
+    pub(crate) fn all_in_area(&self) -> Vec<Self> {
         self.names.iter().map(|name| Self { name, ..self.clone() }).collect()
     }
 
     /// Returns a copy of this host that runs the cluster program with an extra environment variable, such as a secret.
     #[allow(dead_code, reason = "not every suite has secrets")]
     pub(crate) fn with_variable(&self, name: &'static str, value: &str) -> Self {
-        let program = self.program.clone().variable(name, value);
+        let program = self.program.clone().with_env_var(name, value);
         Self {
             program,
             ..self.clone()
@@ -57,7 +57,7 @@ impl<'b> Host<'b> {
     pub(crate) fn program_for_all(&self, case: &str) -> Program<'b> {
         self.program
             .clone()
-            .with(["--set", &format!("{}={case}", self.selector)])
+            .with_options(["--set", &format!("{}={case}", self.selector)])
     }
 
     /// Runs a shell script on the host, without SSH, and returns its output.
@@ -78,7 +78,9 @@ impl<'b> Host<'b> {
     /// change nothing.
     #[track_caller]
     pub(crate) fn apply(&self, case: &str) -> Report {
-        let report = self.program(case).report(&["apply", "--detailed-exitcode"], 2);
+        let report = self
+            .program(case)
+            .run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
         self.assert_converged(case);
         report
     }
@@ -88,13 +90,13 @@ impl<'b> Host<'b> {
     pub(crate) fn assert_converged(&self, case: &str) {
         // `--detailed-exitcode` would count the orphaned resources of earlier tests as differences, so inspect the
         // report instead.
-        let plan = self.program(case).report(&["plan"], 0);
+        let plan = self.program(case).run_and_parse_report(&["plan"], 0);
         assert!(
             plan.planned_resources().is_empty(),
             "a second plan changes {:?}",
             plan.planned_resources()
         );
-        let run = self.program(case).report(&["apply"], 0);
+        let run = self.program(case).run_and_parse_report(&["apply"], 0);
         let changed = [run.changed_resources(self.name), run.refreshed_resources(self.name)].concat();
         assert!(changed.is_empty(), "a second run changes {changed:?}");
     }

@@ -47,7 +47,7 @@ impl Area {
 
     /// Returns the tests whose full names contain one of `words`, or all tests if `words` is empty. An on-request area
     /// returns no tests unless it was requested.
-    fn select(&self, words: &[String], all_areas: bool) -> Vec<SelectedTest> {
+    fn select_tests(&self, words: &[String], all_areas: bool) -> Vec<SelectedTest> {
         if !(self.runs_by_default || all_areas || words.iter().any(|word| word.starts_with(self.name))) {
             return Vec::new();
         }
@@ -69,7 +69,7 @@ pub(crate) fn main(example: &str, selector: &'static str, areas: &'static [Area]
     let has = |option: &str| options.iter().any(|given| given == option);
     let selected: Vec<_> = areas
         .iter()
-        .map(|area| (area, area.select(&words, has("--all") || has("--list"))))
+        .map(|area| (area, area.select_tests(&words, has("--all") || has("--list"))))
         .filter(|(_, tests)| !tests.is_empty())
         .collect();
     if has("--list") {
@@ -84,7 +84,7 @@ pub(crate) fn main(example: &str, selector: &'static str, areas: &'static [Area]
         return ExitCode::FAILURE;
     }
     let hosts: Vec<&str> = selected.iter().flat_map(|(area, _)| area.hosts).copied().collect();
-    let (bed, file) = match program(example).and_then(|file| Ok((Bed::create(&hosts)?, file))) {
+    let (bed, file) = match build_stripped_program(example).and_then(|file| Ok((Bed::create(&hosts)?, file))) {
         Ok(prepared) => prepared,
         Err(reason) => {
             eprintln!("{suite}: no test ran: {reason}");
@@ -134,7 +134,7 @@ fn run_area_tests(host: &Host<'_>, tests: &[SelectedTest]) -> Vec<String> {
 }
 
 /// Builds an example program and returns the path of a copy with its symbols stripped.
-pub(crate) fn program(example: &str) -> Result<PathBuf, String> {
+pub(crate) fn build_stripped_program(example: &str) -> Result<PathBuf, String> {
     build(example).and_then(strip)
 }
 

@@ -133,7 +133,7 @@ impl Bed {
     }
 
     /// Writes an inputs file with the addresses of these hosts and returns its path.
-    pub(crate) fn inputs(&self, name: &str, hosts: &[&str]) -> String {
+    pub(crate) fn write_inputs_file(&self, name: &str, hosts: &[&str]) -> String {
         let of_host = |host: &&str| format!("[host.{host}]\naddress = \"{}\"\n", self.address(host));
         self.write(&format!("{name}.toml"), hosts.iter().map(of_host).collect::<String>())
     }
@@ -147,7 +147,7 @@ impl Bed {
 
     /// Runs a subcommand of `testbed.sh`, which must succeed.
     #[track_caller]
-    pub(crate) fn testbed(&self, arguments: &[&str]) {
+    pub(crate) fn run_subcommand(&self, arguments: &[&str]) {
         self.script.run(arguments).unwrap_or_else(|why| panic!("{why}"));
     }
 
@@ -163,7 +163,7 @@ impl Bed {
     /// subcommand passed as `repair`.
     #[track_caller]
     pub(crate) fn disrupt<'b>(&'b self, disrupt: &str, repair: &'b str, host: &'b str) -> Disruption<'b> {
-        self.testbed(&[disrupt, host]);
+        self.run_subcommand(&[disrupt, host]);
         Disruption {
             bed: self,
             repair,
@@ -183,7 +183,7 @@ impl Bed {
     /// Returns whether a host's SSH port is reachable from the network in which the cluster programs run.
     fn is_reachable(&self, host: &str) -> bool {
         let connect = format!("exec 3<>/dev/tcp/{}/22", self.address(host));
-        let mut command = self.controller(Path::new("timeout"));
+        let mut command = self.controller_command(Path::new("timeout"));
         command
             .args(["1", "bash", "-c", &connect])
             .output()
@@ -234,7 +234,7 @@ impl Bed {
 
     /// Returns a command that runs a program in the network of the test hosts. The program does not inherit the
     /// environment variables of this process.
-    pub(crate) fn controller(&self, program: &Path) -> Command {
+    pub(crate) fn controller_command(&self, program: &Path) -> Command {
         // Restore the default handling of SIGINT. If the suite runs in the background, its children would otherwise
         // ignore Ctrl-C.
         let mut command = self.script.command(&["controller", "env", "--default-signal=INT"]);

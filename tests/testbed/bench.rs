@@ -17,7 +17,8 @@ use std::time::{Duration, Instant};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Number of times that `compare` measures each command: the baseline, and an `apply` that changes nothing.
+/// Number of times that `compare_with_baseline` measures each command: the baseline, and an `apply` that changes
+/// nothing.
 const ROUNDS: usize = 15;
 
 /// Number of times that the subcommand `ratio` measures each of its two commands.
@@ -37,8 +38,8 @@ fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let done = match words.as_slice() {
-        ["time", samples, label, status, command @ ..] => record(Path::new(samples), label, status, command),
-        ["compare", samples, hosts, command @ ..] => compare(Path::new(samples), hosts, command),
+        ["time", samples, label, status, command @ ..] => record_duration(Path::new(samples), label, status, command),
+        ["compare", samples, hosts, command @ ..] => compare_with_baseline(Path::new(samples), hosts, command),
         ["ratio", label, commands @ ..] => print_ratio(label, commands),
         ["ssh", hosts, script] => run_on_hosts(hosts, script),
         _ => Err(USAGE.into()),
@@ -76,7 +77,7 @@ fn time_command(words: &[&str], status: i32) -> Result<Duration> {
     .into())
 }
 
-fn record(samples: &Path, label: &str, status: &str, command: &[&str]) -> Result<()> {
+fn record_duration(samples: &Path, label: &str, status: &str, command: &[&str]) -> Result<()> {
     let took = time_command(command, status.parse()?)?;
     let recorded = if samples.exists() {
         std::fs::read_to_string(samples)?
@@ -87,7 +88,7 @@ fn record(samples: &Path, label: &str, status: &str, command: &[&str]) -> Result
     Ok(())
 }
 
-fn compare(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
+fn compare_with_baseline(samples: &Path, hosts: &str, apply: &[&str]) -> Result<()> {
     let own = std::env::current_exe()?;
     let baseline = [
         own.to_str().ok_or("fleet: the path of the program is not UTF-8")?,
@@ -159,16 +160,20 @@ impl Row {
         }
     }
 
-    fn at(&self, index: usize) -> f64 {
+    fn sample_at(&self, index: usize) -> f64 {
         self.samples.get(index).copied().unwrap_or(f64::NAN)
     }
 
     fn median(&self) -> f64 {
-        self.at(self.samples.len() / 2)
+        self.sample_at(self.samples.len() / 2)
     }
 
     fn print(&self, baseline: &Self) {
-        let (least, median, most) = (self.at(0), self.median(), self.at(self.samples.len().saturating_sub(1)));
+        let (least, median, most) = (
+            self.sample_at(0),
+            self.median(),
+            self.sample_at(self.samples.len().saturating_sub(1)),
+        );
         println!(
             "{:44} {least:7.3} {median:7.3} {most:7.3} {:7.2}",
             self.label,

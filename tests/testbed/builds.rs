@@ -57,7 +57,7 @@ impl Builds {
     ///
     /// # Errors
     /// A build fails.
-    pub(crate) fn make() -> Result<Self, String> {
+    pub(crate) fn build_all() -> Result<Self, String> {
         let mut examples = vec!["build"];
         for name in [
             "stacki_mesos",
@@ -77,7 +77,7 @@ impl Builds {
         let edited_lab = build_lab("edited", "build", &[], &[("LAB_GREETING", EDITED_GREETING)])?;
         // `cargo rustc` passes `+crt-static` only to the final crate, so the libraries are not rebuilt.
         let static_lab = build_lab("static", "rustc", &["--", "-Ctarget-feature=+crt-static"], &[])?;
-        let built = build(&examples, &[])?;
+        let built = run_cargo(&examples, &[])?;
         let by_name = EXAMPLES
             .into_iter()
             .map(|name| Ok((name, built.find_executable(name)?)));
@@ -92,7 +92,7 @@ impl Builds {
             lockout: built.find_executable("testbed_lockout")?,
             plans: built.find_executable("testbed_plans")?,
             haproxy: built.find_executable("testbed_haproxy")?,
-            agent: build(&["agent"], &[])?.find_executable("mesos-iac-agent")?,
+            agent: run_cargo(&["agent"], &[])?.find_executable("mesos-iac-agent")?,
             static_lab,
         })
     }
@@ -102,7 +102,7 @@ impl Builds {
 /// overwrites the original.
 fn build_lab(variant: &str, command: &str, options: &[&str], variables: &[(&str, &str)]) -> Result<PathBuf, String> {
     let arguments = [&[command, "--example", "testbed_lab"], options].concat();
-    let program = build(&arguments, variables)?.find_executable("testbed_lab")?;
+    let program = run_cargo(&arguments, variables)?.find_executable("testbed_lab")?;
     let copy = program.with_extension(variant);
     std::fs::copy(program, &copy).map_err(|error| format!("cannot copy the {variant} program: {error}"))?;
     Ok(copy)
@@ -123,7 +123,7 @@ impl CargoMessages {
     }
 }
 
-fn build(arguments: &[&str], variables: &[(&str, &str)]) -> Result<CargoMessages, String> {
+fn run_cargo(arguments: &[&str], variables: &[(&str, &str)]) -> Result<CargoMessages, String> {
     let output = Command::new(env!("CARGO"))
         .args([arguments[0], "--quiet", "--message-format", "json-render-diagnostics"])
         .args(&arguments[1..])

@@ -10,14 +10,14 @@ use std::time::Duration;
 
 /// Secret values, one for each kind of source. The last value is harder to redact: it has several lines and surrounding
 /// spaces.
-const VALUES: [&str; 3] = [
+const SECRET_VALUES: [&str; 3] = [
     "canary-environment-5e1f",
     "canary-file-a93c",
     " canary-command-77d0\ncanary-second-line \n",
 ];
 
 /// `grep` pattern that matches all secret values, but nothing else on a host.
-const MARKER: &str = "canary-[efcs]";
+const SECRET_PATTERN: &str = "canary-[efcs]";
 
 /// Script that prints every secret found in the arguments or environment of a process. It also lists every temporary
 /// file that other users can read.
@@ -39,14 +39,14 @@ true";
 
 pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
     let host = LAB[9];
-    let [environment, file, command] = VALUES;
+    let [environment, file, command] = SECRET_VALUES;
     suite.bed.write("canary.secret", file);
     suite.bed.write("canary.command", command);
     let canary = Program::new(&suite.bed, &suite.builds.canary)
-        .with(["--inputs", &suite.bed.inputs("canary", &LAB)])
+        .with_options(["--inputs", &suite.bed.write_inputs_file("canary", &LAB)])
         .agent(&suite.builds.agent)
         .limit(&[host])
-        .variable("CANARY_ENVIRONMENT", environment);
+        .with_env_var("CANARY_ENVIRONMENT", environment);
     suite.bed.run_on(host, "rm -rf /var/lib/mesos-iac /etc/canary");
     let (bed, mut printed) = (&suite.bed, String::new());
     let samples = AtomicUsize::new(0);
@@ -93,7 +93,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
         write!(printed, "{}{}", ran.stdout, ran.stderr).unwrap();
     }
     for language in ["text", "markdown"] {
-        let mut show = suite.bed.controller(&suite.builds.canary);
+        let mut show = suite.bed.controller_command(&suite.builds.canary);
         let ran = show.args(["show", &plan, "--as", language]).output().unwrap();
         assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
         printed.push_str(&String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()));
@@ -112,7 +112,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
         printed.contains("it is«") || printed.contains("it is «"),
         "the redacted output of the command is missing:\n{printed}"
     );
-    for line in VALUES.iter().flat_map(|value| value.lines()) {
+    for line in SECRET_VALUES.iter().flat_map(|value| value.lines()) {
         assert!(!printed.contains(line.trim()), "{line:?} was printed:\n{printed}");
     }
     let lines = printed.lines().count();
@@ -120,7 +120,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
     assert!(samples > 20, "the processes were checked only {samples} times");
     format!(
         "3 secrets in 16 runs over both transports, a saved plan, and an unconfirmed run: found in 0 of {lines} lines of output, \
-         in 0 processes during {samples} checks, and in 0 other files (pattern: {MARKER})"
+         in 0 processes during {samples} checks, and in 0 other files (pattern: {SECRET_PATTERN})"
     )
 }
 
@@ -135,13 +135,13 @@ const DUMP_CORE: &str = "mkdir -p /run/canary && cd /run/canary && ulimit -c unl
 
 pub(crate) fn aborted_agent_leaves_no_core_dump(suite: &Suite) -> String {
     let host = LAB[9];
-    suite.bed.write("canary.secret", VALUES[1]);
-    suite.bed.write("canary.command", VALUES[2]);
+    suite.bed.write("canary.secret", SECRET_VALUES[1]);
+    suite.bed.write("canary.command", SECRET_VALUES[2]);
     let canary = Program::new(&suite.bed, &suite.builds.canary)
-        .with(["--inputs", &suite.bed.inputs("canary", &LAB)])
+        .with_options(["--inputs", &suite.bed.write_inputs_file("canary", &LAB)])
         .agent(&suite.builds.agent)
         .limit(&[host])
-        .variable("CANARY_ENVIRONMENT", VALUES[0]);
+        .with_env_var("CANARY_ENVIRONMENT", SECRET_VALUES[0]);
     let bed = &suite.bed;
     bed.run_on(host, "rm -rf /var/lib/mesos-iac /etc/canary");
     bed.run_on(host, ENABLE_CORE_DUMPS);

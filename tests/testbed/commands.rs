@@ -83,12 +83,12 @@ pub(crate) fn run_passes_arguments_without_a_shell(suite: &Suite) -> String {
     )
 }
 
-pub(crate) fn facts_ignores_the_declared_os(suite: &Suite) -> String {
+pub(crate) fn facts_command_ignores_the_declared_os(suite: &Suite) -> String {
     // The definition declares Ubuntu for this host, but the test host runs Debian.
     let inputs = format!("[host.foreign]\naddress = \"{}\"\n", suite.bed.address(LAB[3]));
     let inputs = suite.bed.write("facts.toml", inputs);
     let (known, foreign) = (LAB[2], "foreign");
-    let lab = suite.lab().with(["--inputs", &inputs]).limit(&[known, foreign]);
+    let lab = suite.lab().with_options(["--inputs", &inputs]).limit(&[known, foreign]);
     suite.bed.run_on(known, "rm -rf /var/lib/mesos-iac/*.json");
     for transport in TRANSPORTS {
         let ran = lab.clone().with_transport(transport).run(&["facts"], 0);

@@ -38,7 +38,7 @@ impl fmt::Display for Totals {
 }
 
 pub(crate) fn plan_of<'r>(report: &'r Report, host: &str) -> &'r Value {
-    let hosts = report.hosts();
+    let hosts = report.results_by_host();
     let line = hosts[host];
     assert_eq!(line["result"], "planned", "{line}");
     &line["plan"]
@@ -55,7 +55,7 @@ pub(crate) struct Comparison<'h> {
 
 impl Comparison<'_> {
     #[track_caller]
-    pub(crate) fn check(&self, totals: &mut Totals) {
+    pub(crate) fn assert_run_matches_plan(&self, totals: &mut Totals) {
         let outcomes: BTreeMap<String, &Value> = self
             .applied
             .events(self.host, "ResourceFinished")

@@ -16,9 +16,9 @@ const ROUNDS: usize = 5;
 fn count_failed_programs(suite: &Suite, program: &Path) -> usize {
     // Use a long timeout, because a hundred concurrent key exchanges are slow on a small machine.
     let lab = suite
-        .lab_program(program)
+        .lab_with_executable(program)
         .limit(&LAB)
-        .with(["--connect-timeout", "60s"]);
+        .with_options(["--connect-timeout", "60s"]);
     let running: Vec<_> = (0..PROCESSES).map(|_| lab.start(&["run", "--", "true"])).collect();
     let ended: Vec<FinishedRun> = running.into_iter().map(super::program::Running::wait).collect();
     let crashed = ended.iter().filter(|ran| ran.status != Some(0));

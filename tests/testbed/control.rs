@@ -39,7 +39,7 @@ fn run(arguments: &[&str]) -> Result<()> {
     };
     let lab = open_lab(state)?;
     match (*subcommand, rest) {
-        ("up", _) => up(&lab, rest)?,
+        ("up", _) => start_hosts(&lab, rest)?,
         ("down", []) => lab.clear()?,
         ("down", _) => lab.down(&parse_host_names(rest)?)?,
         ("destroy", []) => lab.destroy()?,
@@ -82,10 +82,10 @@ fn run(arguments: &[&str]) -> Result<()> {
                 println!("{}", layer.display());
             }
         }
-        ("recipe", [version]) => println!("{}", recipe(version)?.name()),
+        ("recipe", [version]) => println!("{}", debian_recipe(version)?.name()),
         ("build", [version, directory]) => {
             let upstream = Upstream::new(env::var("http_proxy").ok(), env::var("no_proxy").ok());
-            recipe(version)?.upstream(upstream).build(Path::new(directory))?;
+            debian_recipe(version)?.upstream(upstream).build(Path::new(directory))?;
         }
         _ => return Err(format!("invalid arguments of `{subcommand}` (see `testbed.sh help`)").into()),
     }
@@ -111,7 +111,7 @@ fn namespace_name(lab: &Lab) -> String {
         .to_string()
 }
 
-fn recipe(version: &str) -> Result<Recipe> {
+fn debian_recipe(version: &str) -> Result<Recipe> {
     Ok(Recipe::of(&Os::debian(version))?.offline_base())
 }
 
@@ -139,7 +139,7 @@ fn parse_host_names(arguments: &[&str]) -> Result<Vec<HostName>> {
 }
 
 /// Starts hosts, each given as `NAME` or `NAME:LAYER…`. A new host without layers uses the base image.
-fn up(lab: &Lab, arguments: &[&str]) -> Result<()> {
+fn start_hosts(lab: &Lab, arguments: &[&str]) -> Result<()> {
     let (hosts, layers): (Vec<&str>, Vec<&str>) = arguments
         .iter()
         .map(|text| text.split_once(':').unwrap_or((text, "")))

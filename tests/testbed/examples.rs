@@ -4,7 +4,7 @@
 use crate::bed::{Bed, eventually};
 use crate::fake_marathon::FakeMarathon;
 use crate::mesos_updates::{
-    assert_failures_stop_updates, assert_rolling_update_of_cluster, assert_turns, make_first_host_leader,
+    assert_failures_stop_updates, assert_rolling_update_of_cluster, assert_update_order, make_first_host_leader,
 };
 use crate::packages::PackageRepository;
 use crate::stage::{ELECTION_TIMEOUT, Stage};
@@ -15,15 +15,15 @@ use std::time::{Duration, Instant};
 
 /// Command-line option that makes this program simulate Marathon's API instead of running the suite. It must be the
 /// first argument.
-pub(crate) const SIMULATE: &str = "--simulate-api";
+pub(crate) const SIMULATE_OPTION: &str = "--simulate-api";
 
 /// Simulates Marathon until the process is killed.
-pub(crate) fn simulate(arguments: &[String]) -> ExitCode {
+pub(crate) fn simulate_marathon(arguments: &[String]) -> ExitCode {
     let addr: SocketAddr = arguments
         .first()
         .and_then(|argument| argument.parse().ok())
         .expect("the argument is an address");
-    let _serving = FakeMarathon::at(addr);
+    let _serving = FakeMarathon::start_at(addr);
     // Run until the suite kills this process.
     loop {
         std::thread::park();
@@ -127,9 +127,12 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
         .run(&["plan", "--detailed-exitcode"], 2)
         .assert_output_contains("0.21.0-1 → 0.22.0-1")
         .assert_output_contains("0.7.5-1 → 0.8.0-1");
-    let upgrade = stage.program.report(&["apply", "--detailed-exitcode"], 2);
-    assert_eq!((upgrade.number("changed"), upgrade.number("refreshes")), (10, 10));
-    assert_turns(
+    let upgrade = stage.program.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
+    assert_eq!(
+        (upgrade.summary_number("changed"), upgrade.summary_number("refreshes")),
+        (10, 10)
+    );
+    assert_update_order(
         &upgrade,
         &[
             ("mesos-master", &[masters[1], masters[2], masters[0]]),
@@ -165,18 +168,18 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     }
 
     // If the ZooKeeper leader loses power, the other servers must elect a new leader and continue to accept writes.
-    stage.zookeeper_cli(first, "create /before x");
+    stage.run_zookeeper_cli(first, "create /before x");
     let others: Vec<&str> = masters.into_iter().filter(|host| *host != first).collect();
     let dead = suite.bed.disrupt("poweroff", "start", stage.test_host(first));
     let began = Instant::now();
     let second = stage.wait_for_leader(&others);
     let elected = began.elapsed();
-    let output = stage.zookeeper_cli(second, "create /meanwhile x");
+    let output = stage.run_zookeeper_cli(second, "create /meanwhile x");
     assert!(output.contains("Created /meanwhile"), "{output}");
     // After its reboot, the old leader becomes a follower and catches up on the writes that it missed.
     drop(dead);
     assert_eq!(stage.wait_for_leader(&masters), second);
-    let known = stage.zookeeper_cli(first, "ls /");
+    let known = stage.run_zookeeper_cli(first, "ls /");
     assert!(known.contains("before") && known.contains("meanwhile"), "{known}");
     stage.assert_unchanged();
     format!(
@@ -201,7 +204,7 @@ impl MarathonApi {
         command
             .args(["--target", &bed.init_pid(host), "--net", "--"])
             .arg(std::env::current_exe().unwrap())
-            .args([SIMULATE, addr])
+            .args([SIMULATE_OPTION, addr])
             .stdout(Stdio::null());
         Self(command.spawn().unwrap())
     }
@@ -460,7 +463,7 @@ const SUPER_DIGEST: &str = "super:vj2Twc2lQjSrH72zpcKdVtrT1Pc=";
 pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
     let stage = Stage::new(suite, "testbed_zookeeper", &ENSEMBLE_HOSTS)
         .client_port(2281)
-        .variable("ENSEMBLE_SUPER", SUPER_DIGEST);
+        .with_env_var("ENSEMBLE_SUPER", SUPER_DIGEST);
     let (_, changed) = stage.converge();
     let voters = [ENSEMBLE_HOSTS[0], ENSEMBLE_HOSTS[1], ENSEMBLE_HOSTS[2]];
     stage.wait_for_leader(&voters);
@@ -563,7 +566,7 @@ fn query_as_app(stage: &Stage<'_>, sql: &str) -> String {
 }
 
 pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
-    let mut stage = Stage::new(suite, "web_shop", &SHOP_HOSTS).variable("DATABASE_PASSWORD", r#"it's a "$ecret\"#);
+    let mut stage = Stage::new(suite, "web_shop", &SHOP_HOSTS).with_env_var("DATABASE_PASSWORD", r#"it's a "$ecret\"#);
     let repository = PackageRepository::build(CREATE_SHOP_PACKAGES);
     for host in ["app-1", "app-2"] {
         repository.copy_to(&suite.bed, stage.test_host(host), "/srv/shop");
@@ -575,7 +578,7 @@ pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
     stage.program = stage
         .program
         .clone()
-        .with(["--inputs", &suite.bed.write("shop.toml", inputs)]);
+        .with_options(["--inputs", &suite.bed.write("shop.toml", inputs)]);
     let (_, changed) = stage.converge();
 
     let page = |stage: &Stage<'_>| {
@@ -611,19 +614,22 @@ pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
             .contains("\nteapot\n")
     );
 
-    stage.program = stage.program.clone().with(["--set", "shop.release=1.5.0"]);
+    stage.program = stage.program.clone().with_options(["--set", "shop.release=1.5.0"]);
     stage
         .program
         .run(&["plan", "--detailed-exitcode"], 2)
         .assert_output_contains("1.4.0 → 1.5.0");
-    let upgrade = stage.program.report(&["apply", "--detailed-exitcode"], 2);
-    assert_eq!((upgrade.number("changed"), upgrade.number("refreshes")), (2, 2));
+    let upgrade = stage.program.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
+    assert_eq!(
+        (upgrade.summary_number("changed"), upgrade.summary_number("refreshes")),
+        (2, 2)
+    );
     eventually("an answer of the new version", Duration::from_secs(20), || {
         page(&stage).contains("shop 1.5.0")
     });
     suite
         .bed
-        .testbed(&[&["reboot"], &SHOP_HOSTS.map(|host| stage.test_host(host))[..]].concat());
+        .run_subcommand(&[&["reboot"], &SHOP_HOSTS.map(|host| stage.test_host(host))[..]].concat());
     eventually("an answer after the reboot", Duration::from_secs(20), || {
         page(&stage).contains("shop 1.5.0")
     });

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 /// Command-line option that makes this program simulate Marathon or its tasks instead of running the suite. It must be
 /// the first argument.
-pub(crate) const SIMULATE: &str = "--simulate";
+pub(crate) const SIMULATE_OPTION: &str = "--simulate";
 
 /// IP address at which the test hosts reach this test program.
 const SUITE_ADDRESS: &str = "198.18.0.1";
@@ -29,10 +29,10 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Host that serves apps by port.
-const BY_PORT: &str = STAGE[8];
+const BY_PORT_HOST: &str = STAGE[8];
 
 /// Host that routes requests to apps by their `Host` header.
-const BY_NAME: &str = STAGE[9];
+const BY_NAME_HOST: &str = STAGE[9];
 
 /// Simulates Marathon or its tasks until the process is killed.
 pub(crate) fn simulate(arguments: &[String]) -> ExitCode {
@@ -75,8 +75,8 @@ struct Simulator(Child);
 
 impl Simulator {
     fn start(bed: &Bed, arguments: &[&str]) -> Self {
-        let mut command = bed.controller(&std::env::current_exe().unwrap());
-        command.arg(SIMULATE).args(arguments);
+        let mut command = bed.controller_command(&std::env::current_exe().unwrap());
+        command.arg(SIMULATE_OPTION).args(arguments);
         command.stdout(Stdio::null()).stderr(Stdio::null());
         Self(command.spawn().unwrap())
     }
@@ -104,12 +104,12 @@ fn task_line(app: &str, port: u16, tasks: &[u16]) -> String {
 
 /// Sends a request with `name` as its `Host` header. Returns the name of the responding task, or the HTTP status if no
 /// task responds.
-fn request(bed: &Bed, host: &str, port: u16, name: &str) -> Option<String> {
+fn send_request(bed: &Bed, host: &str, port: u16, name: &str) -> Option<String> {
     let address = bed.address(host);
     let script = format!(
         "exec 3<>/dev/tcp/{address}/{port} && printf 'GET / HTTP/1.0\\r\\nHost: {name}\\r\\n\\r\\n' >&3 && cat <&3"
     );
-    let mut command = bed.controller(Path::new("timeout"));
+    let mut command = bed.controller_command(Path::new("timeout"));
     let output = command.args(["5", "bash", "-c", &script]).output().unwrap();
     let response = String::from_utf8_lossy(&output.stdout).into_owned();
     let status = response.split(' ').nth(1)?.to_owned();
@@ -122,7 +122,8 @@ fn request(bed: &Bed, host: &str, port: u16, name: &str) -> Option<String> {
 /// Sends several requests, and returns the distinct answers. Panics if a request gets no answer.
 #[track_caller]
 fn collect_answers(bed: &Bed, host: &str, port: u16, name: &str) -> Vec<String> {
-    let answer = |_| request(bed, host, port, name).unwrap_or_else(|| panic!("no answer from {host} on port {port}"));
+    let answer =
+        |_| send_request(bed, host, port, name).unwrap_or_else(|| panic!("no answer from {host} on port {port}"));
     let mut answers: Vec<String> = (0..8).map(answer).collect();
     answers.sort();
     answers.dedup();
@@ -138,9 +139,12 @@ fn exit_status_of_bridge(bed: &Bed, host: &str) -> String {
 pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> String {
     let bed = &suite.bed;
     let program = Program::new(bed, &suite.builds.haproxy)
-        .with(["--inputs", &bed.inputs("haproxy", &[BY_PORT, BY_NAME])])
+        .with_options([
+            "--inputs",
+            &bed.write_inputs_file("haproxy", &[BY_PORT_HOST, BY_NAME_HOST]),
+        ])
         .agent(&suite.builds.agent);
-    for host in [BY_PORT, BY_NAME] {
+    for host in [BY_PORT_HOST, BY_NAME_HOST] {
         bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
     }
     let file = bed.write("marathon-leader", format!("{SUITE_ADDRESS}:8080"));
@@ -162,18 +166,18 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         |host: &str, port: u16, name: &str, expected: &[&str]| collect_answers(bed, host, port, name) == expected;
     let both = ["task 31000", "task 31001"];
     eventually("serving the first tasks", Duration::from_secs(30), || {
-        request(bed, BY_PORT, 80, "x").is_some_and(|answer| both.contains(&answer.as_str()))
-            && request(bed, BY_NAME, 80, name).is_some_and(|answer| both.contains(&answer.as_str()))
+        send_request(bed, BY_PORT_HOST, 80, "x").is_some_and(|answer| both.contains(&answer.as_str()))
+            && send_request(bed, BY_NAME_HOST, 80, name).is_some_and(|answer| both.contains(&answer.as_str()))
     });
-    assert!(serves(BY_PORT, 80, "whatever", &both));
-    assert!(serves(BY_PORT, 10001, "whatever", &["task 31002"]));
-    assert!(serves(BY_NAME, 80, name, &both));
-    assert!(serves(BY_NAME, 80, "WWW.example.com:8080", &both));
+    assert!(serves(BY_PORT_HOST, 80, "whatever", &both));
+    assert!(serves(BY_PORT_HOST, 10001, "whatever", &["task 31002"]));
+    assert!(serves(BY_NAME_HOST, 80, name, &both));
+    assert!(serves(BY_NAME_HOST, 80, "WWW.example.com:8080", &both));
     // HAProxy must route by the whole host name, so `www2` must not reach the app `www`.
-    assert!(serves(BY_NAME, 80, "www2.example.com", &["task 31002"]));
-    assert!(serves(BY_NAME, 80, "ww.example.com", &["503"]));
-    assert!(serves(BY_NAME, 80, "www.example.com.evil.org", &["503"]));
-    for host in [BY_PORT, BY_NAME] {
+    assert!(serves(BY_NAME_HOST, 80, "www2.example.com", &["task 31002"]));
+    assert!(serves(BY_NAME_HOST, 80, "ww.example.com", &["503"]));
+    assert!(serves(BY_NAME_HOST, 80, "www.example.com.evil.org", &["503"]));
+    for host in [BY_PORT_HOST, BY_NAME_HOST] {
         let verify = "systemd-analyze verify /etc/systemd/system/mesos-iac-haproxy-bridge.* 2>&1";
         assert_eq!(bed.run_on(host, verify), "", "{host}");
     }
@@ -185,35 +189,39 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         &[task_line("www", 80, &[31003]), task_line("new", 10002, &[31004])].concat(),
     );
     eventually("serving the second task list", UPDATE_TIMEOUT, || {
-        request(bed, BY_PORT, 10002, "x").as_deref() == Some("task 31004")
-            && request(bed, BY_NAME, 80, "new.example.com").as_deref() == Some("task 31004")
+        send_request(bed, BY_PORT_HOST, 10002, "x").as_deref() == Some("task 31004")
+            && send_request(bed, BY_NAME_HOST, 80, "new.example.com").as_deref() == Some("task 31004")
     });
     let followed = began.elapsed();
-    assert!(serves(BY_PORT, 80, "x", &["task 31003"]));
-    assert_eq!(request(bed, BY_PORT, 10001, "x"), None, "a removed app is still served");
+    assert!(serves(BY_PORT_HOST, 80, "x", &["task 31003"]));
+    assert_eq!(
+        send_request(bed, BY_PORT_HOST, 10001, "x"),
+        None,
+        "a removed app is still served"
+    );
     let configuration = |host: &str| bed.run_on(host, "cat /etc/haproxy/marathon/marathon.cfg");
     // The bridge has rewritten its configuration file. `apply` must not report that change as drift.
     program.run(&["apply", "--detailed-exitcode"], 0);
 
     // HAProxy must keep the last task list while Marathon is stopped, has no leader or is still starting. The list must
     // also survive a reboot.
-    let kept = [BY_PORT, BY_NAME].map(&configuration);
+    let kept = [BY_PORT_HOST, BY_NAME_HOST].map(&configuration);
     let times = Cell::new(0);
     let assert_tasks_are_kept = |what: &str| {
         eventually(what, UPDATE_TIMEOUT * 2, || {
-            [BY_PORT, BY_NAME]
+            [BY_PORT_HOST, BY_NAME_HOST]
                 .iter()
                 .all(|host| exit_status_of_bridge(bed, host) == "3")
         });
         std::thread::sleep(UPDATE_INTERVAL);
-        assert_eq!([BY_PORT, BY_NAME].map(&configuration), kept, "{what}");
-        assert!(serves(BY_PORT, 10002, "x", &["task 31004"]), "{what}");
-        assert!(serves(BY_NAME, 80, "new.example.com", &["task 31004"]), "{what}");
+        assert_eq!([BY_PORT_HOST, BY_NAME_HOST].map(&configuration), kept, "{what}");
+        assert!(serves(BY_PORT_HOST, 10002, "x", &["task 31004"]), "{what}");
+        assert!(serves(BY_NAME_HOST, 80, "new.example.com", &["task 31004"]), "{what}");
         times.set(times.get() + 1);
     };
     drop(marathon);
     assert_tasks_are_kept("Marathon stopped");
-    bed.testbed(&["reboot", BY_PORT]);
+    bed.run_subcommand(&["reboot", BY_PORT_HOST]);
     assert_tasks_are_kept("reboot while Marathon is stopped");
     std::fs::remove_file(format!("{directory}/marathon-tasks")).unwrap();
     let _marathon = Simulator::start(bed, &["marathon", directory]);
@@ -231,17 +239,17 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         task_line("www", 80, &[31001]),
     ];
     bed.run_on(
-        BY_PORT,
+        BY_PORT_HOST,
         "systemd-run --quiet --unit other --property=StandardInput=null /usr/sbin/sshd -D -p 5999",
     );
     set_tasks(bed, &hostile.concat());
     bed.write("marathon-leader", format!("{SUITE_ADDRESS}:8080"));
     eventually("serving the valid apps", UPDATE_TIMEOUT * 2, || {
-        serves(BY_PORT, 80, "x", &["task 31001"]) && serves(BY_NAME, 80, name, &["task 31001"])
+        serves(BY_PORT_HOST, 80, "x", &["task 31001"]) && serves(BY_NAME_HOST, 80, name, &["task 31001"])
     });
-    let now = configuration(BY_PORT);
+    let now = configuration(BY_PORT_HOST);
     assert_eq!(now.matches("listen ").count(), 1, "{now}");
-    let journal = bed.run_on(BY_PORT, "journalctl --no-pager -o cat -u mesos-iac-haproxy-bridge");
+    let journal = bed.run_on(BY_PORT_HOST, "journalctl --no-pager -o cat -u mesos-iac-haproxy-bridge");
     for message in [
         "not served: a b: invalid app name",
         "not served: ssh, port 22: lower than 80, the lowest served port",
@@ -252,19 +260,19 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
 
     // If a manual edit makes the configuration invalid, HAProxy keeps running with the previous configuration, and the
     // next `apply` reverts the edit.
-    bed.run_on(BY_PORT, "echo nonsense >>/etc/haproxy/haproxy.cfg");
+    bed.run_on(BY_PORT_HOST, "echo nonsense >>/etc/haproxy/haproxy.cfg");
     set_tasks(bed, &task_line("www", 80, &[31002]));
     eventually("rejecting the configuration", UPDATE_TIMEOUT * 2, || {
-        exit_status_of_bridge(bed, BY_PORT) == "4"
+        exit_status_of_bridge(bed, BY_PORT_HOST) == "4"
     });
-    assert_eq!(configuration(BY_PORT), now);
+    assert_eq!(configuration(BY_PORT_HOST), now);
     // Keep port 5999 occupied until the app `listener` is gone from the task list. Otherwise the bridge would start to
     // serve that app.
-    bed.run_on(BY_PORT, "systemctl stop other");
-    assert!(serves(BY_PORT, 80, "x", &["task 31001"]));
+    bed.run_on(BY_PORT_HOST, "systemctl stop other");
+    assert!(serves(BY_PORT_HOST, 80, "x", &["task 31001"]));
     program.run(&["apply"], 0);
     eventually("serving tasks after the edit was reverted", UPDATE_TIMEOUT * 2, || {
-        serves(BY_PORT, 80, "x", &["task 31002"])
+        serves(BY_PORT_HOST, 80, "x", &["task 31002"])
     });
     program.run(&["apply", "--detailed-exitcode"], 0);
     format!(

@@ -14,14 +14,14 @@ const HOST: &str = LAB[8];
 const ESCAPES: &str = "\u{1b}[2J\u{1b}]0;owned\u{7}\u{9b}31m\u{202e}\r";
 
 /// Returns the cluster program, limited to the host on which these tests replace the agent.
-fn lab(suite: &Suite) -> Program<'_> {
+fn program_for_host(suite: &Suite) -> Program<'_> {
     suite.lab().limit(&[HOST])
 }
 
 /// Replaces the agent on the host with a shell script.
 fn replace_agent(suite: &Suite, script: &str) {
     if !suite.bed.succeeds_on(HOST, "test -e /var/lib/mesos-iac/agents/*") {
-        lab(suite).run(&["apply"], 0);
+        program_for_host(suite).run(&["apply"], 0);
     }
     let path = suite.bed.run_on(HOST, "echo /var/lib/mesos-iac/agents/*");
     suite
@@ -51,7 +51,7 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
         &encode_frames(&[json!({ "Refused": { "Protocol": { "agent": other, "controller": PROTOCOL } } })]),
     );
     for transport in TRANSPORTS {
-        lab(suite)
+        program_for_host(suite)
             .with_transport(transport)
             .run(&["apply"], 4)
             .assert_output_contains(&format!(
@@ -66,7 +66,7 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
         &encode_frames(&[json!({ "Salutation": { "protocol": other, "text": ESCAPES } })]),
     );
     for transport in TRANSPORTS {
-        lab(suite)
+        program_for_host(suite)
             .with_transport(transport)
             .run(&["apply"], 5)
             .assert_output_contains("invalid response from the host")
@@ -85,9 +85,9 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> Str
     let mut expect = |what: &str| {
         for transport in TRANSPORTS {
             // Even if the agent never exits, the program must give up after the `--silence` timeout.
-            let ran = lab(suite)
+            let ran = program_for_host(suite)
                 .with_transport(transport)
-                .with(["--silence", "3s"])
+                .with_options(["--silence", "3s"])
                 .start(&["apply"])
                 .wait_at_most(Duration::from_secs(9));
             ran.expect(5).assert_output_contains(what).assert_safe_output();
@@ -137,8 +137,8 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         summary.clone(),
     ];
     install_fake_agent(suite, &encode_frames(&events));
-    lab(suite)
-        .with(["-v"])
+    program_for_host(suite)
+        .with_options(["-v"])
         .run(&["apply"], 4)
         .assert_output_contains("owned")
         .assert_safe_output();
@@ -154,15 +154,15 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         suite,
         &encode_frames(&[welcome.clone(), json!({ "Event": { "Planned": plan } })]),
     );
-    lab(suite)
-        .with(["-v"])
+    program_for_host(suite)
+        .with_options(["-v"])
         .run(&["plan"], 4)
         .assert_output_contains("owned")
         .assert_safe_output();
 
     // If the agent refuses the run, the text of its refusal must be escaped too.
     install_fake_agent(suite, &encode_frames(&[json!({ "Refused": { "Kinds": ESCAPES } })]));
-    lab(suite)
+    program_for_host(suite)
         .run(&["apply"], 4)
         .assert_output_contains("owned")
         .assert_safe_output();
@@ -173,7 +173,7 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
             json!({ "Refused": { "Plan": [{ "id": id("/x"), "planned": [ESCAPES], "now": [ESCAPES] }] } }),
         ]),
     );
-    lab(suite)
+    program_for_host(suite)
         .run(&["apply"], 4)
         .assert_output_contains("owned")
         .assert_safe_output();
@@ -182,7 +182,7 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
     for key in [ESCAPES, "/etc/\u{1b}[2J", "/etc/\u{202e}x"] {
         let named = json!({ "Event": { "ResourceFinished": { "id": id(key), "outcome": "NoChange", "cause": null, "milliseconds": 0 } } });
         install_fake_agent(suite, &encode_frames(&[welcome.clone(), named, summary.clone()]));
-        let ran = lab(suite).with(["-v"]).start(&["apply"]).wait();
+        let ran = program_for_host(suite).with_options(["-v"]).start(&["apply"]).wait();
         assert!(matches!(ran.status, Some(4 | 5)), "{:?}", ran.status);
         ran.assert_safe_output();
     }

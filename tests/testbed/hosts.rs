@@ -72,16 +72,16 @@ fn assert_nothing_to_do(suite: &Suite, transport: (&str, &str)) -> u64 {
     let report = suite
         .stacki()
         .with_transport(transport)
-        .report(&["apply", "--detailed-exitcode"], 0);
+        .run_and_parse_report(&["apply", "--detailed-exitcode"], 0);
     assert_eq!(
         (
-            report.number("changed"),
-            report.number("refreshes"),
-            report.hosts().len()
+            report.summary_number("changed"),
+            report.summary_number("refreshes"),
+            report.results_by_host().len()
         ),
         (0, 0, STACKI.len())
     );
-    report.number("unchanged")
+    report.summary_number("unchanged")
 }
 
 /// Returns the time at which each unit became active on each host. Tests compare these times to detect restarts.
@@ -112,7 +112,7 @@ fn units_restarted_since(suite: &Suite, before: &BTreeMap<String, String>) -> Ve
 
 pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
     let report = suite.first_apply();
-    assert_eq!(report.hosts().len(), STACKI.len());
+    assert_eq!(report.results_by_host().len(), STACKI.len());
     assert_eq!(
         report.changed_resources(STACKI[1]),
         [
@@ -128,7 +128,7 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
     assert_cluster_is_up(suite, "MesosCluster");
     format!(
         "first apply: {} changes on {} hosts over libssh2 as root; every simulated daemon has the expected arguments, ZooKeeper answers",
-        report.number("changed"),
+        report.summary_number("changed"),
         STACKI.len()
     )
 }
@@ -173,7 +173,7 @@ pub(crate) fn second_apply_changes_nothing(suite: &Suite) -> String {
 
 pub(crate) fn cluster_survives_reboot(suite: &Suite) -> String {
     suite.first_apply();
-    suite.bed.testbed(&["reboot", STACKI[0], STACKI[1]]);
+    suite.bed.run_subcommand(&["reboot", STACKI[0], STACKI[1]]);
     assert_nothing_to_do(suite, ("libssh2", "root"));
     assert_cluster_is_up(suite, "MesosCluster");
     format!(
@@ -189,7 +189,7 @@ pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
         .bed
         .run_on(master, "echo zk://10.9.9.9:2181/elsewhere >/etc/mesos/zk");
     let stacki = suite.stacki();
-    let plan = stacki.report(&["plan", "--detailed-exitcode"], 2);
+    let plan = stacki.run_and_parse_report(&["plan", "--detailed-exitcode"], 2);
     assert_eq!(plan.planned_resources(), [format!("{master}: file[/etc/mesos/zk]")]);
     let zookeeper = suite.bed.address(master);
     stacki
@@ -204,8 +204,11 @@ pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
     );
     assert_eq!(units_restarted_since(suite, &before), [""; 0]);
 
-    let apply = stacki.report(&["apply", "--detailed-exitcode"], 2);
-    assert_eq!((apply.number("changed"), apply.number("refreshes")), (1, 2));
+    let apply = stacki.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
+    assert_eq!(
+        (apply.summary_number("changed"), apply.summary_number("refreshes")),
+        (1, 2)
+    );
     assert_eq!(
         apply.refreshed_resources(master),
         ["service[mesos-master]", "service[marathon]"]
@@ -224,46 +227,60 @@ pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
 
 pub(crate) fn edited_definition_uploads_no_agent(suite: &Suite) -> String {
     let (first, before) = (suite.first_apply(), unit_start_times(suite));
-    assert!(first.number("agent_bytes") > 0, "the first apply uploads the agent");
+    assert!(
+        first.summary_number("agent_bytes") > 0,
+        "the first apply uploads the agent"
+    );
     let name = ["--set", "mesos_cluster_name=Other"];
-    let edited = suite.stacki().with(name).report(&["apply", "--detailed-exitcode"], 2);
+    let edited = suite
+        .stacki()
+        .with_options(name)
+        .run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!(
         edited.changed_resources(STACKI[0]),
         ["file[/etc/mesos-master/cluster] content"]
     );
-    assert_eq!((edited.number("changed"), edited.number("refreshes")), (1, 1));
+    assert_eq!(
+        (edited.summary_number("changed"), edited.summary_number("refreshes")),
+        (1, 1)
+    );
     assert_eq!(
         units_restarted_since(suite, &before),
         [format!("{}: mesos-master", STACKI[0])]
     );
-    assert_eq!(edited.number("agent_bytes"), 0);
-    assert!(edited.hosts().values().all(|host| host["sent"]["agent_bytes"] == 0));
+    assert_eq!(edited.summary_number("agent_bytes"), 0);
+    assert!(
+        edited
+            .results_by_host()
+            .values()
+            .all(|host| host["sent"]["agent_bytes"] == 0)
+    );
     assert_cluster_is_up(suite, "Other");
-    suite.stacki().report(&["apply"], 0);
+    suite.stacki().run_and_parse_report(&["apply"], 0);
     format!(
         "bytes sent to {} hosts: first apply {} of agents and {} of messages, edited definition {} of agents and {} of messages",
         STACKI.len(),
-        first.number("agent_bytes"),
-        first.number("message_bytes"),
-        edited.number("agent_bytes"),
-        edited.number("message_bytes")
+        first.summary_number("agent_bytes"),
+        first.summary_number("message_bytes"),
+        edited.summary_number("agent_bytes"),
+        edited.summary_number("message_bytes")
     )
 }
 
 pub(crate) fn cluster_converges_over_openssh_with_sudo(suite: &Suite) -> String {
     let transport = ("openssh", "deploy");
-    suite.bed.testbed(&[&["reset"], &STACKI[..]].concat());
+    suite.bed.run_subcommand(&[&["reset"], &STACKI[..]].concat());
     let first = suite
         .stacki()
         .with_transport(transport)
-        .report(&["apply", "--detailed-exitcode"], 2);
+        .run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
     assert_cluster_is_up(suite, "MesosCluster");
     assert_nothing_to_do(suite, transport);
-    suite.bed.testbed(&["reboot", STACKI[0], STACKI[1]]);
+    suite.bed.run_subcommand(&["reboot", STACKI[0], STACKI[1]]);
     assert_nothing_to_do(suite, transport);
     assert_cluster_is_up(suite, "MesosCluster");
     format!(
         "over openssh as deploy: first apply {} changes, second apply 0, after a reboot 0",
-        first.number("changed")
+        first.summary_number("changed")
     )
 }

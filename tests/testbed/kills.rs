@@ -9,9 +9,9 @@ use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Number of runs to kill.
-const KILLS: usize = 100;
+const KILL_COUNT: usize = 100;
 /// Number of runs to interrupt by disconnecting the network.
-const CUTS: usize = 20;
+const DISCONNECT_COUNT: usize = 20;
 
 /// Script that checks a host after a completed run. It prints one line for each problem.
 const LIST_PROBLEMS: &str = "
@@ -37,7 +37,7 @@ struct Victim<'b> {
 impl<'b> Victim<'b> {
     fn new(suite: &'b Suite, host: &'static str) -> Self {
         let program = Program::new(&suite.bed, &suite.builds.kills)
-            .with(["--inputs", &suite.bed.inputs("kills", &LAB)])
+            .with_options(["--inputs", &suite.bed.write_inputs_file("kills", &LAB)])
             .agent(&suite.builds.agent)
             .limit(&[host]);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
@@ -68,7 +68,7 @@ impl<'b> Victim<'b> {
         self.edition += 1;
         self.program
             .clone()
-            .with(["--set", &format!("kills.edition={}", self.edition)])
+            .with_options(["--set", &format!("kills.edition={}", self.edition)])
     }
 
     /// Applies the next edition without interruption, and returns the duration of that run.
@@ -82,7 +82,7 @@ impl<'b> Victim<'b> {
     /// Repeats an interrupted run and checks the host. Returns the number of completed refreshes.
     #[track_caller]
     fn repeat_run(&self, program: &Program<'_>) -> u64 {
-        let report = program.report(&["apply"], 0);
+        let report = program.run_and_parse_report(&["apply"], 0);
         let problems = self.bed.run_on(self.host, LIST_PROBLEMS);
         assert_eq!(
             problems, "",
@@ -97,7 +97,7 @@ impl<'b> Victim<'b> {
         );
         assert_eq!(is_installed, self.edition % 2 == 1, "{}: the package", self.host);
         program.run(&["apply", "--detailed-exitcode"], 0);
-        report.number("refreshes")
+        report.summary_number("refreshes")
     }
 
     fn kill_agent(&self) -> bool {
@@ -111,7 +111,7 @@ pub(crate) fn apply_recovers_from_killed_agent(suite: &Suite) -> String {
     let began = Instant::now();
     on_each_host(suite, &LAB[5..9], |victim| {
         let duration = victim.measure_run();
-        while killed.load(Ordering::Relaxed) < rounds(KILLS) {
+        while killed.load(Ordering::Relaxed) < rounds(KILL_COUNT) {
             let program = victim.program_for_next_edition();
             let delay = victim.random_delay(duration);
             let run = program.start(&["apply"]);
@@ -138,7 +138,10 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     const LIST_STRAY_PROCESSES: &str = "pgrep --list-full --full '^sleep 424[23]$'";
     let mut victim = Victim::new(suite, LAB[5]);
     let program = victim.program_for_next_edition();
-    let run = program.clone().with(["--set", "kills.stray=true"]).start(&["apply"]);
+    let run = program
+        .clone()
+        .with_options(["--set", "kills.stray=true"])
+        .start(&["apply"]);
     let count = || {
         victim
             .bed
@@ -156,7 +159,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     program.run(&["apply", "--detailed-exitcode"], 0);
 
     // Also kill a run while it waits for a guard command. At that point the run has not changed anything yet.
-    let asking = program.clone().with(["--set", "kills.stray_guard=true"]);
+    let asking = program.clone().with_options(["--set", "kills.stray_guard=true"]);
     let run = asking.start(&["apply"]);
     eventually("start of the endless guard", Duration::from_secs(60), || count() == 2);
     assert!(victim.kill_agent());
@@ -167,7 +170,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     again.assert_output_contains("terminated processes of an interrupted run");
 
     // A command may start a daemon. If the run completes normally, the daemon must keep running.
-    let daemon = program.clone().with(["--set", "kills.daemon=true"]);
+    let daemon = program.clone().with_options(["--set", "kills.daemon=true"]);
     daemon
         .run(&["apply"], 0)
         .assert_output_contains("a command of this run is still running in the background: sleep (");
@@ -190,14 +193,14 @@ pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
     let began = Instant::now();
     on_each_host(suite, &LAB[5..10], |victim| {
         let duration = victim.measure_run();
-        while cuts.load(Ordering::Relaxed) < rounds(CUTS) {
+        while cuts.load(Ordering::Relaxed) < rounds(DISCONNECT_COUNT) {
             assert!(
-                tried.fetch_add(1, Ordering::Relaxed) < 5 * CUTS,
+                tried.fetch_add(1, Ordering::Relaxed) < 5 * DISCONNECT_COUNT,
                 "most runs end before they are disconnected"
             );
             let program = victim.program_for_next_edition();
             let delay = victim.random_delay(duration);
-            let run = program.clone().with(["--silence", "5s"]).start(&["apply"]);
+            let run = program.clone().with_options(["--silence", "5s"]).start(&["apply"]);
             thread::sleep(delay);
             let cable = victim.bed.disrupt("cut", "mend", victim.host);
             // Count only runs that the disconnect actually interrupted.

@@ -20,13 +20,13 @@ const CREATE_PACKAGES: &str = r"for version in 1.0 1.1; do
 done";
 
 fn kinds_program<'s>(suite: &'s Suite, file: &Path, host: &str, key: &str) -> Program<'s> {
-    let inputs = suite.bed.inputs("kinds-hosts", &[host]);
+    let inputs = suite.bed.write_inputs_file("kinds-hosts", &[host]);
     let hosts = std::fs::read_to_string(inputs).unwrap();
     let inputs = suite
         .bed
         .write("kinds.toml", format!("[set]\n\"kinds.key\" = '''\n{key}'''\n\n{hosts}"));
     Program::new(&suite.bed, file)
-        .with(["--inputs", &inputs])
+        .with_options(["--inputs", &inputs])
         .agent(&suite.builds.agent)
         .limit(&[host])
 }
@@ -54,8 +54,8 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     let plan = program.run(&["plan", "--detailed-exitcode"], 2);
     plan.assert_output_contains("package[own-flags]")
         .assert_output_contains("apt-repository[own]");
-    let first = program.report(&["apply", "--detailed-exitcode"], 2);
-    let changes = first.number("changed");
+    let first = program.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
+    let changes = first.summary_number("changed");
     assert_eq!(bed.run_on(host, CHECK_FILES), "");
     assert_eq!(
         bed.run_on(host, "ls /etc/own-flags"),
@@ -70,14 +70,19 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         bed.succeeds_on(host, "test -d /srv/own"),
         "the target of a link was removed"
     );
-    let again = program.report(&["apply", "--detailed-exitcode"], 0);
-    assert_eq!((again.number("changed"), again.number("refreshes")), (0, 0));
+    let again = program.run_and_parse_report(&["apply", "--detailed-exitcode"], 0);
+    assert_eq!(
+        (again.summary_number("changed"), again.summary_number("refreshes")),
+        (0, 0)
+    );
 
     // A package upgrade replaces the unedited conffiles, but keeps the conffile that was edited by hand.
     bed.run_on(host, "echo 'edited by hand' >/etc/own-edited");
-    let program = program.with(["--set", "kinds.package_version=1.1"]);
+    let program = program.with_options(["--set", "kinds.package_version=1.1"]);
     assert_eq!(
-        program.report(&["apply", "--detailed-exitcode"], 2).number("changed"),
+        program
+            .run_and_parse_report(&["apply", "--detailed-exitcode"], 2)
+            .summary_number("changed"),
         1
     );
     assert_eq!(
@@ -98,7 +103,9 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         .run(&["plan", "--detailed-exitcode"], 2)
         .assert_output_contains("sysctl[net.ipv4.ip_forward]");
     assert_eq!(
-        program.report(&["apply", "--detailed-exitcode"], 2).number("changed"),
+        program
+            .run_and_parse_report(&["apply", "--detailed-exitcode"], 2)
+            .summary_number("changed"),
         1
     );
     assert_eq!(forwards(), "1\nnet.ipv4.ip_forward = 1\n");
@@ -111,8 +118,11 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     program
         .run(&["plan", "--detailed-exitcode"], 2)
         .assert_output_contains("entry port");
-    let swept = program.report(&["apply", "--detailed-exitcode"], 2);
-    assert_eq!((swept.number("changed"), swept.number("refreshes")), (1, 1));
+    let swept = program.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
+    assert_eq!(
+        (swept.summary_number("changed"), swept.summary_number("refreshes")),
+        (1, 1)
+    );
     eventually("the restart", Duration::from_secs(10), || {
         bed.run_on(host, "cat /run/own-flags") == "quorum\nzk.local\n"
     });
@@ -122,7 +132,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     eventually("the timer", Duration::from_secs(20), || {
         bed.succeeds_on(host, "grep -q 'first 100% /bin/sh' /run/own-job")
     });
-    let edited = program.clone().with(["--set", "kinds.edition=second"]);
+    let edited = program.clone().with_options(["--set", "kinds.edition=second"]);
     edited.run(&["apply", "--detailed-exitcode"], 2);
     bed.run_on(host, "rm -f /run/own-job");
     eventually("the edited job", Duration::from_secs(20), || {
@@ -136,7 +146,12 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     // If the package lists are missing, `apply` must download them again. If the repository is unreadable, `apply` must
     // not leave `own.sources` behind.
     bed.run_on(host, "rm /var/lib/apt/lists/_srv_own*");
-    assert_eq!(edited.report(&["apply", "--detailed-exitcode"], 2).number("changed"), 1);
+    assert_eq!(
+        edited
+            .run_and_parse_report(&["apply", "--detailed-exitcode"], 2)
+            .summary_number("changed"),
+        1
+    );
     bed.run_on(host, "mv /srv/own /srv/away; rm /etc/apt/sources.list.d/own.sources");
     edited.run(&["apply"], 4).assert_output_contains("apt-repository[own]");
     assert!(
@@ -174,14 +189,20 @@ fn create_application_archive(suite: &Suite, host: &str, edition: &str) -> Strin
 /// Installs an application from a downloaded archive, rejects a modified archive, and installs an update.
 fn check_artifact_life_cycle(suite: &Suite, host: &str, program: &Program<'_>) -> String {
     let bed = &suite.bed;
-    let with = |digest: &str| program.clone().with(["--set", &format!("kinds.archive={digest}")]);
+    let with = |digest: &str| {
+        program
+            .clone()
+            .with_options(["--set", &format!("kinds.archive={digest}")])
+    };
     let runs = |edition: &str| {
         eventually(edition, Duration::from_secs(10), || {
             bed.succeeds_on(host, &format!("grep -qx {edition} /run/own-app"))
         });
     };
     let one = with(&create_application_archive(suite, host, "one"));
-    let first = one.report(&["apply", "--detailed-exitcode"], 2).number("changed");
+    let first = one
+        .run_and_parse_report(&["apply", "--detailed-exitcode"], 2)
+        .summary_number("changed");
     runs("one");
     assert_eq!(
         bed.run_on(host, "su - deploy -c 'ulimit -Hn'"),
@@ -193,7 +214,11 @@ fn check_artifact_life_cycle(suite: &Suite, host: &str, program: &Program<'_>) -
         "root 755\n",
         "owner and mode of the extracted files"
     );
-    assert_eq!(one.report(&["apply", "--detailed-exitcode"], 0).number("changed"), 0);
+    assert_eq!(
+        one.run_and_parse_report(&["apply", "--detailed-exitcode"], 0)
+            .summary_number("changed"),
+        0
+    );
 
     let digest = create_application_archive(suite, host, "two");
     bed.run_on(
@@ -208,8 +233,11 @@ fn check_artifact_life_cycle(suite: &Suite, host: &str, program: &Program<'_>) -
         "app\napp.tgz\none\n"
     );
     bed.run_on(host, "mv /srv/app.good /srv/app.tgz");
-    let second = with(&digest).report(&["apply", "--detailed-exitcode"], 2);
-    assert_eq!((second.number("changed"), second.number("refreshes")), (2, 1));
+    let second = with(&digest).run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
+    assert_eq!(
+        (second.summary_number("changed"), second.summary_number("refreshes")),
+        (2, 1)
+    );
     runs("two");
     assert!(
         !bed.succeeds_on(host, "test -e /opt/app/left"),

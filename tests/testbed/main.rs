@@ -76,18 +76,18 @@ const LAB_TESTS: &[Test] = tests![
         pinned_host_key_overrides_known_hosts;
     uploads:
         program_without_agent_uploads_itself,
-        agent_from_other_sources_is_not_selected,
+        agent_of_other_version_is_not_selected,
         edited_program_uploads_no_agent,
         concurrent_uploads_leave_one_complete_agent,
         upload_skips_noexec_directory,
-        upload_reports_full_disk,
+        upload_to_full_disk_fails_cleanly,
         upload_ignores_login_messages,
-        upload_reports_missing_sudo_rights;
+        upload_fails_without_sudo_rights;
     commands:
         run_passes_arguments_without_a_shell,
-        facts_ignores_the_declared_os;
+        facts_command_ignores_the_declared_os;
     states:
-        concurrent_apply_reports_the_running_one,
+        second_apply_is_locked_out_by_the_first,
         foreign_state_is_rejected_with_its_reason,
         truncated_journal_is_recovered,
         full_state_disk_prevents_changes;
@@ -143,7 +143,7 @@ const EXCLUSIVE_TESTS: &[Test] = tests![
     losses:
         unreachable_host_does_not_stop_others,
         silent_host_is_reported_as_unreachable,
-        host_that_hangs_during_upload_is_reported,
+        hang_during_upload_is_reported,
         slow_upload_does_not_time_out,
         agent_stops_after_losing_its_controller,
         agent_stops_after_interrupt;
@@ -152,8 +152,8 @@ const EXCLUSIVE_TESTS: &[Test] = tests![
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match arguments.split_first() {
-        Some((first, rest)) if first == haproxy::SIMULATE => return haproxy::simulate(rest),
-        Some((first, rest)) if first == examples::SIMULATE => return examples::simulate(rest),
+        Some((first, rest)) if first == haproxy::SIMULATE_OPTION => return haproxy::simulate(rest),
+        Some((first, rest)) if first == examples::SIMULATE_OPTION => return examples::simulate_marathon(rest),
         _ => {}
     }
     let mut filters = Vec::new();
@@ -199,13 +199,16 @@ thread_local! {
 
 /// Panic messages of the failed tests. They are printed again after the last test, because often only the end of a long
 /// log is read or kept.
-static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+static PANIC_MESSAGES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 fn record_panic(panic: &PanicHookInfo<'_>) {
     // Record no backtrace, because it would show only test code, not the program under test.
     let panic = format!("  {}: {panic}", CURRENT_TEST.get());
     println!("{panic}");
-    PANICS.lock().unwrap_or_else(PoisonError::into_inner).push(panic);
+    PANIC_MESSAGES
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .push(panic);
 }
 
 /// Runs tests one after the other and returns the names of those that failed.
@@ -254,7 +257,7 @@ fn run_all(suite: &Suite, [lab, stage, alone]: &[Vec<&Test>; 3]) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     println!("testbed: failed: {}", failed.join(", "));
-    let panics = PANICS.lock().unwrap_or_else(PoisonError::into_inner);
+    let panics = PANIC_MESSAGES.lock().unwrap_or_else(PoisonError::into_inner);
     panics.iter().for_each(|panic| println!("{panic}"));
     ExitCode::FAILURE
 }

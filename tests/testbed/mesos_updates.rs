@@ -5,8 +5,8 @@ use crate::bed::eventually;
 use crate::program::Report;
 use crate::stage::{ELECTION_TIMEOUT, Stage};
 
-const AGENT_EVENTS: &str = "/run/mesos-fixture/state/mesos-slave.events";
-const SCHEDULE: &str = "/run/mesos-fixture/state/mesos-master.schedule";
+const AGENT_EVENTS_FILE: &str = "/run/mesos-fixture/state/mesos-slave.events";
+const MAINTENANCE_SCHEDULE_FILE: &str = "/run/mesos-fixture/state/mesos-master.schedule";
 
 /// Mesos maintenance schedule that an operator has set. Rolling updates must preserve it.
 const OPERATOR_SCHEDULE: &str =
@@ -34,7 +34,7 @@ pub(crate) fn make_first_host_leader(stage: &Stage<'_>, hosts: &[&str], unit: &s
 
 /// Asserts that the rolling update covered exactly the expected roles and hosts, in that order and one host at a time.
 #[track_caller]
-pub(crate) fn assert_turns(report: &Report, expected: &[(&str, &[&str])]) {
+pub(crate) fn assert_update_order(report: &Report, expected: &[(&str, &[&str])]) {
     let mut events = Vec::new();
     for (role, hosts) in expected {
         for host in *hosts {
@@ -51,7 +51,7 @@ fn add_stray_flag(stage: &Stage<'_>, host: &str, daemon: &str) {
 
 /// Returns and clears the events that a simulated Mesos agent has recorded.
 fn take_agent_events(stage: &Stage<'_>, host: &str) -> String {
-    let events = stage.run_on(host, &format!("cat {AGENT_EVENTS} && : >{AGENT_EVENTS}"));
+    let events = stage.run_on(host, &format!("cat {AGENT_EVENTS_FILE} && : >{AGENT_EVENTS_FILE}"));
     events.lines().collect::<Vec<_>>().join(", ")
 }
 
@@ -61,7 +61,7 @@ pub(crate) fn assert_rolling_update_of_cluster(stage: &Stage<'_>, masters: [&'st
     stage.run_on(agents[1], "dpkg -i /srv/apt/mesos_1.8.1-1_*.deb");
     eventually("the start of the old agent", ELECTION_TIMEOUT, || {
         stage
-            .run_on(agents[1], &format!("cat {AGENT_EVENTS}"))
+            .run_on(agents[1], &format!("cat {AGENT_EVENTS_FILE}"))
             .contains("1.8.1")
     });
     add_stray_flag(stage, agents[0], "mesos-slave");
@@ -70,7 +70,7 @@ pub(crate) fn assert_rolling_update_of_cluster(stage: &Stage<'_>, masters: [&'st
         add_stray_flag(stage, host, "mesos-master");
         stage.run_on(
             host,
-            &format!("echo '# edited' >>/etc/zookeeper/conf/zoo.cfg && echo '{OPERATOR_SCHEDULE}' >{SCHEDULE}"),
+            &format!("echo '# edited' >>/etc/zookeeper/conf/zoo.cfg && echo '{OPERATOR_SCHEDULE}' >{MAINTENANCE_SCHEDULE_FILE}"),
         );
     }
     for host in agents {
@@ -79,8 +79,8 @@ pub(crate) fn assert_rolling_update_of_cluster(stage: &Stage<'_>, masters: [&'st
     let (mut servers, leader) = (masters, stage.wait_for_leader(&masters));
     servers.sort_by_key(|host| *host == leader);
 
-    assert_turns(
-        &stage.program.report(&["apply"], 0),
+    assert_update_order(
+        &stage.program.run_and_parse_report(&["apply"], 0),
         &[
             ("zookeeper", &servers),
             ("mesos-master", &[masters[1], masters[2], masters[0]]),
@@ -94,7 +94,10 @@ pub(crate) fn assert_rolling_update_of_cluster(stage: &Stage<'_>, masters: [&'st
             "scheduled, task ended, started 1.11.0-1, unscheduled"
         ]
     );
-    assert_eq!(stage.run_on(masters[1], &format!("cat {SCHEDULE}")), OPERATOR_SCHEDULE);
+    assert_eq!(
+        stage.run_on(masters[1], &format!("cat {MAINTENANCE_SCHEDULE_FILE}")),
+        OPERATOR_SCHEDULE
+    );
 }
 
 /// Stops one Mesos master and breaks one Mesos agent. Asserts that each failure stops the rolling update of the
@@ -123,7 +126,10 @@ pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3]
     assert_eq!(events(), ["DRAIN_AGENT, task ended", ""]);
 
     stage.run_on(agents[0], "touch /run/repaired");
-    assert_turns(&stage.program.report(&["apply"], 0), &[("mesos-agent", &agents)]);
+    assert_update_order(
+        &stage.program.run_and_parse_report(&["apply"], 0),
+        &[("mesos-agent", &agents)],
+    );
     assert_eq!(
         events(),
         [

@@ -16,11 +16,15 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
         let report = lab
             .clone()
             .limit(&[name, other])
-            .with(["--set", &greeting])
+            .with_options(["--set", &greeting])
             .with_transport(transport)
-            .report(&["apply"], 4);
+            .run_and_parse_report(&["apply"], 4);
         assert_eq!(
-            (report.hosts().len(), report.result(name), report.result(other)),
+            (
+                report.results_by_host().len(),
+                report.result(name),
+                report.result(other)
+            ),
             (2, "refused", "converged")
         );
         assert_eq!(
@@ -47,7 +51,9 @@ pub(crate) fn host_with_other_os_is_not_changed(suite: &Suite) -> String {
         "[host.foreign]\naddress = \"{}\"\n[host.{HOST}]\naddress = \"198.18.99.99\"\n",
         suite.bed.address(HOST)
     );
-    let lab = suite.lab().with(["--inputs", &suite.bed.write("foreign.toml", inputs)]);
+    let lab = suite
+        .lab()
+        .with_options(["--inputs", &suite.bed.write("foreign.toml", inputs)]);
     assert_rejected(
         suite,
         &lab,
@@ -62,7 +68,9 @@ pub(crate) fn host_with_other_address_is_not_changed(suite: &Suite) -> String {
         "[host.{HOST}]\naddress = \"198.18.99.99\"\nconnect = \"{}\"\n",
         suite.bed.address(HOST)
     );
-    let lab = suite.lab().with(["--inputs", &suite.bed.write("moved.toml", inputs)]);
+    let lab = suite
+        .lab()
+        .with_options(["--inputs", &suite.bed.write("moved.toml", inputs)]);
     assert_rejected(
         suite,
         &lab,

@@ -4,7 +4,7 @@ use crate::bed::Bed;
 use std::process::Command;
 
 /// Script that builds a package from each directory in `packages`, and then puts all packages into a signed repository.
-const BUILD: &str = r#"set -e
+const BUILD_REPOSITORY_SCRIPT: &str = r#"set -e
 mkdir -p gnupg repository
 chmod 0700 gnupg
 export GNUPGHOME=$PWD/gnupg
@@ -41,7 +41,10 @@ impl PackageRepository {
     pub(crate) fn build(script: &str) -> Self {
         let place = tempfile::tempdir().unwrap();
         let output = Command::new("sh")
-            .args(["-c", &format!("set -e; umask 022; mkdir packages; {script}\n{BUILD}")])
+            .args([
+                "-c",
+                &format!("set -e; umask 022; mkdir packages; {script}\n{BUILD_REPOSITORY_SCRIPT}"),
+            ])
             .current_dir(place.path())
             .output()
             .unwrap();

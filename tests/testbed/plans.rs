@@ -9,10 +9,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// Number of random catalogs per host.
-const CATALOGS: u32 = 9;
+const CATALOGS_PER_HOST: u32 = 9;
 
 /// Commands that simulate manual changes to a host.
-const DRIFTS: [&str; 16] = [
+const DRIFT_COMMANDS: [&str; 16] = [
     "rm -rf /etc/plans",
     "rm -rf /etc/plans /etc/systemd/system/planned-*; systemctl daemon-reload",
     "rm -rf /etc/plans/one /etc/plans/1",
@@ -33,7 +33,7 @@ const DRIFTS: [&str; 16] = [
 
 fn plans_program(suite: &Suite) -> Program<'_> {
     Program::new(&suite.bed, &suite.builds.plans)
-        .with(["--inputs", &suite.bed.inputs("plans", &LAB)])
+        .with_options(["--inputs", &suite.bed.write_inputs_file("plans", &LAB)])
         .agent(&suite.builds.agent)
 }
 
@@ -51,11 +51,11 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
                 let (totals, bed, plans) = (&totals, &suite.bed, plans_program(suite).limit(&[host]));
                 scope.spawn(move || {
                     remove_state(bed, host);
-                    for seed in (1 + number * CATALOGS..).take(rounds(CATALOGS as usize)) {
+                    for seed in (1 + number * CATALOGS_PER_HOST..).take(rounds(CATALOGS_PER_HOST as usize)) {
                         for drift in select_drifts(seed) {
                             bed.run_on(host, &format!("{{ {drift}; }} >/dev/null 2>&1 </dev/null; true"));
                         }
-                        let program = plans.clone().with(["--set", &format!("plans.seed={seed}")]);
+                        let program = plans.clone().with_options(["--set", &format!("plans.seed={seed}")]);
                         let report =
                             |words: &[&str]| program.start(&[words, &["--format", "json"]].concat()).wait().report();
                         let (planned, applied, again) = (report(&["plan"]), report(&["apply"]), report(&["plan"]));
@@ -66,7 +66,7 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
                             applied,
                             again,
                         };
-                        comparison.check(&mut totals.lock().unwrap_or_else(PoisonError::into_inner));
+                        comparison.assert_run_matches_plan(&mut totals.lock().unwrap_or_else(PoisonError::into_inner));
                     }
                 })
             })
@@ -83,15 +83,15 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
 /// Picks three drift commands based on `seed`. The test runs them before it plans the catalog generated from the same
 /// seed.
 fn select_drifts(seed: u32) -> impl Iterator<Item = &'static str> {
-    let at = move |step: u32| (seed.wrapping_mul(2_654_435_761) >> (step * 7 + 3)) as usize % DRIFTS.len();
-    (0..3).map(move |step| DRIFTS[at(step)])
+    let at = move |step: u32| (seed.wrapping_mul(2_654_435_761) >> (step * 7 + 3)) as usize % DRIFT_COMMANDS.len();
+    (0..3).map(move |step| DRIFT_COMMANDS[at(step)])
 }
 
 pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
     let (bed, plans) = (&suite.bed, plans_program(suite));
     LAB.iter().for_each(|host| remove_state(bed, host));
     plans.run(&["apply"], 0);
-    let edited = plans.with(["--set", "plans.edition=2"]);
+    let edited = plans.with_options(["--set", "plans.edition=2"]);
     let file = bed.path("plan.json");
     let file = file.to_str().expect("the path is UTF-8");
     edited.run(&["plan", "-o", file, "--detailed-exitcode"], 2);
@@ -101,7 +101,7 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
     ran.assert_output_contains("REFUSED")
         .assert_output_contains("/etc/plain/plain.conf")
         .assert_output_contains("-edited by hand");
-    let report = edited.report(&["apply", file], 4);
+    let report = edited.run_and_parse_report(&["apply", file], 4);
     let refused: Vec<&str> = LAB
         .into_iter()
         .filter(|host| report.result(host) == "refused")
@@ -125,7 +125,7 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
         .clone()
         .limit(&[host])
         .run(&["plan", "-o", file, "--detailed-exitcode"], 2);
-    bed.run_on(host, NEWER_TREE);
+    bed.run_on(host, PUBLISH_NEWER_TREE_PACKAGE);
     let ran = edited.clone().limit(&[host]).run(&["apply", file], 4);
     ran.assert_output_contains("package[tree]")
         .assert_output_contains("99-newer");
@@ -144,7 +144,7 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
 }
 
 /// Script that creates a repository with a version of the package `tree` that is newer than in any other repository.
-const NEWER_TREE: &str = "set -e
+const PUBLISH_NEWER_TREE_PACKAGE: &str = "set -e
 mkdir -p /srv/newer/tree/DEBIAN
 printf 'Package: tree\nVersion: 99-newer\nArchitecture: all\nMaintainer: nobody <nobody@example.org>\nDescription: a newer one\n' \
     >/srv/newer/tree/DEBIAN/control
@@ -200,8 +200,8 @@ pub(crate) fn first_apply_keeps_matching_host_unchanged(suite: &Suite) -> String
         "`plan` wrote state files"
     );
 
-    let report = plans.report(&["apply", "--adopt", "--detailed-exitcode"], 0);
-    let (changes, restarts) = (report.number("changed"), report.number("refreshes"));
+    let report = plans.run_and_parse_report(&["apply", "--adopt", "--detailed-exitcode"], 0);
+    let (changes, restarts) = (report.summary_number("changed"), report.summary_number("refreshes"));
     assert_eq!((changes, restarts), (0, 0));
     assert_eq!(
         bed.run_on(host, "systemctl show --property MainPID --value plain"),
@@ -211,7 +211,7 @@ pub(crate) fn first_apply_keeps_matching_host_unchanged(suite: &Suite) -> String
     format!(
         "a host that already matches the definition: plan writes only the agent, apply makes {changes} changes and \
          {restarts} restarts for {} resources",
-        report.number("unchanged")
+        report.summary_number("unchanged")
     )
 }
 

@@ -36,7 +36,7 @@ impl<'b> Program<'b> {
         }
     }
 
-    pub(crate) fn with<'o>(mut self, options: impl IntoIterator<Item = &'o str>) -> Self {
+    pub(crate) fn with_options<'o>(mut self, options: impl IntoIterator<Item = &'o str>) -> Self {
         self.options.extend(options.into_iter().map(ToOwned::to_owned));
         self
     }
@@ -44,7 +44,7 @@ impl<'b> Program<'b> {
     /// Limits the program to these hosts.
     pub(crate) fn limit(self, hosts: &[&str]) -> Self {
         let list = hosts.join(",");
-        self.with(["--limit", &list])
+        self.with_options(["--limit", &list])
     }
 
     /// Replaces the host list that an earlier call to [`Self::limit`] set.
@@ -56,7 +56,7 @@ impl<'b> Program<'b> {
 
     /// Sets the SSH transport and the login user, given as an entry of [`TRANSPORTS`](crate::suite::TRANSPORTS).
     pub(crate) fn with_transport(self, (transport, login): (&str, &str)) -> Self {
-        self.with(["--transport", transport, "--user", login])
+        self.with_options(["--transport", transport, "--user", login])
     }
 
     /// Replaces the executable with another build, and keeps all options.
@@ -81,7 +81,7 @@ impl<'b> Program<'b> {
         self
     }
 
-    pub(crate) fn variable(mut self, name: &'static str, value: &str) -> Self {
+    pub(crate) fn with_env_var(mut self, name: &'static str, value: &str) -> Self {
         self.variables.push((name, value.to_owned()));
         self
     }
@@ -89,7 +89,7 @@ impl<'b> Program<'b> {
     /// Starts the program without waiting for it. `words` is the subcommand, followed by its arguments.
     pub(crate) fn start(&self, words: &[&str]) -> Running {
         let (subcommand, arguments) = words.split_first().expect("a subcommand");
-        let mut command = self.bed.controller(&self.file);
+        let mut command = self.bed.controller_command(&self.file);
         command.arg(subcommand).args(&self.options);
         // Pass the testbed's key, known-hosts file and SSH configuration. Skip them if the test sets `HOME`, because
         // such a test provides its own files in `~/.ssh`.
@@ -116,7 +116,7 @@ impl<'b> Program<'b> {
 
     /// Runs the program with `--format json`, asserts that it exits with `status`, and returns the parsed report.
     #[track_caller]
-    pub(crate) fn report(&self, words: &[&str], status: i32) -> Report {
+    pub(crate) fn run_and_parse_report(&self, words: &[&str], status: i32) -> Report {
         self.start(&[words, &["--format", "json"]].concat())
             .wait()
             .expect(status)
@@ -272,7 +272,7 @@ pub(crate) struct Report(Vec<Value>);
 impl Report {
     /// Returns the numeric field `name` of the summary, which is the last line of the report.
     #[track_caller]
-    pub(crate) fn number(&self, name: &str) -> u64 {
+    pub(crate) fn summary_number(&self, name: &str) -> u64 {
         let last = self.0.last().expect("a report has a last line");
         last[name]
             .as_u64()
@@ -281,7 +281,7 @@ impl Report {
 
     /// Returns the result of each host. Panics if a host is reported twice.
     #[track_caller]
-    pub(crate) fn hosts(&self) -> BTreeMap<String, &Value> {
+    pub(crate) fn results_by_host(&self) -> BTreeMap<String, &Value> {
         let mut hosts = BTreeMap::new();
         for line in self.0.iter().filter(|line| line["type"] == "host_finished") {
             let name = line["host"].as_str().expect("a result has a host").to_owned();
@@ -293,7 +293,7 @@ impl Report {
     /// Returns the result of a host: `converged`, `planned`, `refused`, `locked` or `unreachable`.
     #[track_caller]
     pub(crate) fn result(&self, host: &str) -> &str {
-        let hosts = self.hosts();
+        let hosts = self.results_by_host();
         let line = hosts.get(host).unwrap_or_else(|| panic!("{host} has no result"));
         line["result"].as_str().expect("a result is a word")
     }
@@ -343,7 +343,7 @@ impl Report {
     /// Returns the resources that a plan would change, each as `host: kind[key]`.
     pub(crate) fn planned_resources(&self) -> Vec<String> {
         let mut found = Vec::new();
-        for (host, line) in self.hosts() {
+        for (host, line) in self.results_by_host() {
             let resources = line["plan"]["resources"].as_array().expect("a plan has resources");
             let changing = resources.iter().filter(|resource| resource["planned"] != "NoChange");
             found.extend(changing.map(|resource| format!("{host}: {}", format_resource_id(&resource["id"]))));

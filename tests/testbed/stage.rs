@@ -24,7 +24,7 @@ impl<'s> Stage<'s> {
             |(host, address): (&&str, &str)| format!("[host.{host}]\naddress = \"{}\"\n", bed.address(address));
         let inputs: Vec<String> = hosts.iter().zip(STAGE).map(section).collect();
         let program = Program::new(bed, &suite.builds.examples[example])
-            .with(["--inputs", &bed.write(&format!("{example}.toml"), inputs.concat())])
+            .with_options(["--inputs", &bed.write(&format!("{example}.toml"), inputs.concat())])
             .limit(hosts)
             .agent(&suite.builds.agent);
         Self {
@@ -36,8 +36,8 @@ impl<'s> Stage<'s> {
     }
 
     /// Sets an environment variable of the program.
-    pub(crate) fn variable(mut self, name: &'static str, value: &str) -> Self {
-        self.program = self.program.clone().variable(name, value);
+    pub(crate) fn with_env_var(mut self, name: &'static str, value: &str) -> Self {
+        self.program = self.program.clone().with_env_var(name, value);
         self
     }
 
@@ -71,16 +71,19 @@ impl<'s> Stage<'s> {
 
     /// Runs `apply` twice; the second run must change nothing. Returns the first run's report and change count.
     pub(crate) fn converge(&self) -> (Report, u64) {
-        let first = self.program.report(&["apply", "--detailed-exitcode"], 2);
-        assert_eq!(first.hosts().len(), self.hosts.len());
+        let first = self.program.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
+        assert_eq!(first.results_by_host().len(), self.hosts.len());
         self.assert_unchanged();
-        let changed = first.number("changed");
+        let changed = first.summary_number("changed");
         (first, changed)
     }
 
     pub(crate) fn assert_unchanged(&self) {
-        let again = self.program.report(&["apply", "--detailed-exitcode"], 0);
-        assert_eq!((again.number("changed"), again.number("refreshes")), (0, 0));
+        let again = self.program.run_and_parse_report(&["apply", "--detailed-exitcode"], 0);
+        assert_eq!(
+            (again.summary_number("changed"), again.summary_number("refreshes")),
+            (0, 0)
+        );
     }
 
     /// Asserts that a simulated daemon was started with `arguments`. Waits about ten seconds at most for that start.
@@ -148,7 +151,7 @@ impl<'s> Stage<'s> {
     }
 
     /// Runs `command` in ZooKeeper's command-line client on `host`, and returns the output.
-    pub(crate) fn zookeeper_cli(&self, host: &str, command: &str) -> String {
+    pub(crate) fn run_zookeeper_cli(&self, host: &str, command: &str) -> String {
         self.run_on(
             host,
             &format!(

@@ -5,7 +5,7 @@ use crate::program::Program;
 use crate::suite::{LAB, Suite};
 use std::time::Duration;
 
-const STATE: &str = "/var/lib/mesos-iac";
+const STATE_DIRECTORY: &str = "/var/lib/mesos-iac";
 
 /// Waits until `host` runs `sleep` with exactly `seconds` as its argument. Matching the argument excludes the short
 /// sleeps that occur during an agent upload.
@@ -16,16 +16,16 @@ fn wait_for_sleep(suite: &Suite, host: &str, seconds: u32) {
     });
 }
 
-pub(crate) fn concurrent_apply_reports_the_running_one(suite: &Suite) -> String {
+pub(crate) fn second_apply_is_locked_out_by_the_first(suite: &Suite) -> String {
     let host = LAB[6];
     let lab = suite.lab().limit(&[host]);
     let slow = lab
         .clone()
-        .with(["--set", "lab.pause=9", "--set", "lab.greeting=first"]);
+        .with_options(["--set", "lab.pause=9", "--set", "lab.greeting=first"]);
     suite.bed.run_on(host, "rm -rf /etc/lab");
     let first = slow.start(&["apply"]);
     wait_for_sleep(suite, host, 9);
-    let second = lab.clone().with(["--set", "lab.greeting=second"]);
+    let second = lab.clone().with_options(["--set", "lab.greeting=second"]);
     let refused = second.run(&["apply"], 6);
     refused
         .assert_output_contains("LOCKED")
@@ -55,7 +55,9 @@ fn assert_rejected_unless_overridden(
     reason: &str,
     override_option: &[&str],
 ) {
-    let look = format!("cat {STATE}/*.json {STATE}/journal; ls -l --time-style=full-iso {STATE} /etc/lab");
+    let look = format!(
+        "cat {STATE_DIRECTORY}/*.json {STATE_DIRECTORY}/journal; ls -l --time-style=full-iso {STATE_DIRECTORY} /etc/lab"
+    );
     let without_lock = |text: String| text.lines().filter(|line| !line.ends_with(" lock")).collect::<String>();
     let before = without_lock(suite.bed.run_on(host, &look));
     program
@@ -86,16 +88,17 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     assert_rejected_unless_overridden(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
     exec("cp /run/machine-id /etc/machine-id");
     assert_rejected_unless_overridden(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
-    let golden = suite
-        .bed
-        .run_on(other, &format!("tar -C {STATE} --exclude agents -cf - . | base64"));
+    let golden = suite.bed.run_on(
+        other,
+        &format!("tar -C {STATE_DIRECTORY} --exclude agents -cf - . | base64"),
+    );
     suite.bed.write_file(host, "/run/golden", "600", golden.as_bytes());
-    exec(&format!("base64 -d /run/golden | tar -C {STATE} -xf -"));
+    exec(&format!("base64 -d /run/golden | tar -C {STATE_DIRECTORY} -xf -"));
     assert_rejected_unless_overridden(suite, &lab, host, "it was made on another machine", &["--reimaged"]);
 
     // Apply another cluster's definition to the same host.
     let kills = Program::new(&suite.bed, &suite.builds.kills)
-        .with(["--inputs", &suite.bed.inputs("kills", &LAB)])
+        .with_options(["--inputs", &suite.bed.write_inputs_file("kills", &LAB)])
         .agent(&suite.builds.agent)
         .limit(&[host]);
     assert_rejected_unless_overridden(suite, &kills, host, "it belongs to the cluster \"lab\"", &["--adopt"]);
@@ -110,7 +113,7 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
     let renamed = suite
         .lab()
         .limit(&[other])
-        .with(["--inputs", &suite.bed.write("renamed.toml", inputs)]);
+        .with_options(["--inputs", &suite.bed.write("renamed.toml", inputs)]);
     assert_rejected_unless_overridden(
         suite,
         &renamed,
@@ -122,21 +125,23 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
 
     // Simulate a ledger in the format of a newer release.
     exec(&format!(
-        "cp -a {STATE} /run/state && sed -i 's/\"format\":1/\"format\":2/' {STATE}/ledger.json"
+        "cp -a {STATE_DIRECTORY} /run/state && sed -i 's/\"format\":1/\"format\":2/' {STATE_DIRECTORY}/ledger.json"
     ));
     assert_rejected_unless_overridden(suite, &lab, host, "has format 2", &[]);
     exec(&format!(
-        "rm -rf {STATE} && cp -a /run/state {STATE} && rm -rf /run/state"
+        "rm -rf {STATE_DIRECTORY} && cp -a /run/state {STATE_DIRECTORY} && rm -rf /run/state"
     ));
     lab.run(&["apply", "--detailed-exitcode"], 0);
     // Damage the ledger. Both `plan` and `apply` report the damage. `apply` still runs, and moves the ledger to
     // `ledger.json.damaged`.
-    exec(&format!("truncate -s 40 {STATE}/ledger.json"));
+    exec(&format!("truncate -s 40 {STATE_DIRECTORY}/ledger.json"));
     lab.run(&["plan"], 4).assert_output_contains("ledger.json: unreadable");
     lab.run(&["apply"], 4)
         .assert_output_contains("ledger.json: unreadable")
         .assert_output_contains("orphaned resources are not removed until a run has repaired the stored state");
-    exec(&format!("test $(stat -c %s {STATE}/ledger.json.damaged) = 40"));
+    exec(&format!(
+        "test $(stat -c %s {STATE_DIRECTORY}/ledger.json.damaged) = 40"
+    ));
     lab.run(&["apply", "--detailed-exitcode"], 0);
     "8 rejections, each with its reason (reinstalled, cloned, other cluster, other host, newer state): exit 4, 0 files \
      changed; the suggested options take over the host; damaged state is reported, set aside and replaced by the next run"
@@ -149,16 +154,18 @@ pub(crate) fn truncated_journal_is_recovered(suite: &Suite) -> String {
     lab.run(&["apply"], 0);
     // Kill a run, so that it leaves a journal. The test then truncates the journal to simulate writes that never
     // reached the disk.
-    let slow = lab.clone().with(["--set", "lab.pause=20", "--set", "lab.greeting=cut"]);
+    let slow = lab
+        .clone()
+        .with_options(["--set", "lab.pause=20", "--set", "lab.greeting=cut"]);
     let run = slow.start(&["apply"]);
     wait_for_sleep(suite, host, 20);
     assert!(suite.bed.succeeds_on(host, "pkill -KILL --full '[/]mesos-iac/agents/'"));
     run.wait();
     suite.bed.run_on(
         host,
-        &format!("test -s {STATE}/journal && truncate -s -7 {STATE}/journal; pkill -KILL --exact sleep; true"),
+        &format!("test -s {STATE_DIRECTORY}/journal && truncate -s -7 {STATE_DIRECTORY}/journal; pkill -KILL --exact sleep; true"),
     );
-    lab.with(["--set", "lab.greeting=cut"]).run(&["apply"], 0);
+    lab.with_options(["--set", "lab.greeting=cut"]).run(&["apply"], 0);
     assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), "cut\n");
     "a journal without its last 7 bytes: complete entries are read, exit 0".to_owned()
 }
@@ -170,19 +177,19 @@ pub(crate) fn full_state_disk_prevents_changes(suite: &Suite) -> String {
     suite.bed.run_on(
         host,
         &format!(
-            "cp -a {STATE} /run/state && size=$(($(du -sm /run/state | cut -f 1) + 1)) && \
-             mount -t tmpfs -o size=${{size}}m none {STATE} && cp -a /run/state/. {STATE}/ && \
-             {{ dd if=/dev/zero of={STATE}/filler bs=4k 2>/dev/null; true; }}"
+            "cp -a {STATE_DIRECTORY} /run/state && size=$(($(du -sm /run/state | cut -f 1) + 1)) && \
+             mount -t tmpfs -o size=${{size}}m none {STATE_DIRECTORY} && cp -a /run/state/. {STATE_DIRECTORY}/ && \
+             {{ dd if=/dev/zero of={STATE_DIRECTORY}/filler bs=4k 2>/dev/null; true; }}"
         ),
     );
-    let full = lab.clone().with(["--set", "lab.greeting=no room"]);
+    let full = lab.clone().with_options(["--set", "lab.greeting=no room"]);
     let ran = full.run(&["apply"], 4);
     ran.assert_output_contains("No space left").assert_safe_output();
     assert!(
         !suite.bed.succeeds_on(host, "grep -q 'no room' /etc/lab/greeting"),
         "a change was made without a journal entry"
     );
-    suite.bed.unmount(host, STATE);
+    suite.bed.unmount(host, STATE_DIRECTORY);
     suite.bed.run_on(host, "rm -rf /run/state");
     full.run(&["apply"], 0);
     assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), "no room\n");

@@ -59,7 +59,7 @@ impl Suite {
         hosts.extend(hosts_with_java.iter().map(String::as_str));
         // Start the hosts first, so that a missing requirement is reported before the long build.
         let bed = Bed::create(&hosts)?;
-        let builds = Builds::make()?;
+        let builds = Builds::build_all()?;
         Ok(Self {
             bed,
             builds,
@@ -72,21 +72,21 @@ impl Suite {
     pub(crate) fn stacki(&self) -> Program<'_> {
         let zookeeper = format!("zookeeper_ip={}", self.bed.address(STACKI[0]));
         Program::new(&self.bed, &self.builds.stacki)
-            .with(["--inputs", &self.bed.inputs("stacki", &STACKI)])
-            .with(["--set", &zookeeper])
+            .with_options(["--inputs", &self.bed.write_inputs_file("stacki", &STACKI)])
+            .with_options(["--set", &zookeeper])
             .agent(&self.builds.agent)
     }
 
     /// Returns the program built from `definitions/lab.rs`, set up to use the test hosts and the statically linked
     /// agent.
     pub(crate) fn lab(&self) -> Program<'_> {
-        self.lab_program(&self.builds.lab)
+        self.lab_with_executable(&self.builds.lab)
     }
 
     /// Like [`Self::lab`], but runs the executable `file`.
-    pub(crate) fn lab_program(&self, file: &Path) -> Program<'_> {
+    pub(crate) fn lab_with_executable(&self, file: &Path) -> Program<'_> {
         Program::new(&self.bed, file)
-            .with(["--inputs", &self.bed.inputs("lab", &LAB)])
+            .with_options(["--inputs", &self.bed.write_inputs_file("lab", &LAB)])
             .agent(&self.builds.agent)
     }
 
@@ -94,6 +94,6 @@ impl Suite {
     /// calls reuse the report.
     pub(crate) fn first_apply(&self) -> &Report {
         self.first_apply
-            .get_or_init(|| self.stacki().report(&["apply", "--detailed-exitcode"], 2))
+            .get_or_init(|| self.stacki().run_and_parse_report(&["apply", "--detailed-exitcode"], 2))
     }
 }

@@ -44,7 +44,7 @@ pub(crate) fn changed_host_key_prevents_login(suite: &Suite) -> String {
     let old = suite
         .bed
         .write("known_hosts.old", std::fs::read(suite.bed.known_hosts()).unwrap());
-    suite.bed.testbed(&["rekey", HOST]);
+    suite.bed.run_subcommand(&["rekey", HOST]);
     let log = SshdLog::start(suite);
     for transport in TRANSPORTS {
         let lab = suite.lab().limit(&[HOST]).with_transport(transport).known_hosts(&old);
@@ -68,7 +68,10 @@ pub(crate) fn changed_host_key_prevents_login(suite: &Suite) -> String {
 /// Returns a program for running the subcommand `trust`. The program has no `--limit` option, because `trust` takes its
 /// hosts as arguments.
 fn trust_program<'s>(suite: &'s Suite, (transport, _): (&str, &str), known_hosts: &str) -> Program<'s> {
-    suite.lab().with(["--transport", transport]).known_hosts(known_hosts)
+    suite
+        .lab()
+        .with_options(["--transport", transport])
+        .known_hosts(known_hosts)
 }
 
 pub(crate) fn unknown_host_key_prevents_login_until_trusted(suite: &Suite) -> String {
@@ -117,7 +120,7 @@ pub(crate) fn pinned_host_key_overrides_known_hosts(suite: &Suite) -> String {
         let lab = suite.lab().limit(&[HOST]).with_transport(transport);
         // The pinned key takes precedence, so a wrong pin fails even if the known-hosts file is correct.
         lab.clone()
-            .variable("LAB_HOST_KEY", wrong)
+            .with_env_var("LAB_HOST_KEY", wrong)
             .run(&["apply"], 5)
             .assert_output_contains("differs from the definition")
             .assert_safe_output();
@@ -128,7 +131,7 @@ pub(crate) fn pinned_host_key_overrides_known_hosts(suite: &Suite) -> String {
     for transport in TRANSPORTS {
         let lab = suite.lab().limit(&[HOST]).with_transport(transport);
         lab.known_hosts(&unknown)
-            .variable("LAB_HOST_KEY", right)
+            .with_env_var("LAB_HOST_KEY", right)
             .run(&["apply"], 0);
     }
     "pinned key: a wrong one causes exit 5 and 0 login attempts, the correct one needs no known-hosts file".to_owned()

@@ -59,22 +59,25 @@ pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
         std::fs::create_dir(&alone).unwrap();
         let program = alone.join("lab");
         copy_program(build, &program);
-        let lab = suite.lab_program(&program).without_agent().limit(&[host]);
+        let lab = suite.lab_with_executable(&program).without_agent().limit(&[host]);
         let greeting = format!("lab.greeting={linked}");
-        let first = lab.clone().with(["--set", &greeting]).report(&["apply"], 0);
+        let first = lab
+            .clone()
+            .with_options(["--set", &greeting])
+            .run_and_parse_report(&["apply"], 0);
         assert_agents(suite, host, AGENT_DIRECTORY, 1);
         assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), format!("{linked}\n"));
-        let second = lab.report(&["apply"], 0);
-        assert!(first.number("agent_bytes") > 0 && second.number("agent_bytes") == 0);
+        let second = lab.run_and_parse_report(&["apply"], 0);
+        assert!(first.summary_number("agent_bytes") > 0 && second.summary_number("agent_bytes") == 0);
         if linked == "dynamic" {
             copy_program(&suite.builds.edited_lab, &program);
-            assert_eq!(lab.report(&["apply"], 0).number("agent_bytes"), 0);
+            assert_eq!(lab.run_and_parse_report(&["apply"], 0).summary_number("agent_bytes"), 0);
             assert_eq!(
                 suite.bed.run_on(host, "cat /etc/lab/greeting"),
                 format!("{EDITED_GREETING}\n")
             );
         }
-        figures.push(format!("{linked} {} bytes", first.number("agent_bytes")));
+        figures.push(format!("{linked} {} bytes", first.summary_number("agent_bytes")));
     }
     assert!(is_static(&suite.builds.agent));
     format!(
@@ -83,13 +86,13 @@ pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
     )
 }
 
-pub(crate) fn agent_from_other_sources_is_not_selected(suite: &Suite) -> String {
+pub(crate) fn agent_of_other_version_is_not_selected(suite: &Suite) -> String {
     let (host, directory) = (LAB[1], suite.bed.path("outdated"));
     std::fs::create_dir(&directory).unwrap();
     let [program, agent] = ["lab", "mesos-iac-agent"].map(|name| directory.join(name));
     copy_program(&suite.builds.lab, &program);
     copy_program(&suite.builds.agent, &agent);
-    let lab = suite.lab_program(&program).without_agent().limit(&[host]);
+    let lab = suite.lab_with_executable(&program).without_agent().limit(&[host]);
     let is_uploaded = || {
         let digest = AgentProgram::read(&agent).unwrap().digest().to_owned();
         suite
@@ -124,7 +127,7 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
         hosts.iter().for_each(|host| remove_agents(suite, host));
         let greeting = format!("round {round}");
         let set = [format!("lab.pause={pause}"), format!("lab.greeting={greeting}")];
-        let lab = lab.clone().with(["--set", &set[0], "--set", &set[1]]);
+        let lab = lab.clone().with_options(["--set", &set[0], "--set", &set[1]]);
         // Start two runs at once, one per transport, so that both upload the same agent.
         let running = TRANSPORTS.map(|transport| {
             lab.clone()
@@ -134,7 +137,7 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
         let reports = running.map(|program| {
             let ran = program.wait().expect_one_of(&[0, 6]);
             let (status, report) = (ran.status, ran.report());
-            let met = report.number("hosts_locked") > 0;
+            let met = report.summary_number("hosts_locked") > 0;
             assert_eq!(
                 status,
                 Some(if met { 6 } else { 0 }),
@@ -153,8 +156,11 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
         }
         // Both transports find the agent, regardless of which one uploaded it.
         for transport in TRANSPORTS {
-            let report = lab.clone().with_transport(transport).report(&["apply"], 0);
-            assert_eq!(report.number("agent_bytes"), 0);
+            let report = lab
+                .clone()
+                .with_transport(transport)
+                .run_and_parse_report(&["apply"], 0);
+            assert_eq!(report.summary_number("agent_bytes"), 0);
         }
     }
     format!(
@@ -174,8 +180,11 @@ pub(crate) fn upload_skips_noexec_directory(suite: &Suite) -> String {
     );
     let lab = suite.lab().limit(&[host]);
     for (transport, sends) in TRANSPORTS.into_iter().zip([true, false]) {
-        let report = lab.clone().with_transport(transport).report(&["apply"], 0);
-        assert_eq!(report.number("agent_bytes") > 0, sends);
+        let report = lab
+            .clone()
+            .with_transport(transport)
+            .run_and_parse_report(&["apply"], 0);
+        assert_eq!(report.summary_number("agent_bytes") > 0, sends);
         assert_agents(suite, host, "/opt/mesos-iac/agents", 1);
         assert_agents(suite, host, AGENT_DIRECTORY, 0);
     }
@@ -183,7 +192,7 @@ pub(crate) fn upload_skips_noexec_directory(suite: &Suite) -> String {
     "with /var/lib/mesos-iac mounted noexec the agent is uploaded to /opt/mesos-iac, exit 0".to_owned()
 }
 
-pub(crate) fn upload_reports_full_disk(suite: &Suite) -> String {
+pub(crate) fn upload_to_full_disk_fails_cleanly(suite: &Suite) -> String {
     let host = LAB[6];
     remove_agents(suite, host);
     suite.bed.run_on(
@@ -229,7 +238,7 @@ pub(crate) fn upload_ignores_login_messages(suite: &Suite) -> String {
     "a login that prints escape sequences: exit 0 over both transports, no escape sequences in the output".to_owned()
 }
 
-pub(crate) fn upload_reports_missing_sudo_rights(suite: &Suite) -> String {
+pub(crate) fn upload_fails_without_sudo_rights(suite: &Suite) -> String {
     let host = LAB[1];
     for (transport, _) in TRANSPORTS {
         let lab = suite.lab().limit(&[host]).with_transport((transport, "nosudo"));
@@ -244,16 +253,19 @@ pub(crate) fn upload_reports_missing_sudo_rights(suite: &Suite) -> String {
 pub(crate) fn edited_program_uploads_no_agent(suite: &Suite) -> String {
     let host = LAB[6];
     suite.lab().limit(&[host]).run(&["apply"], 0);
-    let edited = suite.lab_program(&suite.builds.edited_lab).limit(&[host]);
+    let edited = suite.lab_with_executable(&suite.builds.edited_lab).limit(&[host]);
     let [before, after] = [&suite.builds.lab, &suite.builds.edited_lab].map(|program| std::fs::read(program).unwrap());
     assert!(before != after, "both programs are identical");
-    let report = edited.report(&["apply", "--detailed-exitcode"], 2);
+    let report = edited.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!(report.changed_resources(host), ["file[/etc/lab/greeting] content"]);
     assert_eq!(
         suite.bed.run_on(host, "cat /etc/lab/greeting"),
         format!("{EDITED_GREETING}\n")
     );
-    let (agents, messages) = (report.number("agent_bytes"), report.number("message_bytes"));
+    let (agents, messages) = (
+        report.summary_number("agent_bytes"),
+        report.summary_number("message_bytes"),
+    );
     assert_eq!(agents, 0);
     suite.lab().limit(&[host]).run(&["apply"], 0);
     format!(

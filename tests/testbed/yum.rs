@@ -42,11 +42,11 @@ fn dnf_command(words: &str) -> String {
 pub(crate) fn dnf_installs_from_declared_repository(suite: &Suite) -> String {
     let (host, bed) = (STAGE[0], &suite.bed);
     bed.run_on(host, "rm -rf /var/lib/mesos-iac");
-    let hosts = std::fs::read_to_string(bed.inputs("yum-hosts", &[host])).unwrap();
+    let hosts = std::fs::read_to_string(bed.write_inputs_file("yum-hosts", &[host])).unwrap();
     let with = |key: &str| {
         let inputs = bed.write("yum.toml", format!("[set]\n\"yum.key\" = '''\n{key}'''\n\n{hosts}"));
         Program::new(bed, &suite.builds.examples["testbed_yum"])
-            .with(["--inputs", &inputs])
+            .with_options(["--inputs", &inputs])
             .agent(&suite.builds.agent)
             .limit(&[host])
     };
@@ -57,7 +57,9 @@ pub(crate) fn dnf_installs_from_declared_repository(suite: &Suite) -> String {
     program
         .run(&["plan", "--detailed-exitcode"], 2)
         .assert_output_contains("yum-repository[own]");
-    let changes = program.report(&["apply", "--detailed-exitcode"], 2).number("changed");
+    let changes = program
+        .run_and_parse_report(&["apply", "--detailed-exitcode"], 2)
+        .summary_number("changed");
     let exists = |file: &str| bed.succeeds_on(host, &format!("test -e {file}"));
     let output = bed.run_on(host, &dnf_command("install own-signed"));
     assert!(exists("/usr/share/own-signed"), "{output}");
@@ -70,10 +72,16 @@ pub(crate) fn dnf_installs_from_declared_repository(suite: &Suite) -> String {
     );
     let listed = bed.run_on(host, &dnf_command("repolist -v"));
     assert!(listed.contains("file:///srv/yum"), "{listed}");
-    let again = program.report(&["apply", "--detailed-exitcode"], 0).number("changed");
+    let again = program
+        .run_and_parse_report(&["apply", "--detailed-exitcode"], 0)
+        .summary_number("changed");
 
-    let gone = program.clone().with(["--set", "yum.known=false"]);
-    assert_eq!(gone.report(&["apply", "--detailed-exitcode"], 2).number("changed"), 1);
+    let gone = program.clone().with_options(["--set", "yum.known=false"]);
+    assert_eq!(
+        gone.run_and_parse_report(&["apply", "--detailed-exitcode"], 2)
+            .summary_number("changed"),
+        1
+    );
     let output = bed.run_on(host, &dnf_command("repolist"));
     assert!(output.contains("Unknown repo: 'own'"), "{output}");
     assert!(!exists("/etc/pki/rpm-gpg/RPM-GPG-KEY-own"), "the key was not removed");

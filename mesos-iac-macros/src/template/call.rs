@@ -2,8 +2,8 @@ use super::generate_registration;
 use super::source::{LoadedTemplate, TemplateArg, load};
 use super::syntax::BUILT_INS;
 use super::variables::Variable;
-use crate::attrs::generated_ident;
 use crate::calling_crate::CallingCrate;
+use crate::derive_input::create_ident_at;
 use crate::errors::Errors;
 use proc_macro2::TokenStream;
 use quote::{ToTokens as _, quote, quote_spanned};
@@ -33,18 +33,18 @@ impl Parse for CallArgs {
 
 pub(crate) fn expand_call(input: TokenStream, calling_crate: &CallingCrate) -> (TokenStream, Errors) {
     let mut errors = Errors::default();
-    let loaded = errors.ok(syn::parse2::<CallArgs>(input)).and_then(|args| {
+    let loaded = errors.ok_or_record(syn::parse2::<CallArgs>(input)).and_then(|args| {
         let dirs = calling_crate.template_dirs(args.template.span());
         let loaded = load(&args.template, "inline", &dirs, &mut errors)?;
         Some((args, loaded))
     });
     match loaded {
-        Some((args, loaded)) if errors.is_empty() => (expand(&args, &loaded), errors),
+        Some((args, loaded)) if errors.is_empty() => (generate_attribute_template(&args, &loaded), errors),
         _ => (generate_stub(), errors),
     }
 }
 
-fn expand(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
+fn generate_attribute_template(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
     let CallArgs { template, attributes } = args;
     let (source, span) = (&loaded.source, template.span());
     let variables: Vec<&Variable> = loaded
@@ -68,7 +68,7 @@ fn expand(args: &CallArgs, loaded: &LoadedTemplate) -> TokenStream {
     let fields = quote_spanned!(attributes.span()=> <#attributes as ::mesos_iac::Attributes>::FIELDS);
     // Call `Attributes::field` through a closure instead of a function pointer. With a function pointer,
     // `#[track_caller]` would report the location of `#[derive(Attributes)]` instead of this macro call.
-    let (host, field) = (generated_ident("host", span), generated_ident("field", span));
+    let (host, field) = (create_ident_at("host", span), create_ident_at("field", span));
     let read = quote_spanned!(span=> <#attributes as ::mesos_iac::Attributes>::field(#host, #field));
     let registration = generate_registration(template, &quote!(FIELDS));
     quote! {

@@ -1,10 +1,10 @@
 use super::generate_registration;
 use super::source::{LoadedTemplate, TemplateArg, load};
 use super::syntax::is_reserved;
-use crate::attrs::{attributes_named, generated_ident, named_fields};
 use crate::calling_crate::CallingCrate;
+use crate::derive_input::{attributes_named, create_ident_at, named_fields};
 use crate::errors::Errors;
-use crate::names::suggest;
+use crate::names::unknown_name_hint;
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
 use syn::ext::IdentExt as _;
@@ -13,7 +13,7 @@ use syn::{DeriveInput, Field};
 
 pub(crate) fn derive(input: TokenStream, calling_crate: &CallingCrate) -> (TokenStream, Errors) {
     let mut errors = Errors::default();
-    let Some(input) = errors.ok(syn::parse2::<DeriveInput>(input)) else {
+    let Some(input) = errors.ok_or_record(syn::parse2::<DeriveInput>(input)) else {
         return (TokenStream::new(), errors);
     };
     // A unit struct gives an empty field list and no error, so it can be used for a template without variables.
@@ -22,7 +22,7 @@ pub(crate) fn derive(input: TokenStream, calling_crate: &CallingCrate) -> (Token
         .flatten()
         .collect();
     let has_valid_fields = errors.is_empty();
-    let template = parse_template(&input, &mut errors);
+    let template = parse_template_attribute(&input, &mut errors);
     let loaded = template.as_ref().and_then(|template| {
         let dirs = calling_crate.template_dirs(template.span());
         load(template, &input.ident.to_string(), &dirs, &mut errors)
@@ -44,7 +44,7 @@ pub(crate) fn derive(input: TokenStream, calling_crate: &CallingCrate) -> (Token
         let known: Vec<&str> = names.iter().map(String::as_str).collect();
         for variable in &loaded.variables {
             if !known.contains(&variable.name.as_str()) {
-                let hint = suggest(&variable.name, known.iter().copied(), "the struct has no fields");
+                let hint = unknown_name_hint(&variable.name, known.iter().copied(), "the struct has no fields");
                 let message = format!(
                     "template `{}`, line {}: unknown field `{}` of `{}`: {hint}",
                     variable.template, variable.line, variable.name, input.ident
@@ -54,13 +54,13 @@ pub(crate) fn derive(input: TokenStream, calling_crate: &CallingCrate) -> (Token
         }
     }
     if errors.is_empty() {
-        (expand(&input, &fields, &template, &loaded), errors)
+        (generate_impl(&input, &fields, &template, &loaded), errors)
     } else {
         (generate_stub(&input), errors)
     }
 }
 
-fn parse_template(input: &DeriveInput, errors: &mut Errors) -> Option<TemplateArg> {
+fn parse_template_attribute(input: &DeriveInput, errors: &mut Errors) -> Option<TemplateArg> {
     let mut attributes = attributes_named(&input.attrs, "template");
     let Some(attribute) = attributes.next() else {
         errors.add(
@@ -75,7 +75,7 @@ fn parse_template(input: &DeriveInput, errors: &mut Errors) -> Option<TemplateAr
             "duplicate `#[template(…)]`: a struct is the context of a single template",
         );
     }
-    errors.ok(attribute.parse_args())
+    errors.ok_or_record(attribute.parse_args())
 }
 
 fn field_names(fields: &[&Field]) -> Vec<String> {
@@ -85,13 +85,18 @@ fn field_names(fields: &[&Field]) -> Vec<String> {
         .collect()
 }
 
-fn expand(input: &DeriveInput, fields: &[&Field], template: &TemplateArg, loaded: &LoadedTemplate) -> TokenStream {
+fn generate_impl(
+    input: &DeriveInput,
+    fields: &[&Field],
+    template: &TemplateArg,
+    loaded: &LoadedTemplate,
+) -> TokenStream {
     let ident = &input.ident;
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();
     let source = &loaded.source;
     let names = field_names(fields);
     let values = fields.iter().zip(&names).map(|(field, name)| {
-        let (this, member) = (generated_ident("self", field.ty.span()), &field.ident);
+        let (this, member) = (create_ident_at("self", field.ty.span()), &field.ident);
         quote_spanned!(field.ty.span()=> (#name, {
             let value = &#this.#member;
             ::mesos_iac::template_value(#name, value)?

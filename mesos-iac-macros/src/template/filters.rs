@@ -1,4 +1,5 @@
-//! Detects unknown Jinja filters and tests at compile time. minijinja itself reports them only when it renders a template.
+//! Detects unknown Jinja filters and tests at compile time. minijinja itself reports them only when it renders a
+//! template.
 
 use super::scan::{Tag, Token, Word};
 use super::syntax::{OPTIONAL_FILTERS, environment};
@@ -12,7 +13,7 @@ const FILTERS: &str = "abs attr batch bool capitalize chain count d default dict
     safe select selectattr slice sort split string sum title trim unique upper zip tojson urlencode";
 
 /// Names of Jinja tests, such as `odd` in `x is odd`. They are suggested when a test name is misspelled.
-const TESTS: &str = "boolean defined divisibleby endingwith eq equalto escaped even false filter float ge greaterthan gt in \
+const JINJA_TESTS: &str = "boolean defined divisibleby endingwith eq equalto escaped even false filter float ge greaterthan gt in \
     int integer iterable le lessthan lower lt mapping ne none number odd safe sameas sequence startingwith \
     string test true undefined upper";
 
@@ -26,17 +27,17 @@ pub(crate) fn find_unknown_filters_and_tests(tags: &[Tag<'_>]) -> Vec<(usize, St
     let mut errors = Vec::new();
     for tag in tags {
         for (index, token) in tag.tokens.iter().enumerate() {
-            if let Some(name) = filter_after(tag, index)
+            if let Some(name) = filter_name_after(tag, index)
                 && !OPTIONAL_FILTERS.contains(&name.as_str())
                 && fails_with(&environment, &format!("{{{{ 0|{name} }}}}"), ErrorKind::UnknownFilter)
             {
-                let hint = suggest(&name, FILTERS);
+                let hint = typo_hint(&name, FILTERS);
                 errors.push((token.line, format!("unknown filter `{name}`{hint}")));
             }
-            if let Some(name) = test_after(tag, index)
+            if let Some(name) = jinja_test_name_after(tag, index)
                 && fails_with(&environment, &format!("{{{{ 0 is {name} }}}}"), ErrorKind::UnknownTest)
             {
-                let hint = suggest(&name, TESTS);
+                let hint = typo_hint(&name, JINJA_TESTS);
                 errors.push((token.line, format!("unknown test `{name}`{hint}")));
             }
         }
@@ -44,7 +45,7 @@ pub(crate) fn find_unknown_filters_and_tests(tags: &[Tag<'_>]) -> Vec<(usize, St
     errors
 }
 
-fn suggest(name: &str, known: &str) -> String {
+fn typo_hint(name: &str, known: &str) -> String {
     find_closest(name, known.split_whitespace()).map_or_else(String::new, |known| format!(": did you mean `{known}`?"))
 }
 
@@ -56,7 +57,7 @@ fn fails_with(environment: &Environment<'_>, template: &str, kind: ErrorKind) ->
 }
 
 /// If the token at `index` is `|` or the keyword `filter`, returns the name of the Jinja filter after it.
-fn filter_after(tag: &Tag<'_>, index: usize) -> Option<String> {
+fn filter_name_after(tag: &Tag<'_>, index: usize) -> Option<String> {
     let is_filter_block = index == 0 && tag.keyword() == Some("filter");
     let is_pipe = tag.tokens.get(index)?.word == Word::Symbol("|");
     if is_filter_block || is_pipe {
@@ -67,8 +68,8 @@ fn filter_after(tag: &Tag<'_>, index: usize) -> Option<String> {
 }
 
 /// If the token at `index` is the operator `is`, returns the name of the Jinja test after it, such as `defined`.
-fn test_after(tag: &Tag<'_>, index: usize) -> Option<String> {
-    if tag.tokens.get(index)?.word != Word::Name("is") || !ends_operand(tag, index.checked_sub(1)?) {
+fn jinja_test_name_after(tag: &Tag<'_>, index: usize) -> Option<String> {
+    if tag.tokens.get(index)?.word != Word::Name("is") || !is_end_of_operand(tag, index.checked_sub(1)?) {
         return None;
     }
     let rest = tag.tokens.get(index + 1..)?;
@@ -79,7 +80,7 @@ fn test_after(tag: &Tag<'_>, index: usize) -> Option<String> {
     dotted_name(rest)
 }
 
-fn ends_operand(tag: &Tag<'_>, index: usize) -> bool {
+fn is_end_of_operand(tag: &Tag<'_>, index: usize) -> bool {
     let Some(token) = tag.tokens.get(index) else {
         return false;
     };
@@ -110,7 +111,7 @@ mod tests {
     use super::super::scan::tags;
     use super::*;
 
-    fn errors(text: &str) -> Vec<String> {
+    fn error_messages(text: &str) -> Vec<String> {
         find_unknown_filters_and_tests(&tags(text))
             .into_iter()
             .map(|(line, error)| format!("{line}: {error}"))
@@ -120,7 +121,9 @@ mod tests {
     #[test]
     fn reports_unknown_filters_and_tests() {
         assert_eq!(
-            errors("{{ a|uper }}\n{{ a|join(',')|nothing_like_it }}\n{% if a is od and b is not evn %}{% endif %}"),
+            error_messages(
+                "{{ a|uper }}\n{{ a|join(',')|nothing_like_it }}\n{% if a is od and b is not evn %}{% endif %}"
+            ),
             [
                 "1: unknown filter `uper`: did you mean `upper`?",
                 "2: unknown filter `nothing_like_it`",
@@ -129,13 +132,13 @@ mod tests {
             ]
         );
         assert_eq!(
-            errors("{% filter uper %}x{% endfilter %}{% set x | a.b %}{% endset %}").len(),
+            error_messages("{% filter uper %}x{% endfilter %}{% set x | a.b %}{% endset %}").len(),
             2
         );
     }
 
     #[test]
-    fn accepts_known_and_optional_filters_and_tests() {
+    fn accepts_valid_filters_and_tests() {
         for text in [
             "{{ a|upper|d('x')|join }}{% filter lower|trim %}X{% endfilter %}",
             "{{ a is defined }}{{ a is not none }}{{ a is divisibleby 3 }}{{ 2 is in [1, 2] }}{{ a is eq 3 }}",
@@ -143,7 +146,7 @@ mod tests {
             "{{ is }}{{ a.is }}{{ f(is=1) }}{{ 'x | y is z' }}{% set is = 1 %}{% if is %}{% endif %}",
             "{% for is in a %}{{ is }}{% endfor %}{% if not is %}{% endif %}{{ a if is else b }}{# a|nope #}",
         ] {
-            assert_eq!(errors(text), [""; 0], "{text}");
+            assert_eq!(error_messages(text), [""; 0], "{text}");
         }
     }
 
@@ -153,10 +156,10 @@ mod tests {
             .split_whitespace()
             .filter(|name| !OPTIONAL_FILTERS.contains(name))
         {
-            assert_eq!(errors(&format!("{{{{ a|{filter} }}}}")), [""; 0]);
+            assert_eq!(error_messages(&format!("{{{{ a|{filter} }}}}")), [""; 0]);
         }
-        for test in TESTS.split_whitespace() {
-            assert_eq!(errors(&format!("{{{{ a is {test} }}}}")), [""; 0]);
+        for test in JINJA_TESTS.split_whitespace() {
+            assert_eq!(error_messages(&format!("{{{{ a is {test} }}}}")), [""; 0]);
         }
     }
 }

@@ -52,7 +52,7 @@ pub(crate) fn tags(text: &str) -> Vec<Tag<'_>> {
     while let Some((start, delimiter)) = scanner.next_delimiter() {
         match delimiter {
             Delimiter::Comment => scanner.skip_past("#}"),
-            Delimiter::Block if scanner.skip_keyword_tag("raw") => scanner.skip_raw(),
+            Delimiter::Block if scanner.skip_keyword_tag("raw") => scanner.skip_raw_block(),
             Delimiter::Block => tags.push(scanner.scan_tag(start, true)),
             Delimiter::Variable => tags.push(scanner.scan_tag(start, false)),
         }
@@ -128,7 +128,7 @@ impl<'t> Scanner<'t> {
         true
     }
 
-    fn skip_raw(&mut self) {
+    fn skip_raw_block(&mut self) {
         while let Some(index) = self.rest.find("{%") {
             self.advance(index + 2);
             let tag_content = (self.rest, self.line);
@@ -180,7 +180,7 @@ impl<'t> Scanner<'t> {
             self.rest.find(not_name).unwrap_or(self.rest.len())
         };
         Some(match first {
-            '"' | '\'' => self.scan_text(first),
+            '"' | '\'' => self.scan_string_literal(first),
             c if c.is_ascii_digit() => Word::Number(self.advance(name_length())),
             c if c.is_ascii_alphabetic() || c == '_' => Word::Name(self.advance(name_length())),
             c => {
@@ -193,7 +193,7 @@ impl<'t> Scanner<'t> {
         })
     }
 
-    fn scan_text(&mut self, quote: char) -> Word<'t> {
+    fn scan_string_literal(&mut self, quote: char) -> Word<'t> {
         let mut escaped = false;
         let end = self.rest.char_indices().skip(1).find(|(_, c)| {
             let is_end = *c == quote && !escaped;
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_tags_with_their_lines() {
+    fn finds_tags_with_their_line_numbers() {
         let text = "a {{ b }}\n{%- if c == 'd}}' -%}\n{{+ e.f|g(1.5) +}}{% endif %}{ not {% x %}";
         assert_eq!(
             format_tags(text),

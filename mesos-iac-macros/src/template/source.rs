@@ -73,8 +73,8 @@ pub(crate) fn load(
         has_errors: false,
     };
     match template {
-        TemplateArg::File(name) => match loader.find(&name.value()) {
-            Some(path) => loader.read(name.value(), path, errors),
+        TemplateArg::File(name) => match loader.find_template_file(&name.value()) {
+            Some(path) => loader.load_file(name.value(), path, errors),
             None => {
                 let message = format!(
                     "cannot find template `{}` in {}",
@@ -91,7 +91,7 @@ pub(crate) fn load(
             text: text.value(),
         }),
     }
-    loader.load_includes(errors);
+    loader.check_and_load_includes(errors);
     if loader.has_errors {
         return None;
     }
@@ -101,7 +101,7 @@ pub(crate) fn load(
         .map(|file| (file.name.as_str(), file.text.as_str()))
         .collect();
     Some(LoadedTemplate {
-        source: loader.embed(template, errors)?,
+        source: loader.generate_template_source(template, errors)?,
         variables: find_variables(&texts),
     })
 }
@@ -122,7 +122,7 @@ struct Loader<'a> {
 }
 
 impl Loader<'_> {
-    fn find(&self, name: &str) -> Option<PathBuf> {
+    fn find_template_file(&self, name: &str) -> Option<PathBuf> {
         self.dirs.iter().map(|dir| dir.join(name)).find(|path| path.is_file())
     }
 
@@ -131,12 +131,12 @@ impl Loader<'_> {
         join_quoted(&dirs.iter().map(String::as_str).collect::<Vec<_>>())
     }
 
-    fn fail(&mut self, message: String, errors: &mut Errors) {
+    fn record_error(&mut self, message: String, errors: &mut Errors) {
         self.has_errors = true;
         errors.add_at(self.span, message);
     }
 
-    fn read(&mut self, name: String, path: PathBuf, errors: &mut Errors) {
+    fn load_file(&mut self, name: String, path: PathBuf, errors: &mut Errors) {
         match fs::read_to_string(&path) {
             Ok(text) => self.files.push(TemplateFile {
                 name,
@@ -145,34 +145,34 @@ impl Loader<'_> {
             }),
             Err(error) => {
                 let message = format!("cannot read template `{name}` ({}): {error}", display_path(&path));
-                self.fail(message, errors);
+                self.record_error(message, errors);
             }
         }
     }
 
     /// Checks the syntax, filters and tests of each loaded template. Loads and checks its includes recursively.
-    fn load_includes(&mut self, errors: &mut Errors) {
+    fn check_and_load_includes(&mut self, errors: &mut Errors) {
         let mut next = 0;
         while next < self.files.len() {
             let (name, text) = (self.files[next].name.clone(), self.files[next].text.clone());
             next += 1;
             if let Err(error) = environment().template_from_named_str(&name, &text) {
-                self.fail(syntax_error(&name, &error), errors);
+                self.record_error(format_syntax_error(&name, &error), errors);
                 continue;
             }
             let tags = tags(&text);
             for (line, error) in filters::find_unknown_filters_and_tests(&tags) {
-                self.fail(format!("template `{name}`, line {line}: {error}"), errors);
+                self.record_error(format!("template `{name}`, line {line}: {error}"), errors);
             }
             for tag in &tags {
                 match Include::parse(tag) {
                     Some(Ok(include)) => self.load_include(&name, &include, errors),
-                    Some(Err(ComputedName { line, keyword })) => {
+                    Some(Err(ComputedNameError { line, keyword })) => {
                         let message = format!(
                             "template `{name}`, line {line}: `{keyword}` requires a name in quotes: templates with computed names \
                              cannot be embedded"
                         );
-                        self.fail(message, errors);
+                        self.record_error(message, errors);
                     }
                     None => {}
                 }
@@ -187,9 +187,9 @@ impl Loader<'_> {
             // included, it needs a second entry to be embedded as an include.
             if self.files.iter().skip(1).any(|file| file.name == *name) {
                 exists = true;
-            } else if let Some(path) = self.find(name) {
+            } else if let Some(path) = self.find_template_file(name) {
                 exists = true;
-                self.read(name.clone(), path, errors);
+                self.load_file(name.clone(), path, errors);
             }
         }
         if !exists && !include.may_be_missing {
@@ -200,16 +200,16 @@ impl Loader<'_> {
                 join_quoted(&names),
                 self.format_search_dirs()
             );
-            self.fail(message, errors);
+            self.record_error(message, errors);
         }
     }
 
     /// Generates a `TemplateSource` expression that embeds the text of the main template and of its includes.
-    fn embed(&self, template: &TemplateArg, errors: &mut Errors) -> Option<TokenStream> {
+    fn generate_template_source(&self, template: &TemplateArg, errors: &mut Errors) -> Option<TokenStream> {
         let mut texts = Vec::new();
         for file in &self.files {
             let text = match (&file.path, template) {
-                (Some(path), _) => include_file(path, self.span, errors)?,
+                (Some(path), _) => generate_include_str(path, self.span, errors)?,
                 (None, TemplateArg::Inline(literal) | TemplateArg::File(literal)) => {
                     quote_spanned!(self.span=> #literal)
                 }
@@ -230,7 +230,7 @@ impl Loader<'_> {
     }
 }
 
-fn syntax_error(name: &str, error: &minijinja::Error) -> String {
+fn format_syntax_error(name: &str, error: &minijinja::Error) -> String {
     let line = error.line().map(|line| format!(", line {line}")).unwrap_or_default();
     let reason = error
         .detail()
@@ -239,7 +239,7 @@ fn syntax_error(name: &str, error: &minijinja::Error) -> String {
 }
 
 /// Generates an `include_str!`, which makes Cargo rebuild the crate when the file changes.
-fn include_file(path: &Path, span: Span, errors: &mut Errors) -> Option<TokenStream> {
+fn generate_include_str(path: &Path, span: Span, errors: &mut Errors) -> Option<TokenStream> {
     let Some(path) = path.to_str() else {
         let message = format!("cannot embed {}: the path is not valid UTF-8", path.display());
         errors.add_at(span, message);
@@ -259,21 +259,21 @@ struct Include {
 
 /// Error for an include tag whose template name is an expression instead of a string literal.
 #[derive(Debug, PartialEq, Eq)]
-struct ComputedName<'t> {
+struct ComputedNameError<'t> {
     line: usize,
     keyword: &'t str,
 }
 
 impl Include {
     /// Parses a tag that includes another template. Returns `None` for any other tag.
-    fn parse<'t>(tag: &Tag<'t>) -> Option<Result<Self, ComputedName<'t>>> {
+    fn parse<'t>(tag: &Tag<'t>) -> Option<Result<Self, ComputedNameError<'t>>> {
         let keyword = tag.keyword()?;
         if !["include", "extends", "import", "from"].contains(&keyword) {
             return None;
         }
         let line = tag.tokens.first()?.line;
         let words: Vec<Word<'t>> = tag.tokens.iter().skip(1).map(|token| token.word).collect();
-        Some(Self::parse_names(line, &words).ok_or(ComputedName { line, keyword }))
+        Some(Self::parse_names(line, &words).ok_or(ComputedNameError { line, keyword }))
     }
 
     /// Parses the template names that follow the tag's keyword. Returns `None` if a name is not a plain string literal.
@@ -319,7 +319,7 @@ mod tests {
         (loaded, errors.messages())
     }
 
-    fn variables(text: &str) -> Vec<String> {
+    fn located_variables(text: &str) -> Vec<String> {
         let (loaded, errors) = load_inline(text);
         assert_eq!(errors, [""; 0], "{text}");
         loaded
@@ -329,7 +329,7 @@ mod tests {
             .collect()
     }
 
-    fn errors(text: &str) -> Vec<String> {
+    fn load_errors(text: &str) -> Vec<String> {
         let (loaded, errors) = load_inline(text);
         assert!(loaded.is_none(), "{text}");
         errors
@@ -337,13 +337,16 @@ mod tests {
 
     #[test]
     fn finds_variables_of_the_context() {
-        assert_eq!(variables("{{ b }}\n{{ a.c }}{{ a }}"), ["inline:1 b", "inline:2 a"]);
         assert_eq!(
-            variables("{% for x in xs %}{{ loop.index }}{{ x }}{% endfor %}{{ range(3) }}{{ dict() }}"),
+            located_variables("{{ b }}\n{{ a.c }}{{ a }}"),
+            ["inline:1 b", "inline:2 a"]
+        );
+        assert_eq!(
+            located_variables("{% for x in xs %}{{ loop.index }}{{ x }}{% endfor %}{{ range(3) }}{{ dict() }}"),
             ["inline:1 xs"]
         );
         assert_eq!(
-            variables("{% macro m(a) %}{{ a }}{{ b }}{{ caller() }}{% endmacro %}{{ m(1) }}"),
+            located_variables("{% macro m(a) %}{{ a }}{{ b }}{{ caller() }}{% endmacro %}{{ m(1) }}"),
             ["inline:1 b"]
         );
     }
@@ -360,11 +363,11 @@ mod tests {
             "{% autoescape a %}{% endautoescape %}",
             "{% macro m(x) %}{{ x }}{{ a[1:] }}{% endmacro %}",
         ] {
-            assert_eq!(variables(text)[0], "inline:1 a", "{text}");
+            assert_eq!(located_variables(text)[0], "inline:1 a", "{text}");
         }
-        assert_eq!(variables("{{ a[:b][c:d:e] }}").len(), 5);
+        assert_eq!(located_variables("{{ a[:b][c:d:e] }}").len(), 5);
         assert_eq!(
-            variables("{% for x in [1] %}{{ x[1:] }}{% endfor %}{{ 'a[b:]' }} a[b:]"),
+            located_variables("{% for x in [1] %}{{ x[1:] }}{% endfor %}{{ 'a[b:]' }} a[b:]"),
             [""; 0]
         );
     }
@@ -372,11 +375,11 @@ mod tests {
     #[test]
     fn ignores_variables_that_the_template_sets() {
         assert_eq!(
-            variables("{% if a %}{% set b = 1 %}{% else %}{% set b = 2 %}{% endif %}{{ b }}"),
+            located_variables("{% if a %}{% set b = 1 %}{% else %}{% set b = 2 %}{% endif %}{{ b }}"),
             ["inline:1 a"]
         );
         assert_eq!(
-            variables("{% for x in [1] %}{% endfor %}\n{{ x }}"),
+            located_variables("{% for x in [1] %}{% endfor %}\n{{ x }}"),
             ["inline:1 x"],
             "a loop variable is undefined after the loop"
         );
@@ -385,36 +388,38 @@ mod tests {
     #[test]
     fn loads_included_templates() {
         let text = "{% for server in servers %}{% include 'server.j2' %}{% endfor %}";
-        assert_eq!(variables(text), ["inline:1 servers", "server.j2:2 domain"]);
+        assert_eq!(located_variables(text), ["inline:1 servers", "server.j2:2 domain"]);
         assert_eq!(
-            variables("{% extends 'base.j2' %}{% block body %}{{ super() }}{{ a }}{% endblock %}"),
+            located_variables("{% extends 'base.j2' %}{% block body %}{{ super() }}{{ a }}{% endblock %}"),
             ["inline:1 a", "base.j2:1 title"]
         );
         assert_eq!(
-            variables("{% from 'macros.j2' import line %}{{ line('x') }}{% import 'macros.j2' as m %}{{ m.line(1) }}"),
+            located_variables(
+                "{% from 'macros.j2' import line %}{{ line('x') }}{% import 'macros.j2' as m %}{{ m.line(1) }}"
+            ),
             ["macros.j2:1 mark"]
         );
-        assert_eq!(variables("{% include 'nowhere.j2' ignore missing %}"), [""; 0]);
+        assert_eq!(located_variables("{% include 'nowhere.j2' ignore missing %}"), [""; 0]);
         assert_eq!(
-            variables("{% include 'loop_a.j2' %}"),
+            located_variables("{% include 'loop_a.j2' %}"),
             [""; 0],
             "templates that include each other are loaded once"
         );
     }
 
     #[test]
-    fn errors_name_the_template_and_line() {
+    fn errors_mention_the_template_and_line() {
         assert_eq!(
-            errors("a\n{% if %}"),
+            load_errors("a\n{% if %}"),
             ["template `inline`, line 2: unexpected end of block"]
         );
-        let missing = errors("{% include 'nowhere.j2' %}");
+        let missing = load_errors("{% include 'nowhere.j2' %}");
         assert!(
             missing[0].starts_with("template `inline`, line 1: cannot find template `nowhere.j2` in `"),
             "{missing:?}"
         );
         assert_eq!(
-            errors("{% include 'broken.j2' %}{{ a|uper }}"),
+            load_errors("{% include 'broken.j2' %}{{ a|uper }}"),
             [
                 "template `inline`, line 1: unknown filter `uper`: did you mean `upper`?",
                 "template `broken.j2`, line 2: unexpected end of variable block"
@@ -453,7 +458,7 @@ mod tests {
             "{% include 'a' if b else 'c' %}",
             "{% include ['a', b] %}",
         ] {
-            let expected = ComputedName {
+            let expected = ComputedNameError {
                 line: 1,
                 keyword: "include",
             };

@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reserves_globals_keywords_and_local_variables() {
+    fn builtin_jinja_names_are_reserved() {
         for name in [
             "range",
             "dict",

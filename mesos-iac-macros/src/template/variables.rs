@@ -22,7 +22,7 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
     let environment = environment();
     let globals: BTreeSet<String> = environment.globals().map(|(name, _)| name.to_owned()).collect();
     let tags: Vec<Vec<Tag<'_>>> = templates.iter().map(|(_, text)| tags(text)).collect();
-    let definitions: Vec<Definitions<'_>> = tags.iter().map(|tags| find_definitions(tags)).collect();
+    let definitions: Vec<DefinedNames<'_>> = tags.iter().map(|tags| find_defined_names(tags)).collect();
     let mut variables = Vec::new();
     for (index, (name, text)) in templates.iter().enumerate() {
         let analyzable = make_analyzable(text);
@@ -53,7 +53,7 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
 
 /// Names that a template defines itself, but that minijinja's `undeclared_variables` may report as undeclared.
 #[derive(Debug, Default)]
-struct Definitions<'t> {
+struct DefinedNames<'t> {
     /// Names that stay defined after their block ends, such as a variable that is `set` inside an `if`. If another
     /// template includes this one, it can use these names too.
     lasting: BTreeSet<&'t str>,
@@ -64,25 +64,28 @@ struct Definitions<'t> {
 
 /// Returns the names that the tags define. In unclear cases a name counts as defined, so that a valid template is never
 /// rejected.
-fn find_definitions<'t>(tags: &[Tag<'t>]) -> Definitions<'t> {
-    let mut definitions = Definitions::default();
-    let Definitions { lasting, local } = &mut definitions;
+fn find_defined_names<'t>(tags: &[Tag<'t>]) -> DefinedNames<'t> {
+    let mut definitions = DefinedNames::default();
+    let DefinedNames { lasting, local } = &mut definitions;
     for tag in tags {
         let rest = tag.tokens.get(1..).unwrap_or_default();
         match tag.keyword() {
-            Some("set") => lasting.extend(names(tokens_before(rest, &[Word::Symbol("="), Word::Symbol("|")]))),
-            Some("import" | "from") => lasting.extend(names(rest)),
+            Some("set") => lasting.extend(names_in_tokens(tokens_before(
+                rest,
+                &[Word::Symbol("="), Word::Symbol("|")],
+            ))),
+            Some("import" | "from") => lasting.extend(names_in_tokens(rest)),
             Some("macro") => {
-                lasting.extend(names(rest).next());
-                local.extend(names(rest));
+                lasting.extend(names_in_tokens(rest).next());
+                local.extend(names_in_tokens(rest));
             }
             Some("for") => {
-                local.extend(names(tokens_before(rest, &[Word::Name("in")])));
+                local.extend(names_in_tokens(tokens_before(rest, &[Word::Name("in")])));
                 local.insert("loop");
             }
-            Some("with") => local.extend(names(rest)),
+            Some("with") => local.extend(names_in_tokens(rest)),
             Some("call") => {
-                local.extend(names(tokens_before(rest, &[Word::Symbol(")")])));
+                local.extend(names_in_tokens(tokens_before(rest, &[Word::Symbol(")")])));
                 local.insert("caller");
             }
             Some("block") => {
@@ -94,7 +97,7 @@ fn find_definitions<'t>(tags: &[Tag<'t>]) -> Definitions<'t> {
     definitions
 }
 
-fn names<'a, 't: 'a>(tokens: &'a [Token<'t>]) -> impl Iterator<Item = &'t str> + 'a {
+fn names_in_tokens<'a, 't: 'a>(tokens: &'a [Token<'t>]) -> impl Iterator<Item = &'t str> + 'a {
     tokens.iter().filter_map(|token| match token.word {
         Word::Name(name) => Some(name),
         _ => None,
@@ -242,11 +245,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn separates_block_local_names_from_others() {
+    fn separates_local_names_from_lasting_names() {
         let text = "{% set a, b = c %}{% set d | upper %}{% endset %}{% for e, f in g %}{% endfor %}{% with h = 1 %}\
                     {% import 'x' as i %}{% from 'y' import j as k %}{% macro l(m) %}{% endmacro %}{% call(n) l() %}";
         let tags = tags(text);
-        let definitions = find_definitions(&tags);
+        let definitions = find_defined_names(&tags);
         for name in ["a", "b", "d", "i", "j", "k", "l"] {
             assert!(definitions.lasting.contains(name), "{name}");
         }

@@ -1,10 +1,10 @@
 //! Entry point of the agent. Both `mesos-iac-agent` and cluster programs act as an agent if their first argument is an
 //! agent command.
 
-use crate::agent::{Machinery, guard, revert_at_boot, serve};
+use crate::agent::{Machinery, revert_at_boot, run_guard, serve};
 use crate::model::{Facts, ReadSystem as _, System, SystemError, registry};
 use crate::state::STATE_DIRECTORY;
-use crate::system::local::{LocalSystem, write_no_core};
+use crate::system::local::{LocalSystem, disable_core_dumps};
 use crate::words::{SecretSource, SecretText};
 use std::collections::BTreeMap;
 #[cfg(feature = "controller")]
@@ -56,12 +56,12 @@ pub(crate) fn source_digests() -> Vec<&'static str> {
 /// Returns a digest of the code that this program runs as an agent. Returns `None` if a crate adds a kind or command
 /// without registering a [`LibrarySource`], because the digest would then be incomplete.
 #[cfg(feature = "controller")]
-pub(crate) fn agent_code() -> Option<u64> {
+pub(crate) fn agent_code_digest() -> Option<u64> {
     let libraries: BTreeMap<&str, &str> = inventory::iter::<LibrarySource>()
         .map(|library| (library.name, library.digest))
         .collect();
     let commands = inventory::iter::<AgentCommand>().map(|command| command.module);
-    let mut items = registry::kind_types().chain(commands);
+    let mut items = registry::kind_type_names().chain(commands);
     let is_known = |path: &str| path.split("::").next().is_some_and(|name| libraries.contains_key(name));
     if !items.all(is_known) {
         return None;
@@ -117,11 +117,11 @@ pub(crate) fn run_as_agent() -> Option<ExitCode> {
     }
     match first.to_str()? {
         "agent" => Some(without_core_dumps(|| {
-            serve(std::io::stdin(), std::io::stdout(), &Host);
+            serve(std::io::stdin(), std::io::stdout(), &LocalMachine);
             ExitCode::SUCCESS
         })),
-        "guard" => Some(without_core_dumps(|| exit_code(guard(&Host)))),
-        "undo" => Some(without_core_dumps(|| exit_code(revert_at_boot(&Host)))),
+        "guard" => Some(without_core_dumps(|| report_result(run_guard(&LocalMachine)))),
+        "undo" => Some(without_core_dumps(|| report_result(revert_at_boot(&LocalMachine)))),
         "kinds" => {
             let json = serde_json::to_string(&registry::kinds()).ok()?;
             let written = writeln!(std::io::stdout(), "{json}");
@@ -137,9 +137,9 @@ pub(crate) fn run_as_agent() -> Option<ExitCode> {
 
 /// Disables core dumps, which could contain secrets, and runs `work`.
 fn without_core_dumps(work: impl FnOnce() -> ExitCode) -> ExitCode {
-    match write_no_core() {
+    match disable_core_dumps() {
         Ok(()) => work(),
-        Err(error) => exit_code(Err(format!(
+        Err(error) => report_result(Err(format!(
             "cannot disable core dumps, which could contain secrets: {error}"
         ))),
     }
@@ -147,7 +147,7 @@ fn without_core_dumps(work: impl FnOnce() -> ExitCode) -> ExitCode {
 
 /// Converts a result to an exit code. If the result is an error, prints it to standard error, which systemd forwards to
 /// the host's journal.
-fn exit_code(result: Result<(), String>) -> ExitCode {
+fn report_result(result: Result<(), String>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(reason) => {
@@ -169,7 +169,7 @@ fn exit_code(result: Result<(), String>) -> ExitCode {
 /// ```
 pub fn agent_main() -> ExitCode {
     run_as_agent().unwrap_or_else(|| {
-        exit_code(Err(
+        report_result(Err(
             "mesos-iac uploads this program to the hosts and starts it there; to list its resource kinds, run \
              `mesos-iac-agent kinds`"
                 .to_owned(),
@@ -178,9 +178,9 @@ pub fn agent_main() -> ExitCode {
 }
 
 /// The machine that runs the agent.
-struct Host;
+struct LocalMachine;
 
-impl Machinery for Host {
+impl Machinery for LocalMachine {
     fn user_id(&self) -> u32 {
         rustix::process::geteuid().as_raw()
     }

@@ -65,19 +65,19 @@ impl Deadline {
     fn remaining(&self) -> Result<Duration> {
         let remaining = self.end.saturating_duration_since(Instant::now());
         match remaining.is_zero() {
-            true => Err(self.timed_out()),
+            true => Err(self.timeout_message()),
             false => Ok(remaining),
         }
     }
 
-    fn timed_out(&self) -> String {
+    fn timeout_message(&self) -> String {
         format!("timed out after {}", HumanDuration(self.limit))
     }
 
     /// Describes a socket error. A socket timeout gets the same message as an expired deadline.
-    fn describe(&self, action: &str, error: &std::io::Error) -> String {
+    fn describe_error(&self, action: &str, error: &std::io::Error) -> String {
         match error.kind() {
-            ErrorKind::WouldBlock | ErrorKind::TimedOut => self.timed_out(),
+            ErrorKind::WouldBlock | ErrorKind::TimedOut => self.timeout_message(),
             _ => format!("cannot {action}: {error}"),
         }
     }
@@ -89,7 +89,7 @@ impl Deadline {
 /// The server does not respond before the deadline, or its response is invalid, incomplete or too large.
 pub fn send(request: &Request<'_>, deadline: &Deadline) -> Result<Response> {
     let stream = TcpStream::connect_timeout(&request.address, deadline.remaining()?)
-        .map_err(|error| deadline.describe(&format!("connect to {}", request.address), &error))?;
+        .map_err(|error| deadline.describe_error(&format!("connect to {}", request.address), &error))?;
     let mut connection = Connection {
         stream,
         deadline,
@@ -97,11 +97,11 @@ pub fn send(request: &Request<'_>, deadline: &Deadline) -> Result<Response> {
         position: 0,
     };
     connection.send(&request.to_bytes())?;
-    if !connection.fill()? {
+    if !connection.fill_buffer()? {
         return Err("disconnected without a response".into());
     }
     loop {
-        let head = Head::read(&mut connection)?;
+        let head = ResponseHead::read(&mut connection)?;
         if (100..200).contains(&head.status) {
             continue;
         }
@@ -143,14 +143,14 @@ impl Request<'_> {
 }
 
 /// Status code of a response, and the headers that this client uses.
-struct Head {
+struct ResponseHead {
     status: u16,
     length: Option<u64>,
     is_chunked: bool,
     location: Option<String>,
 }
 
-impl Head {
+impl ResponseHead {
     fn read(connection: &mut Connection<'_>) -> Result<Self> {
         let mut budget = MAX_HEAD_BYTES;
         let line = connection.read_line(&mut budget)?;
@@ -211,14 +211,14 @@ impl Connection<'_> {
                 Err(error) if matches!(error.kind(), ErrorKind::BrokenPipe | ErrorKind::ConnectionReset) => {
                     return Ok(());
                 }
-                Err(error) => return Err(self.deadline.describe("send the request", &error)),
+                Err(error) => return Err(self.deadline.describe_error("send the request", &error)),
             }
         }
         Ok(())
     }
 
     /// Reads more bytes into the buffer. Returns `false` if the server has closed the connection.
-    fn fill(&mut self) -> Result<bool> {
+    fn fill_buffer(&mut self) -> Result<bool> {
         if self.position > 0 {
             self.buffer.drain(..self.position);
             self.position = 0;
@@ -233,7 +233,7 @@ impl Connection<'_> {
                     return Ok(length > 0);
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(error) => return Err(self.deadline.describe("read the response", &error)),
+                Err(error) => return Err(self.deadline.describe_error("read the response", &error)),
             }
         }
     }
@@ -257,13 +257,13 @@ impl Connection<'_> {
             if searched > *budget {
                 return Err(too_long());
             }
-            if !self.fill()? {
+            if !self.fill_buffer()? {
                 return Err("incomplete response".into());
             }
         }
     }
 
-    fn read_body(&mut self, head: &Head, limit: u64) -> Result<Vec<u8>> {
+    fn read_body(&mut self, head: &ResponseHead, limit: u64) -> Result<Vec<u8>> {
         let mut body = Vec::new();
         if matches!(head.status, 204 | 304) {
             return Ok(body);
@@ -278,7 +278,7 @@ impl Connection<'_> {
                 body.extend_from_slice(&self.buffer[self.position..]);
                 self.position = self.buffer.len();
                 check_size(&body, 0, limit)?;
-                if !self.fill()? {
+                if !self.fill_buffer()? {
                     break;
                 }
             }
@@ -290,7 +290,7 @@ impl Connection<'_> {
         check_size(body, length, limit)?;
         let mut remaining = usize::try_from(length).map_err(|error| error.to_string())?;
         while remaining > 0 {
-            if self.position == self.buffer.len() && !self.fill()? {
+            if self.position == self.buffer.len() && !self.fill_buffer()? {
                 return Err("incomplete response".into());
             }
             let used = remaining.min(self.buffer.len() - self.position);
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_sized_chunked_and_unsized_bodies() {
+    fn body_is_read_with_any_framing() {
         for text in [
             "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello and more",
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3;x=y\r\nllo\r\n0\r\n\r\n",
@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_invalid_and_large_responses() {
+    fn rejects_invalid_or_oversized_responses() {
         let long = "x".repeat(MAX_HEAD_BYTES + 1);
         let large = format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(101));
         for text in [

@@ -2,7 +2,7 @@
 
 use super::config::Routing;
 use super::haproxy::MAX_HOST_NAMES;
-use super::labels::{HostNames, enables_port, is_host_name};
+use super::labels::{HostNames, is_host_name, label_value_enables_port};
 use super::not_served::NotServed;
 use super::options::Options;
 use super::tasks::{Tasks, add_service};
@@ -34,12 +34,12 @@ struct App {
 struct Container {
     port_mappings: Option<Vec<Port>>,
     /// Docker settings. Marathon versions before 1.5 report the port mappings here.
-    docker: Option<Docker>,
+    docker: Option<DockerSettings>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Docker {
+struct DockerSettings {
     port_mappings: Option<Vec<Port>>,
 }
 
@@ -69,7 +69,7 @@ struct Task {
 }
 
 /// A service port of an app.
-struct Service<'a> {
+struct AppServicePort<'a> {
     number: i64,
     protocol: &'a str,
     is_on_host: bool,
@@ -85,11 +85,11 @@ impl Apps {
     }
 
     /// Returns the running tasks, or `None` if Marathon's response does not include the tasks of the apps.
-    pub(super) fn tasks(&self) -> Option<Tasks> {
+    pub(super) fn running_tasks(&self) -> Option<Tasks> {
         let mut tasks = Tasks::default();
         for app in &self.apps {
             let running: Vec<&Task> = app.tasks.as_ref()?.iter().filter(|task| task.is_running()).collect();
-            let services = app.services();
+            let services = app.service_ports();
             if services.is_empty() {
                 tasks.lines += 1;
             }
@@ -128,10 +128,10 @@ impl Apps {
             let Some(app) = apps.get(&service.app) else {
                 return true;
             };
-            if !app.is_enabled(service.index) || !app.is_in_groups(service.index, options) {
+            if !app.is_port_enabled(service.index) || !app.is_port_in_selected_groups(service.index, options) {
                 return false;
             }
-            let reason = match app.services().get(service.index) {
+            let reason = match app.service_ports().get(service.index) {
                 Some(port) if !port.protocol.split(',').any(|protocol| protocol == "tcp") => {
                     "UDP port, which HAProxy cannot serve"
                 }
@@ -145,14 +145,14 @@ impl Apps {
 
     /// Returns the host names from the apps' `HAPROXY_<n>_VHOST` labels. The result is empty for [`Routing::Ports`],
     /// which does not use host names.
-    pub(super) fn host_names_for(&self, routing: &Routing) -> (HostNames, NotServed) {
+    pub(super) fn host_names_for_routing(&self, routing: &Routing) -> (HostNames, NotServed) {
         match routing {
-            Routing::HostNames { .. } => self.host_names(),
+            Routing::HostNames { .. } => self.parse_vhost_labels(),
             Routing::Ports { .. } => (HostNames::new(), NotServed::default()),
         }
     }
 
-    pub(super) fn host_names(&self) -> (HostNames, NotServed) {
+    pub(super) fn parse_vhost_labels(&self) -> (HostNames, NotServed) {
         let (mut names, mut skipped) = (HostNames::new(), NotServed::default());
         for app in &self.apps {
             for (label, value) in app.labels.iter().flatten() {
@@ -196,18 +196,19 @@ impl App {
         self.labels.as_ref()?.get(name).map(String::as_str)
     }
 
-    fn is_enabled(&self, index: usize) -> bool {
-        self.label(&format!("HAPROXY_{index}_ENABLED")).is_none_or(enables_port)
+    fn is_port_enabled(&self, index: usize) -> bool {
+        self.label(&format!("HAPROXY_{index}_ENABLED"))
+            .is_none_or(label_value_enables_port)
     }
 
-    fn is_in_groups(&self, index: usize, options: &Options) -> bool {
+    fn is_port_in_selected_groups(&self, index: usize, options: &Options) -> bool {
         let label = self.label(&format!("HAPROXY_{index}_GROUP"));
         let groups = label.or_else(|| self.label("HAPROXY_GROUP")).unwrap_or_default();
         options.groups.is_empty() || groups.split(',').any(|group| options.groups.contains(group.trim()))
     }
 
     /// Returns the service ports. The position in the list is the `<n>` of labels such as `HAPROXY_<n>_VHOST`.
-    fn services(&self) -> Vec<Service<'_>> {
+    fn service_ports(&self) -> Vec<AppServicePort<'_>> {
         let container = self.container.as_ref();
         let mappings = container
             .and_then(|container| container.port_mappings.as_ref())
@@ -217,13 +218,13 @@ impl App {
         if let Some(mappings) = mappings {
             return mappings
                 .iter()
-                .map(|mapping| mapping.service(mapping.service_port, mapping.host_port.is_some()))
+                .map(|mapping| mapping.to_service_port(mapping.service_port, mapping.host_port.is_some()))
                 .collect();
         }
         if let Some(ports) = self.port_definitions.as_ref().filter(|ports| !ports.is_empty()) {
-            return ports.iter().map(|port| port.service(port.port, true)).collect();
+            return ports.iter().map(|port| port.to_service_port(port.port, true)).collect();
         }
-        let service = |number: &i64| Service {
+        let service = |number: &i64| AppServicePort {
             number: *number,
             protocol: "tcp",
             is_on_host: true,
@@ -233,8 +234,8 @@ impl App {
 }
 
 impl Port {
-    fn service(&self, number: Option<i64>, is_on_host: bool) -> Service<'_> {
-        Service {
+    fn to_service_port(&self, number: Option<i64>, is_on_host: bool) -> AppServicePort<'_> {
+        AppServicePort {
             number: number.unwrap_or_default(),
             protocol: self.protocol.as_deref().unwrap_or("tcp"),
             is_on_host,
@@ -259,7 +260,7 @@ mod tests {
     /// Returns two lists: the served ports with their servers, and a message for each skipped port.
     fn list_served_and_skipped_ports(apps: &Json, options: &Options) -> (Vec<String>, Vec<String>) {
         let apps = Apps::parse(&json!({ "apps": apps }).to_string()).unwrap();
-        let mut tasks = apps.tasks().unwrap();
+        let mut tasks = apps.running_tasks().unwrap();
         apps.remove_unserved_ports(&mut tasks, options);
         let services = tasks.services.iter().map(|service| {
             let servers: Vec<String> = service.servers.iter().map(ToString::to_string).collect();
@@ -312,7 +313,7 @@ mod tests {
         );
         assert_eq!(skipped, ["www, port 10002: no port on the Mesos agent"]);
         let without_tasks = Apps::parse(r#"{"apps":[{"id":"/x","ports":[1]}]}"#).unwrap();
-        assert!(without_tasks.tasks().is_none());
+        assert!(without_tasks.running_tasks().is_none());
     }
 
     #[test]

@@ -4,12 +4,12 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
-mesos_iac_core::agent_command!("haproxy-bridge" => haproxy_bridge);
+mesos_iac_core::agent_command!("haproxy-bridge" => run_bridge_command);
 
 /// Runs the bridge once. This implements `mesos-iac-agent haproxy-bridge --config FILE`, and prints any changes,
 /// skipped services and errors. A run without changes prints nothing, because a timer starts the command every few
 /// seconds.
-fn haproxy_bridge(arguments: &[OsString]) -> ExitCode {
+fn run_bridge_command(arguments: &[OsString]) -> ExitCode {
     let (output, exit_code) = match arguments {
         [option, file] if option == "--config" => match run(Path::new(file)) {
             Ok(done) if done.has_changed => (format!("{done}\n{}", done.skipped), ExitCode::SUCCESS),

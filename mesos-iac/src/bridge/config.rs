@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 /// Key of the [`Options`] in the configuration file.
-const OPTIONS: &str = "options";
+const OPTIONS_KEY: &str = "options";
 
 /// Version of the configuration format that this release reads and writes. See [`BridgeConfig::format`].
 pub const BRIDGE_FORMAT: u32 = 1;
@@ -83,10 +83,10 @@ impl BridgeConfig {
 
     pub(crate) fn parse(text: &str) -> Result<(Self, Options), String> {
         #[derive(Deserialize)]
-        struct Versioned {
+        struct FormatVersionField {
             format: u32,
         }
-        let Versioned { format } = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        let FormatVersionField { format } = serde_json::from_str(text).map_err(|error| error.to_string())?;
         if format != BRIDGE_FORMAT {
             return Err(format!(
                 "unsupported format {format}: expected {BRIDGE_FORMAT}; apply the definition again to update this file \
@@ -94,7 +94,7 @@ impl BridgeConfig {
             ));
         }
         let mut json: Json = serde_json::from_str(text).map_err(|error| error.to_string())?;
-        let options = match json.as_object_mut().and_then(|fields| fields.remove(OPTIONS)) {
+        let options = match json.as_object_mut().and_then(|fields| fields.remove(OPTIONS_KEY)) {
             Some(options) => serde_json::from_value(options).map_err(|error| error.to_string())?,
             None => Options::default(),
         };
@@ -111,7 +111,7 @@ impl BridgeConfig {
             true => serde_json::to_string_pretty(self)?,
             false => {
                 let mut json = serde_json::to_value(self)?;
-                json[OPTIONS] = serde_json::to_value(options)?;
+                json[OPTIONS_KEY] = serde_json::to_value(options)?;
                 serde_json::to_string_pretty(&json)?
             }
         };
@@ -189,7 +189,7 @@ pub(super) mod tests {
     }
 
     /// A configuration file that an earlier release wrote. Never edit this text: it tests backward compatibility.
-    const FORMAT_1: &str = r#"{
+    const FORMAT_1_CONFIG: &str = r#"{
       "format": 1,
       "marathons": ["10.0.0.1:8080"],
       "routing": {"ports": {"lowest": 1024}},
@@ -205,7 +205,7 @@ pub(super) mod tests {
     #[test]
     fn reads_configurations_of_earlier_releases() {
         assert_eq!(
-            BridgeConfig::parse(FORMAT_1).unwrap().0,
+            BridgeConfig::parse(FORMAT_1_CONFIG).unwrap().0,
             config(Routing::Ports { lowest: 1024 })
         );
         let names = config(Routing::HostNames {
@@ -218,7 +218,7 @@ pub(super) mod tests {
             "{json}"
         );
         assert_eq!(BridgeConfig::parse(&json).unwrap().0, names);
-        let with_credentials = FORMAT_1.replace(
+        let with_credentials = FORMAT_1_CONFIG.replace(
             r#""routing""#,
             r#""credentials": {"10.0.0.1:8080": "/etc/bridge.credentials"}, "routing""#,
         );
@@ -266,8 +266,8 @@ pub(super) mod tests {
                 "invalid domain \"*\"",
             ),
         ] {
-            assert!(FORMAT_1.contains(valid), "{valid}");
-            let error = BridgeConfig::parse(&FORMAT_1.replace(valid, invalid)).unwrap_err();
+            assert!(FORMAT_1_CONFIG.contains(valid), "{valid}");
+            let error = BridgeConfig::parse(&FORMAT_1_CONFIG.replace(valid, invalid)).unwrap_err();
             assert!(error.contains(expected), "{error}");
         }
     }

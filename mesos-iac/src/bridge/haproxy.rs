@@ -33,17 +33,17 @@ pub struct Rendered {
 /// [`super::parse_labels`] validate the names.
 #[must_use]
 pub fn render(config: &BridgeConfig, tasks: &Tasks, names: &HostNames, foreign_ports: &BTreeSet<u16>) -> Rendered {
-    render_with(config, &Options::default(), tasks, names, foreign_ports)
+    render_with_options(config, &Options::default(), tasks, names, foreign_ports)
 }
 
-pub(super) fn render_with(
+pub(super) fn render_with_options(
     config: &BridgeConfig,
     options: &Options,
     tasks: &Tasks,
     names: &HostNames,
     foreign_ports: &BTreeSet<u16>,
 ) -> Rendered {
-    let mut writer = Writer {
+    let mut writer = ConfigWriter {
         config,
         options,
         rendered: Rendered {
@@ -57,29 +57,29 @@ pub(super) fn render_with(
     match &config.routing {
         Routing::Ports { lowest } => {
             writer.write_defaults("tcp");
-            writer.write_ports(tasks, *lowest, foreign_ports);
+            writer.write_listen_sections(tasks, *lowest, foreign_ports);
         }
         Routing::HostNames { domain, port } => {
             writer.write_defaults("http");
-            writer.write_host_names(tasks, names, domain, *port);
+            writer.write_frontend_and_backends(tasks, names, domain, *port);
         }
     }
     writer.rendered
 }
 
-struct Writer<'c> {
+struct ConfigWriter<'c> {
     config: &'c BridgeConfig,
     options: &'c Options,
     rendered: Rendered,
 }
 
-impl Writer<'_> {
+impl ConfigWriter<'_> {
     fn write_line(&mut self, line: std::fmt::Arguments<'_>) {
         let _infallible = self.rendered.text.write_fmt(line);
         self.rendered.text.push('\n');
     }
 
-    fn skip(&mut self, service: &ServicePort, reason: impl std::fmt::Display) {
+    fn record_skipped_port(&mut self, service: &ServicePort, reason: impl std::fmt::Display) {
         let name = format_args!("{}, port {}", service.app, service.port);
         self.rendered.skipped.add(name, reason);
     }
@@ -98,11 +98,11 @@ impl Writer<'_> {
         // connections on another task.
         self.write_line(format_args!("    option redispatch"));
         for timeout in [Timeout::Connect, Timeout::Client, Timeout::Server, Timeout::Tunnel] {
-            if let Some(time) = self.options.milliseconds(timeout) {
+            if let Some(time) = self.options.timeout_in_milliseconds(timeout) {
                 self.write_line(format_args!("    timeout {timeout} {time}ms"));
             }
         }
-        if self.config.haproxy.has_init_addr() {
+        if self.config.haproxy.supports_init_addr() {
             // With `init-addr … none`, HAProxy marks a server as down if its host name cannot be resolved. By default,
             // HAProxy would reject the whole configuration.
             self.write_line(format_args!("    default-server init-addr last,libc,none"));
@@ -110,22 +110,22 @@ impl Writer<'_> {
     }
 
     /// Writes a `listen` section for each service port.
-    fn write_ports(&mut self, tasks: &Tasks, lowest: u16, foreign_ports: &BTreeSet<u16>) {
+    fn write_listen_sections(&mut self, tasks: &Tasks, lowest: u16, foreign_ports: &BTreeSet<u16>) {
         let mut owners: BTreeMap<u16, &str> = BTreeMap::new();
         for service in &tasks.services {
             let port = service.port;
             if port < lowest {
-                self.skip(service, format_args!("lower than {lowest}, the lowest served port"));
+                self.record_skipped_port(service, format_args!("lower than {lowest}, the lowest served port"));
             } else if self.config.reserved_ports.contains(&port) {
-                self.skip(service, "reserved on this host");
+                self.record_skipped_port(service, "reserved on this host");
             } else if foreign_ports.contains(&port) {
-                self.skip(service, "used by another program on this host");
+                self.record_skipped_port(service, "used by another program on this host");
             } else if let Some(owner) = owners.get(&port) {
-                self.skip(service, format_args!("already used by {owner}"));
+                self.record_skipped_port(service, format_args!("already used by {owner}"));
             } else {
                 owners.insert(port, &service.app);
                 self.write_line(format_args!("\nlisten {}-{port}", service.app));
-                let bind = bind_address(self.config.bind, port);
+                let bind = format_bind_address(self.config.bind, port);
                 self.write_line(format_args!("    bind {bind}\n    mode tcp\n    option tcplog"));
                 self.write_servers(service);
                 self.rendered.ports.insert(port);
@@ -135,8 +135,8 @@ impl Writer<'_> {
 
     /// Writes one shared `frontend` section. Also writes a `backend` section for each service port that has a host
     /// name.
-    fn write_host_names(&mut self, tasks: &Tasks, names: &HostNames, domain: &str, port: u16) {
-        let bind = bind_address(self.config.bind, port);
+    fn write_frontend_and_backends(&mut self, tasks: &Tasks, names: &HostNames, domain: &str, port: u16) {
+        let bind = format_bind_address(self.config.bind, port);
         self.write_line(format_args!(
             "\nfrontend http-in\n    bind {bind}\n    option forwardfor"
         ));
@@ -148,7 +148,7 @@ impl Writer<'_> {
             .iter()
             .filter(|service| host_names_from_label(service, names).is_none())
             .flat_map(|service| {
-                host_names(service, names, domain)
+                effective_host_names(service, names, domain)
                     .into_iter()
                     .map(move |name| (name, service))
             })
@@ -164,10 +164,10 @@ impl Writer<'_> {
         let mut backends = BTreeMap::new();
         let mut assigned = BTreeMap::<String, &ServicePort>::new();
         for service in &tasks.services {
-            let desired = host_names(service, names, domain);
+            let desired = effective_host_names(service, names, domain);
             if desired.is_empty() {
                 let label = format!("HAPROXY_{}_VHOST", service.index);
-                self.skip(service, format_args!("no host name: set the label {label}"));
+                self.record_skipped_port(service, format_args!("no host name: set the label {label}"));
                 continue;
             }
             let (mut accepted, mut seen) = (Vec::new(), BTreeSet::new());
@@ -177,7 +177,7 @@ impl Writer<'_> {
                 }
                 if let Some(first) = assigned.get(&name).filter(|first| first.app == service.app) {
                     let port = first.port;
-                    self.skip(
+                    self.record_skipped_port(
                         service,
                         format_args!("host name {name} is already used by port {port} of the same app"),
                     );
@@ -186,16 +186,16 @@ impl Writer<'_> {
                 match owners.get(&name) {
                     Some(owner) if (&owner.app, owner.index) != (&service.app, service.index) => {
                         let owner = format!("{}, port {}", owner.app, owner.port);
-                        self.skip(service, format_args!("host name {name} belongs to {owner}"));
+                        self.record_skipped_port(service, format_args!("host name {name} belongs to {owner}"));
                     }
                     None if claims.get(name.as_str()).is_some_and(|claims| claims.len() > 1) => {
-                        self.skip(
+                        self.record_skipped_port(
                             service,
                             format_args!("host name {name} is requested by labels of several apps, so none gets it"),
                         );
                     }
                     _ if accepted.len() == MAX_HOST_NAMES => {
-                        self.skip(service, format_args!("more than {MAX_HOST_NAMES} host names"));
+                        self.record_skipped_port(service, format_args!("more than {MAX_HOST_NAMES} host names"));
                         break;
                     }
                     _ => {
@@ -209,12 +209,12 @@ impl Writer<'_> {
             }
             let backend = format!("{}-{}", service.app, service.port);
             if backends.contains_key(&backend) {
-                self.skip(service, "duplicate service port of the same app");
+                self.record_skipped_port(service, "duplicate service port of the same app");
                 continue;
             }
             for name in &accepted {
                 // Match the whole host name, but ignore the port that clients may append in the `Host` header.
-                if self.config.haproxy.has_converters() {
+                if self.config.haproxy.supports_converters() {
                     self.write_line(format_args!("    acl to_{backend} req.hdr(host),field(1,:) -i {name}"));
                 } else {
                     self.write_line(format_args!("    acl to_{backend} hdr(host) -i {name} {name}:{port}"));
@@ -242,7 +242,7 @@ impl Writer<'_> {
 
 /// Formats an address for `bind`. IPv6 addresses need no brackets, because HAProxy reads only the text after the last
 /// colon as the port.
-fn bind_address(address: IpAddr, port: u16) -> String {
+fn format_bind_address(address: IpAddr, port: u16) -> String {
     match address {
         IpAddr::V4(_) => SocketAddr::new(address, port).to_string(),
         IpAddr::V6(address) => format!("{address}:{port}"),
@@ -257,7 +257,7 @@ fn host_names_from_label<'n>(service: &ServicePort, names: &'n HostNames) -> Opt
 
 /// Returns the host names of a service port, as listed in its `HAPROXY_<n>_VHOST` label. Without that label, the app's
 /// first port gets the app's default host name, and its other ports get no name.
-fn host_names(service: &ServicePort, names: &HostNames, domain: &str) -> Vec<String> {
+fn effective_host_names(service: &ServicePort, names: &HostNames, domain: &str) -> Vec<String> {
     if let Some(names) = host_names_from_label(service, names) {
         return names.clone();
     }
@@ -288,12 +288,12 @@ mod tests {
 
     const THREE_TASKS: &str = "nginx\t80\t10.0.0.3:31002\t10.0.0.1:31000\t10.0.0.2:31001\t\n";
 
-    fn render_ports(lowest: u16, text: &str) -> Rendered {
+    fn render_with_port_routing(lowest: u16, text: &str) -> Rendered {
         let config = config(Routing::Ports { lowest });
         render(&config, &parse_tasks(text), &HostNames::new(), &BTreeSet::from([9999]))
     }
 
-    fn render_host_names(text: &str, names: &HostNames, version: HaProxyVersion) -> Rendered {
+    fn render_with_host_name_routing(text: &str, names: &HostNames, version: HaProxyVersion) -> Rendered {
         let routing = Routing::HostNames {
             domain: "example.com".to_owned(),
             port: 80,
@@ -317,7 +317,7 @@ mod tests {
 
     #[test]
     fn serves_apps_on_their_service_ports() {
-        let rendered = render_ports(80, THREE_TASKS);
+        let rendered = render_with_port_routing(80, THREE_TASKS);
         let expected = "listen nginx-80\n    bind 0.0.0.0:80\n    mode tcp\n    option tcplog\n    balance leastconn\n    \
             server nginx-3 10.0.0.1:31000 check\n    server nginx-2 10.0.0.2:31001 check\n    server nginx-1 10.0.0.3:31002 check\n";
         assert_eq!(text_starting_at(&rendered, "listen"), expected);
@@ -327,8 +327,8 @@ mod tests {
     #[test]
     fn the_order_of_tasks_does_not_matter() {
         let (one, other) = (
-            render_ports(80, "a\t80\th1:1\th2:2\nb\t90\th1:3\n"),
-            render_ports(80, "b\t90\th1:3\t\na\t80\th2:2\th1:1\n"),
+            render_with_port_routing(80, "a\t80\th1:1\th2:2\nb\t90\th1:3\n"),
+            render_with_port_routing(80, "b\t90\th1:3\t\na\t80\th2:2\th1:1\n"),
         );
         assert_eq!(one.text, other.text);
     }
@@ -337,7 +337,7 @@ mod tests {
     fn skips_ports_that_cannot_be_served() {
         let text =
             "low\t1023\th:1\nsystem\t5050\th:1\nother\t9999\th:1\na\t10000\th:1\nb\t10000\th:2\ngood\t10001\th:3\n";
-        let rendered = render_ports(1024, text);
+        let rendered = render_with_port_routing(1024, text);
         assert_eq!(rendered.ports, BTreeSet::from([10000, 10001]));
         assert_eq!(
             skipped_messages(&rendered),
@@ -351,13 +351,13 @@ mod tests {
     }
 
     #[test]
-    fn host_names_match_exactly_and_second_ports_need_labels() {
+    fn routes_requests_by_exact_host_name() {
         let text = "www\t10000\th:1\nwww\t10001\th:2\nwww2\t10002\th:3\nshop_web\t10003\th:4\n";
         let names = HostNames::from([(
             "www2".to_owned(),
             BTreeMap::from([(0, vec!["two.example.org".to_owned(), "www.example.com".to_owned()])]),
         )]);
-        let rendered = render_host_names(text, &names, HaProxyVersion::new(2, 6));
+        let rendered = render_with_host_name_routing(text, &names, HaProxyVersion::new(2, 6));
         let expected = "frontend http-in\n    bind 0.0.0.0:80\n    option forwardfor\n    \
             acl to_shop_web-10003 req.hdr(host),field(1,:) -i web.shop.example.com\n    \
             use_backend shop_web-10003 if to_shop_web-10003\n    \
@@ -383,7 +383,8 @@ mod tests {
             "a".to_owned(),
             BTreeMap::from([(0, vec!["www.example.com".to_owned()])]),
         )]);
-        let rendered = render_host_names("a\t10000\th:1\nwww\t10001\th:2\n", &names, HaProxyVersion::new(2, 6));
+        let rendered =
+            render_with_host_name_routing("a\t10000\th:1\nwww\t10001\th:2\n", &names, HaProxyVersion::new(2, 6));
         assert_eq!(
             skipped_messages(&rendered),
             ["a, port 10000: host name www.example.com belongs to www, port 10001"]
@@ -393,14 +394,15 @@ mod tests {
 
     #[test]
     fn uses_the_syntax_of_each_haproxy_version() {
-        let old = render_host_names("www\t10000\th:1\n", &HostNames::new(), HaProxyVersion::new(1, 4)).text;
+        let old = render_with_host_name_routing("www\t10000\th:1\n", &HostNames::new(), HaProxyVersion::new(1, 4)).text;
         assert!(
             old.contains("acl to_www-10000 hdr(host) -i www.example.com www.example.com:80\n"),
             "{old}"
         );
         assert!(!old.contains("init-addr") && !old.contains("field("), "{old}");
         for version in ["1.4", "1.5", "1.6", "1.8", "2.0", "2.6", "3.0"] {
-            let text = render_host_names("www\t10000\th:1\n", &HostNames::new(), version.parse().unwrap()).text;
+            let text =
+                render_with_host_name_routing("www\t10000\th:1\n", &HostNames::new(), version.parse().unwrap()).text;
             // HAProxy 2.1 removed these keywords.
             assert!(!text.contains("contimeout") && !text.contains("clitimeout") && !text.contains("srvtimeout"));
         }
@@ -408,7 +410,7 @@ mod tests {
 
     #[test]
     fn app_and_server_names_cannot_inject_settings() {
-        let clean = render_ports(80, "good\t90\th:1\n").text;
+        let clean = render_with_port_routing(80, "good\t90\th:1\n").text;
         for app in [
             "x\n    server evil 10.6.6.6:1",
             "x\r    stats enable",
@@ -425,7 +427,7 @@ mod tests {
             // If the app name contains a line break, the parser reads the rest as a separate line and skips it as
             // invalid.
             assert_eq!(
-                render_ports(80, &format!("{app}\t80\th:1\ngood\t90\th:1\n")).text,
+                render_with_port_routing(80, &format!("{app}\t80\th:1\ngood\t90\th:1\n")).text,
                 clean,
                 "{app:?}"
             );
@@ -439,14 +441,14 @@ mod tests {
             "abns@x:1",
             "fd@3:1",
         ] {
-            let text = render_ports(80, &format!("good\t90\th:1\t{server}\n")).text;
+            let text = render_with_port_routing(80, &format!("good\t90\th:1\t{server}\n")).text;
             assert_eq!(text, clean, "{server:?}");
         }
     }
 
     #[test]
     fn serves_agents_with_ipv6_addresses() {
-        let rendered = render_ports(80, "x\t80\t2001:db8::7:31003\t[2001:db8::6]:31004\n");
+        let rendered = render_with_port_routing(80, "x\t80\t2001:db8::7:31003\t[2001:db8::6]:31004\n");
         assert!(
             rendered.text.contains("server x-2 2001:db8::6:31004 check"),
             "{}",
@@ -459,7 +461,7 @@ mod tests {
         let text = "a_z\t20000\t10.0.0.1:1\nz.a\t20001\t10.6.6.6:6\nshop\t20002\t10.0.0.2:1\nevil\t20003\t10.6.6.6:7\n";
         let bank = || BTreeMap::from([(0, vec!["www.bank.com".to_owned()])]);
         let names = HostNames::from([("shop".to_owned(), bank()), ("evil".to_owned(), bank())]);
-        let rendered = render_host_names(text, &names, HaProxyVersion::new(2, 6));
+        let rendered = render_with_host_name_routing(text, &names, HaProxyVersion::new(2, 6));
         assert!(
             rendered
                 .text
@@ -481,7 +483,7 @@ mod tests {
         // If two ports of the same app request the same host name, the first port gets the name.
         let both = BTreeMap::from([(0, vec!["x.org".to_owned()]), (1, vec!["x.org".to_owned()])]);
         let text = "shop\t20000\t10.0.0.1:1\nshop\t20001\t10.0.0.1:2\n";
-        let rendered = render_host_names(
+        let rendered = render_with_host_name_routing(
             text,
             &HostNames::from([("shop".to_owned(), both)]),
             HaProxyVersion::new(2, 6),
@@ -497,7 +499,7 @@ mod tests {
     fn limits_the_number_of_host_names_per_port() {
         let many = (0..20_000).map(|number| format!("n{number}.example.com")).collect();
         let names = HostNames::from([("a".to_owned(), BTreeMap::from([(0, many)]))]);
-        let rendered = render_host_names("a\t20000\t10.0.0.1:1\n", &names, HaProxyVersion::new(2, 6));
+        let rendered = render_with_host_name_routing("a\t20000\t10.0.0.1:1\n", &names, HaProxyVersion::new(2, 6));
         assert_eq!(rendered.text.matches("acl ").count(), MAX_HOST_NAMES);
     }
 }

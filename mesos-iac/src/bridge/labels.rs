@@ -12,12 +12,12 @@ pub type HostNames = BTreeMap<String, BTreeMap<usize, Vec<String>>>;
 /// # Errors
 /// The JSON is invalid.
 pub fn parse_labels(json: &str) -> Result<(HostNames, NotServed), String> {
-    Ok(Apps::parse(json)?.host_names())
+    Ok(Apps::parse(json)?.parse_vhost_labels())
 }
 
 /// Returns whether `value` counts as true in a `HAPROXY_<n>_ENABLED` label. Any other value keeps HAProxy from serving
 /// the port.
-pub(crate) fn enables_port(value: &str) -> bool {
+pub(crate) fn label_value_enables_port(value: &str) -> bool {
     let value = value.trim().to_ascii_lowercase();
     matches!(value.as_str(), "true" | "t" | "yes" | "y" | "1")
 }

@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_RESPONSE_BYTES: u64 = 64 * 1024 * 1024;
 
 /// Tasks and host names from the response of one Marathon server.
-pub(super) struct Report {
+pub(super) struct QueryResult {
     pub(super) marathon: SocketAddr,
     pub(super) tasks: Tasks,
     pub(super) names: HostNames,
@@ -38,12 +38,12 @@ struct Login {
 ///
 /// # Errors [`BridgeError::Credentials`] if a credentials file can't be used, [`BridgeError::NoAnswer`] if no Marathon
 /// server returns its tasks.
-pub(super) fn query(config: &BridgeConfig, options: &Options) -> Result<Report, BridgeError> {
+pub(super) fn query_until_valid_response(config: &BridgeConfig, options: &Options) -> Result<QueryResult, BridgeError> {
     let logins = read_logins(config)?;
     let mut reasons = Vec::new();
     for &marathon in &config.marathons {
         match query_marathon(marathon, config, options, logins.get(&marathon)) {
-            Ok((tasks, names)) => return Ok(Report { marathon, tasks, names }),
+            Ok((tasks, names)) => return Ok(QueryResult { marathon, tasks, names }),
             Err(reason) => reasons.push(format!("{marathon}: {}", visible(&reason))),
         }
     }
@@ -83,7 +83,7 @@ fn query_marathon(
         get("/v2/leader", "application/json")
             .map_err(|error| format!("Marathon returned no apps and has no leader: {error}"))?;
     }
-    let mut tasks = match apps.tasks() {
+    let mut tasks = match apps.running_tasks() {
         Some(tasks) => tasks,
         // Early versions of Marathon cannot embed tasks in the list of apps, so fall back to the plain-text task list.
         // Marathon 1.10 removed the plain-text list.
@@ -93,7 +93,7 @@ fn query_marathon(
         return Err("invalid response: expected a list of tasks".to_owned());
     }
     apps.remove_unserved_ports(&mut tasks, options);
-    let (names, skipped) = apps.host_names_for(&config.routing);
+    let (names, skipped) = apps.host_names_for_routing(&config.routing);
     tasks.skipped.extend(skipped);
     Ok((tasks, names))
 }

@@ -67,7 +67,7 @@ impl Options {
     }
 
     /// Returns a timeout in milliseconds. Returns `None` if the timeout is not set and has no default.
-    pub(super) fn milliseconds(&self, timeout: Timeout) -> Option<u128> {
+    pub(super) fn timeout_in_milliseconds(&self, timeout: Timeout) -> Option<u128> {
         let default = match timeout {
             Timeout::Connect => Some(Duration::from_secs(5)),
             Timeout::Client | Timeout::Server => Some(Duration::from_secs(50)),

@@ -1,7 +1,7 @@
 use super::config::BridgeConfig;
-use super::haproxy::{Rendered, render_with};
+use super::haproxy::{Rendered, render_with_options};
 use super::not_served::NotServed;
-use super::state::{Lock, State, file_error, replace, temporary_path, write_new};
+use super::state::{Lock, State, file_error, replace_atomically, temporary_path, write_new_file};
 use super::{BridgeError, marathon};
 use crate::words::CommandLine;
 use mesos_iac_core::internal::{hex, visible};
@@ -61,7 +61,7 @@ impl fmt::Display for Done {
 pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let (config, options) = BridgeConfig::read_with_options(config)?;
     let _lock = Lock::take(&config.state)?;
-    let report = marathon::query(&config, &options)?;
+    let report = marathon::query_until_valid_response(&config, &options)?;
     let last = State::read(&config.state);
     let haproxy_ports = last.as_ref().map(|last| last.ports.clone()).unwrap_or_default();
     let foreign_ports = match last.is_none() && config.output.as_path().exists() {
@@ -71,8 +71,8 @@ pub fn run(config: &Path) -> Result<Done, BridgeError> {
         true => BTreeSet::new(),
         false => &listening_ports() - &haproxy_ports,
     };
-    let rendered = render_with(&config, &options, &report.tasks, &report.names, &foreign_ports);
-    let has_changed = install(&config, &rendered, last.as_ref(), &haproxy_ports)?;
+    let rendered = render_with_options(&config, &options, &report.tasks, &report.names, &foreign_ports);
+    let has_changed = install_and_reload(&config, &rendered, last.as_ref(), &haproxy_ports)?;
     Ok(Done {
         has_changed,
         by: report.marathon,
@@ -83,7 +83,7 @@ pub fn run(config: &Path) -> Result<Done, BridgeError> {
 }
 
 /// Installs the configuration and reloads HAProxy. Returns `false` if HAProxy has already loaded this configuration.
-fn install(
+fn install_and_reload(
     config: &BridgeConfig,
     rendered: &Rendered,
     last: Option<&State>,
@@ -101,7 +101,7 @@ fn install(
     }
     if !is_installed {
         let temporary = temporary_path(path);
-        write_new(&temporary, text, 0o644)?;
+        write_new_file(&temporary, text, 0o644)?;
         if let Err(error) = validate(config, &temporary) {
             std::fs::remove_file(&temporary).ok();
             return Err(error);
@@ -110,7 +110,7 @@ fn install(
         // interrupted. The next run must then know that the ports belong to HAProxy, not to another program.
         let all_ports = haproxy_ports | &rendered.ports;
         State::new(digest.clone(), false, all_ports).write(&config.state)?;
-        replace(&temporary, path)?;
+        replace_atomically(&temporary, path)?;
     }
     execute(&config.reload).map_err(|(ended, said)| BridgeError::Reload {
         command: config.reload.clone(),
@@ -166,11 +166,11 @@ fn listening_ports() -> BTreeSet<u16> {
 /// Returns the ports of the listening sockets in `table`, which has the format of `/proc/net/tcp`.
 fn parse_listening_ports(table: &str) -> BTreeSet<u16> {
     /// Value of the state column for a listening socket.
-    const LISTEN: &str = "0A";
+    const LISTEN_STATE: &str = "0A";
     let port = |line: &str| -> Option<u16> {
         let mut fields = line.split_ascii_whitespace().skip(1);
         let (_, port) = fields.next()?.rsplit_once(':')?;
-        (fields.nth(1)? == LISTEN).then(|| u16::from_str_radix(port, 16).ok())?
+        (fields.nth(1)? == LISTEN_STATE).then(|| u16::from_str_radix(port, 16).ok())?
     };
     table.lines().skip(1).filter_map(port).collect()
 }
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_a_listener_of_this_process() {
+    fn listening_ports_include_a_newly_bound_port() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         assert!(listening_ports().contains(&listener.local_addr().unwrap().port()));
     }

@@ -51,8 +51,8 @@ impl State {
         let path = directory.as_path().join("state.json");
         let json = serde_json::to_string(self).map_err(|error| file_error("write", &path, &error.into()))?;
         let temporary = temporary_path(&path);
-        write_new(&temporary, json.as_bytes(), 0o600)?;
-        replace(&temporary, &path)
+        write_new_file(&temporary, json.as_bytes(), 0o600)?;
+        replace_atomically(&temporary, &path)
     }
 }
 
@@ -94,7 +94,7 @@ pub(super) fn temporary_path(path: &Path) -> PathBuf {
 
 /// Creates a file and syncs it to disk. The caller must hold the lock, because this function first removes any existing
 /// file at `path`.
-pub(super) fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), BridgeError> {
+pub(super) fn write_new_file(path: &Path, content: &[u8], mode: u32) -> Result<(), BridgeError> {
     // Remove any file that an interrupted run left behind.
     std::fs::remove_file(path).ok();
     let result = OpenOptions::new()
@@ -111,7 +111,7 @@ pub(super) fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), Br
 
 /// Replaces `path` with `temporary` and syncs the directory. After a crash, the file has either the old or the new
 /// content.
-pub(super) fn replace(temporary: &Path, path: &Path) -> Result<(), BridgeError> {
+pub(super) fn replace_atomically(temporary: &Path, path: &Path) -> Result<(), BridgeError> {
     let result = std::fs::rename(temporary, path).and_then(|()| match path.parent() {
         Some(directory) => File::open(directory)?.sync_all(),
         None => Ok(()),

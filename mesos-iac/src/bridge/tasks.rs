@@ -203,7 +203,7 @@ fn is_server_name(name: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn servers(service: &ServicePort) -> Vec<String> {
+    fn server_addresses(service: &ServicePort) -> Vec<String> {
         service.servers.iter().map(ToString::to_string).collect()
     }
 
@@ -216,7 +216,7 @@ mod tests {
         };
         assert_eq!((service.app.as_str(), service.index, service.port), ("nginx", 0, 80));
         // The addresses are sorted by number, not as text, and have no duplicates.
-        assert_eq!(servers(service), ["10.0.0.9:31000", "10.0.0.10:31000"]);
+        assert_eq!(server_addresses(service), ["10.0.0.9:31000", "10.0.0.10:31000"]);
     }
 
     #[test]
@@ -235,7 +235,7 @@ mod tests {
                     service.app,
                     service.index,
                     service.port,
-                    servers(service).join(" ")
+                    server_addresses(service).join(" ")
                 )
             })
             .collect();

@@ -22,13 +22,13 @@ impl HaProxyVersion {
     }
 
     /// Returns whether ACLs support converters such as `field(1,:)`, which were added in 1.6.
-    pub(super) fn has_converters(self) -> bool {
+    pub(super) fn supports_converters(self) -> bool {
         self >= Self::new(1, 6)
     }
 
     /// Returns whether HAProxy supports `init-addr`, which was added in 1.7. With this setting, HAProxy starts even if
     /// the names of some servers cannot be resolved.
-    pub(super) fn has_init_addr(self) -> bool {
+    pub(super) fn supports_init_addr(self) -> bool {
         self >= Self::new(1, 7)
     }
 }

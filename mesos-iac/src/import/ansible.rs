@@ -3,10 +3,10 @@
 
 pub use mesos_iac_core::import::ansible::*;
 
-use super::code::{Built, built, call, unique};
-use super::passwords::{HIDDEN, is_secret};
-use super::program::{DEFAULT_NAME, Program, check, find_build_error};
-use super::site::{Site, Type, list_code, with_values};
+use super::code::{Built, built, call, make_unique_name};
+use super::passwords::{PASSWORD_PLACEHOLDER, is_secret};
+use super::program::{DEFAULT_CLUSTER_NAME, Program, find_build_error, find_check_errors};
+use super::site::{Site, Type, append_set_calls, list_code};
 use super::{Conversion, Data, Outcome, Variable};
 use crate::model::{Cluster, Hosts, appliance, host};
 use crate::words::Location;
@@ -40,11 +40,11 @@ pub fn convert(inventory: &Inventory) -> Conversion {
         .filter_map(|host| importer.import_host(host))
         .collect();
     importer.declare_attributes(&mut members);
-    importer.add_groups(&mut members);
+    importer.add_group_attributes(&mut members);
     for arguments in importer.take_common_settings(&mut members.iter_mut().collect::<Vec<_>>()) {
-        importer.program.call("set", arguments.join(", "));
+        importer.program.add_cluster_call("set", arguments.join(", "));
     }
-    let mut cluster = Cluster::new(DEFAULT_NAME);
+    let mut cluster = Cluster::new(DEFAULT_CLUSTER_NAME);
     for name in members
         .iter()
         .filter_map(|member| member.appliance)
@@ -55,16 +55,20 @@ pub fn convert(inventory: &Inventory) -> Conversion {
             .filter(|member| member.appliance == Some(name))
             .collect();
         let appliance = built!(appliance(name));
-        let code = with_values(appliance.code, importer.take_common_settings(&mut appliance_members));
-        importer.program.call("appliance", code);
+        let code = append_set_calls(appliance.code, importer.take_common_settings(&mut appliance_members));
+        importer.program.add_cluster_call("appliance", code);
         cluster = cluster.appliance(appliance.value);
     }
     for mut member in members {
         let values = importer.take_common_settings(&mut [&mut member]);
-        importer.program.call("hosts", with_values(member.host.code, values));
+        importer
+            .program
+            .add_cluster_call("hosts", append_set_calls(member.host.code, values));
         cluster = cluster.hosts(member.host.value);
     }
-    importer.finish().finish(DEFAULT_NAME, &check(cluster))
+    importer
+        .finish()
+        .finish(DEFAULT_CLUSTER_NAME, &find_check_errors(cluster))
 }
 
 /// An inventory variable, or one entry of a map variable. A map entry has a dotted name, such as `mesos.port`.
@@ -102,7 +106,7 @@ impl<'a> Setting<'a> {
     fn id(&self) -> SettingId {
         let value = &self.variable.value;
         let text = match value.text() {
-            _ if self.is_secret() => HIDDEN.to_owned(),
+            _ if self.is_secret() => PASSWORD_PLACEHOLDER.to_owned(),
             Some(text) => text.to_owned(),
             None => value.to_json().to_string(),
         };
@@ -113,7 +117,7 @@ impl<'a> Setting<'a> {
         )
     }
 
-    fn items(&self) -> Option<Vec<&str>> {
+    fn list_items_as_text(&self) -> Option<Vec<&str>> {
         let Data::List(items) = &self.variable.value else {
             return None;
         };
@@ -128,7 +132,7 @@ impl<'a> Setting<'a> {
                 "this setting of Ansible has no counterpart in a definition; see `apply --help` for logins and sudo",
             ),
             Data::Template(_) => Err("Jinja templates are not evaluated"),
-            Data::List(_) if self.items().is_some() && !self.is_secret() => Ok(Type::List),
+            Data::List(_) if self.list_items_as_text().is_some() && !self.is_secret() => Ok(Type::List),
             Data::List(_) | Data::Map(_) | Data::Null => {
                 Err("unsupported value: expected text, a number, a boolean, or a list of these without secrets")
             }
@@ -163,7 +167,7 @@ impl<'a> Importer<'a> {
     fn import_host(&mut self, entry: &'a InventoryHost) -> Option<ImportedHost<'a>> {
         let mut host = built!(host(entry.name.as_str()));
         let error = find_host_error(&host);
-        self.program.record_at(
+        self.program.record_item_at(
             &entry.at,
             format!("host {}", entry.name),
             error.clone().map_or(Outcome::Carried, Outcome::LeftOver),
@@ -231,7 +235,7 @@ impl<'a> Importer<'a> {
 
     /// Declares a boolean attribute for each group, and sets it on the group's hosts. Skips a non-empty group that is
     /// already the appliance of all its hosts.
-    fn add_groups(&mut self, members: &mut [ImportedHost<'a>]) {
+    fn add_group_attributes(&mut self, members: &mut [ImportedHost<'a>]) {
         for group in self
             .inventory
             .groups()
@@ -239,14 +243,14 @@ impl<'a> Importer<'a> {
             .filter(|group| !matches!(&*group.name, "all" | "ungrouped"))
         {
             self.program
-                .record_at(&group.at, format!("group {}", group.name), Outcome::Carried);
+                .record_item_at(&group.at, format!("group {}", group.name), Outcome::Carried);
             let names: BTreeSet<&String> = self.inventory.members(group).map(|host| &host.name).collect();
             let in_group: Vec<_> = members
                 .iter_mut()
                 .filter(|member| names.contains(&member.entry.name))
                 .collect();
             if in_group.is_empty() || in_group.iter().any(|member| member.appliance != Some(&group.name)) {
-                let name = unique(&format!("group.{}", group.name), |name| {
+                let name = make_unique_name(&format!("group.{}", group.name), |name| {
                     self.site.type_of(name).is_some()
                 });
                 self.site.declare(&name, Type::Flag);
@@ -255,7 +259,7 @@ impl<'a> Importer<'a> {
                         .host
                         .code
                         .clone()
-                        .call("set", &[self.site.key(&name), "true".into()]);
+                        .call("set", &[self.site.key_code(&name), "true".into()]);
                 }
             }
         }
@@ -281,11 +285,11 @@ impl<'a> Importer<'a> {
         }
         common
             .values()
-            .map(|setting| [self.site.key(&setting.name), self.value_code(setting)])
+            .map(|setting| [self.site.key_code(&setting.name), self.generate_value_code(setting)])
             .collect()
     }
 
-    fn value_code(&mut self, setting: &Setting<'_>) -> String {
+    fn generate_value_code(&mut self, setting: &Setting<'_>) -> String {
         let Variable { value, at, .. } = setting.variable;
         let place = format!("{} at {}:{}", setting.name, at.file, at.line);
         let code = match self.site.type_of(&setting.name) {
@@ -299,12 +303,12 @@ impl<'a> Importer<'a> {
                 };
                 return self.secrets.entry(setting.id()).or_insert_with(create).clone();
             }
-            Some(Type::List) => list_code(&setting.items().unwrap_or_default()),
+            Some(Type::List) => list_code(&setting.list_items_as_text().unwrap_or_default()),
             _ => format!("{:?}", value.text().unwrap_or_default()),
         };
         if let Some(difference) = value.difference() {
             self.program
-                .todo(format!("review {place}, which keeps its spelling: {difference}"));
+                .add_todo(format!("review {place}, which keeps its spelling: {difference}"));
         }
         code
     }
@@ -325,10 +329,10 @@ impl<'a> Importer<'a> {
                 .or_insert_with(|| Outcome::LeftOver("the value is overridden, or applies to no imported host".into()));
         }
         for ((at, text, _), outcome) in self.outcomes {
-            self.program.record_at(&at, text, outcome);
+            self.program.record_item_at(&at, text, outcome);
         }
         for at in inventory.encrypted_files() {
-            self.program.record_at(
+            self.program.record_item_at(
                 at,
                 "the whole file".into(),
                 Outcome::LeftOver("encrypted with Ansible Vault".into()),
@@ -336,14 +340,14 @@ impl<'a> Importer<'a> {
         }
         self.program.record_warnings(inventory.warnings());
         self.program
-            .todo("add roles with `.role(…)`, and the addresses that they need with `.addr(…)`");
+            .add_todo("add roles with `.role(…)`, and the addresses that they need with `.addr(…)`");
         self.site.add_to_program(&mut self.program);
         self.program
     }
 }
 
 fn find_host_error(host: &Built<Hosts>) -> Option<String> {
-    find_build_error(Cluster::new(DEFAULT_NAME).hosts(host.value.clone()))
+    find_build_error(Cluster::new(DEFAULT_CLUSTER_NAME).hosts(host.value.clone()))
 }
 
 fn apply_connection_setting(host: Built<Hosts>, setting: &Setting<'_>) -> Option<Built<Hosts>> {

@@ -20,7 +20,7 @@ impl Chain {
     }
 
     pub(super) fn call(mut self, method: &str, arguments: &[String]) -> Self {
-        self.0.push(format!(".{}", call_text(method, arguments)));
+        self.0.push(format!(".{}", format_call(method, arguments)));
         self
     }
 }
@@ -37,7 +37,7 @@ impl fmt::Display for Chain {
     }
 }
 
-pub(super) fn call_text(function: &str, arguments: &[String]) -> String {
+pub(super) fn format_call(function: &str, arguments: &[String]) -> String {
     let line = arguments.join(", ");
     match line.contains('\n') || arguments.len() > 1 && line.len() > MAX_LINE_WIDTH {
         true => format!("{function}(\n{},\n)", indent(&arguments.join(",\n"))),
@@ -53,7 +53,7 @@ pub(super) fn indent(code: &str) -> String {
 }
 
 /// Converts any text to comment lines. Escapes the characters that terminals or the compiler treat specially.
-pub(super) fn comment(text: &str) -> String {
+pub(super) fn format_as_comment(text: &str) -> String {
     let escape = |c: char| match c.is_ascii_graphic() || c == '\t' {
         true => c.to_string(),
         false => c.escape_debug().to_string(),
@@ -68,7 +68,7 @@ pub(super) fn comment(text: &str) -> String {
 
 /// Converts `text` to a lower-case identifier by joining its ASCII alphanumeric words with `separator`. Adds the prefix
 /// `imported` if the result would not start with a letter.
-pub(super) fn identifier(text: &str, separator: &str) -> String {
+pub(super) fn to_identifier(text: &str, separator: &str) -> String {
     let mut words: Vec<&str> = text
         .split(|c: char| !c.is_ascii_alphanumeric())
         .filter(|word| !word.is_empty())
@@ -84,7 +84,7 @@ pub(super) fn identifier(text: &str, separator: &str) -> String {
 
 /// Returns `name` unchanged if it is not taken. Otherwise appends the lowest number, starting at 2, that makes the name
 /// unique.
-pub(super) fn unique(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+pub(super) fn make_unique_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
     let mut candidate = name.to_owned();
     let mut number = 1;
     while is_taken(&candidate) {
@@ -184,7 +184,7 @@ macro_rules! built {
     ($($path:ident)::+ ($($argument:expr),*)) => {{
         let arguments = &mut Vec::new();
         let value = $($path)::+($($crate::import::code::Argument::record($argument, arguments)),*);
-        let code = $crate::import::code::call_text(&[$(stringify!($path)),+].join("::"), arguments);
+        let code = $crate::import::code::format_call(&[$(stringify!($path)),+].join("::"), arguments);
         $crate::import::code::Built::new(value, code)
     }};
     ($($path:ident)::+) => {

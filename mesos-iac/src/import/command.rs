@@ -11,7 +11,7 @@ use std::path::PathBuf;
 
 const MAX_FILE_MIB: u64 = 64;
 
-const EXIT_CODES: &str = "Exit codes:
+const EXIT_CODES_HELP: &str = "Exit codes:
   0  everything was carried over
   3  the program was printed, but its first comment lists leftovers or errors
   1  invalid file or command line
@@ -19,8 +19,8 @@ const EXIT_CODES: &str = "Exit codes:
 
 /// Print a Rust definition for the files of another tool
 #[derive(Debug, Parser)]
-#[command(name = "import", after_help = EXIT_CODES)]
-enum Import {
+#[command(name = "import", after_help = EXIT_CODES_HELP)]
+enum ImportCommand {
     /// Convert node XML files, host tables and attribute tables of Stacki or Rocks
     Stacki {
         /// XML and CSV files; list node files in the order in which they run
@@ -55,10 +55,11 @@ enum Import {
     },
 }
 
-mesos_iac_core::program_command!(Import::command, run);
+mesos_iac_core::program_command!(ImportCommand::command, run);
 
 fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
-    let import = Import::from_arg_matches(cx.arguments()).map_err(|error| CommandError::usage(error.to_string()))?;
+    let import =
+        ImportCommand::from_arg_matches(cx.arguments()).map_err(|error| CommandError::usage(error.to_string()))?;
     let conversion = convert(import, &cx)?;
     let mut output = CommandOutput::new(match cx.wants_json() {
         true => format!("{}\n", serde_json::json!(conversion)),
@@ -75,12 +76,12 @@ fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
     Ok(output)
 }
 
-fn convert(import: Import, cx: &CommandCx<'_>) -> Result<Conversion, CommandError> {
+fn convert(import: ImportCommand, cx: &CommandCx<'_>) -> Result<Conversion, CommandError> {
     Ok(match import {
-        Import::Stacki { files, release } => stacki::convert(&read_all(&files)?, release)?,
-        Import::Bde { files } => bde::convert(&read_all(&files)?)?,
-        Import::Ansible { inventory } => ansible::convert(&ansible::read(inventory)?),
-        Import::Marathon {
+        ImportCommand::Stacki { files, release } => stacki::convert(&read_source_files(&files)?, release)?,
+        ImportCommand::Bde { files } => bde::convert(&read_source_files(&files)?)?,
+        ImportCommand::Ansible { inventory } => ansible::convert(&ansible::read(inventory)?),
+        ImportCommand::Marathon {
             sources,
             marathon_version,
             credentials_from,
@@ -94,7 +95,7 @@ fn convert(import: Import, cx: &CommandCx<'_>) -> Result<Conversion, CommandErro
                     marathon::convert_server(url, credentials.as_ref())?
                 }
                 files if !has_url && credentials_from.is_none() => {
-                    marathon::convert(&read_all(files)?, marathon_version)?
+                    marathon::convert(&read_source_files(files)?, marathon_version)?
                 }
                 _ => {
                     let error = CommandError::usage("invalid arguments: expected either files or one URL");
@@ -113,7 +114,7 @@ fn parse_secret_source(text: &str) -> Result<SecretSource, CommandError> {
         .map_err(|_| CommandError::usage("invalid `--credentials-from`: expected `env:VARIABLE` or `file:PATH`"))
 }
 
-fn read_all(paths: &[String]) -> Result<Vec<SourceFile>, CommandError> {
+fn read_source_files(paths: &[String]) -> Result<Vec<SourceFile>, CommandError> {
     let read = |path: &String| {
         let error = |reason: String| {
             CommandError::usage(format!("cannot read {path}: {reason}")).hint("pass the path of a text file in UTF-8")

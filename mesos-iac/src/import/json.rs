@@ -1,7 +1,7 @@
 //! Parser for JSON with comments. Each parsed value records its line number and whether an importer has converted the
 //! value.
 
-use super::passwords::{self, HIDDEN, is_secret};
+use super::passwords::{self, PASSWORD_PLACEHOLDER, is_secret};
 use super::program::Program;
 use super::{ConvertError, Outcome, SourceFile};
 use serde_json::Value as Json;
@@ -39,8 +39,8 @@ impl Node {
         };
         let root = parser.parse_value(String::new(), String::new(), "")?;
         // Allow a trailing comma, which often remains when a user copies one entry out of a JSON list.
-        parser.accept(',');
-        parser.skip_space();
+        parser.consume_if_next(',');
+        parser.skip_whitespace_and_comments();
         match parser.rest.is_empty() {
             true => Ok(root),
             false => Err(parser.error("expected the end of the file")),
@@ -91,7 +91,7 @@ impl Node {
     }
 
     /// Parses the field `name` as a `T`. On success, marks the field as converted.
-    pub(super) fn take<T: FromStr>(&self, name: &str) -> Option<T> {
+    pub(super) fn read_field<T: FromStr>(&self, name: &str) -> Option<T> {
         self.get(name)?.read()
     }
 
@@ -123,34 +123,34 @@ impl Node {
             .any(|leaf| matches!(*leaf.outcome.borrow(), Some(Outcome::Carried | Outcome::Status)))
     }
 
-    pub(super) fn mark(&self, outcome: &Outcome) {
+    pub(super) fn mark_with_outcome(&self, outcome: &Outcome) {
         for leaf in self.leaves() {
             leaf.outcome.replace(Some(outcome.clone()));
         }
     }
 
     pub(super) fn mark_converted(&self) {
-        self.mark(&Outcome::Carried);
+        self.mark_with_outcome(&Outcome::Carried);
     }
 
     pub(super) fn mark_unconverted(&self, reason: impl Into<String>) {
-        self.mark(&Outcome::LeftOver(reason.into()));
+        self.mark_with_outcome(&Outcome::LeftOver(reason.into()));
     }
 
     /// Records in `program` whether each nested value was converted. A value that the importer has not marked is
     /// reported as not converted, so that no value is dropped silently.
-    pub(super) fn report(&self, file: &SourceFile, program: &mut Program) {
+    pub(super) fn record_outcomes(&self, file: &SourceFile, program: &mut Program) {
         for leaf in self.leaves() {
             let outcome = leaf
                 .outcome
                 .take()
                 .unwrap_or_else(|| Outcome::LeftOver("unsupported field or invalid value".into()));
             let value = if leaf.is_secret {
-                HIDDEN.to_owned()
+                PASSWORD_PLACEHOLDER.to_owned()
             } else {
                 leaf.value.to_string()
             };
-            program.record(&file.name, leaf.line, format!("{} = {value}", leaf.pointer), outcome);
+            program.record_item(&file.name, leaf.line, format!("{} = {value}", leaf.pointer), outcome);
         }
     }
 }
@@ -162,14 +162,14 @@ pub(super) fn child_pointer(parent: &str, name: &str) -> String {
 
 /// Replaces the passwords in a command's argument list with placeholders. Joins the arguments into one line before
 /// searching, because some passwords are only recognizable in context, as in `["mysql", "-pSECRET"]`.
-fn hide_arguments(arguments: &mut [Node]) {
+fn hide_passwords_in_arguments(arguments: &mut [Node]) {
     let words: Vec<String> = arguments.iter().map(|node| node.text().unwrap_or_default()).collect();
-    let found = passwords::find(&words.join(" "));
+    let found = passwords::find_passwords(&words.join(" "));
     let mut start = 0;
     for (node, word) in arguments.iter_mut().zip(words) {
         let end = start + word.len();
         if found.iter().any(|range| (start..end).contains(&range.start)) {
-            (node.value, node.is_secret) = (HIDDEN.into(), true);
+            (node.value, node.is_secret) = (PASSWORD_PLACEHOLDER.into(), true);
         }
         start = end + 1;
     }
@@ -199,7 +199,7 @@ impl Parser<'_> {
         self.rest = &self.rest[length..];
     }
 
-    fn skip_space(&mut self) {
+    fn skip_whitespace_and_comments(&mut self) {
         loop {
             self.advance(self.rest.len() - self.rest.trim_start().len());
             let length = match self.rest.get(..2) {
@@ -214,8 +214,8 @@ impl Parser<'_> {
         }
     }
 
-    fn accept(&mut self, symbol: char) -> bool {
-        self.skip_space();
+    fn consume_if_next(&mut self, symbol: char) -> bool {
+        self.skip_whitespace_and_comments();
         self.rest.strip_prefix(symbol).map(|rest| self.rest = rest).is_some()
     }
 
@@ -240,11 +240,11 @@ impl Parser<'_> {
         if pointer.matches('/').count() > MAX_DEPTH {
             return Err(self.error(&format!("expected at most {MAX_DEPTH} nested values")));
         }
-        self.skip_space();
+        self.skip_whitespace_and_comments();
         let line = self.line;
-        let (value, children) = if self.accept('{') {
+        let (value, children) = if self.consume_if_next('{') {
             (Json::Object(serde_json::Map::new()), self.parse_fields(&pointer)?)
-        } else if self.accept('[') {
+        } else if self.consume_if_next('[') {
             (Json::Array(Vec::new()), self.parse_items(&pointer, label)?)
         } else {
             (
@@ -262,21 +262,21 @@ impl Parser<'_> {
             outcome: RefCell::default(),
         };
         if node.text().is_some_and(|text| is_secret(label, &text)) {
-            (node.value, node.is_secret) = (HIDDEN.into(), true);
+            (node.value, node.is_secret) = (PASSWORD_PLACEHOLDER.into(), true);
         }
         Ok(node)
     }
 
     fn parse_fields(&mut self, pointer: &str) -> Result<Vec<Node>, ConvertError> {
         let (mut fields, mut names) = (Vec::<Node>::new(), BTreeSet::new());
-        while !self.accept('}') {
+        while !self.consume_if_next('}') {
             let Some(Json::String(name)) = self.parse_scalar() else {
                 return Err(self.error("expected a name in double quotes"));
             };
             if !names.insert(name.clone()) {
                 return Err(self.error(&format!("duplicate field {name:?}")));
             }
-            if !self.accept(':') {
+            if !self.consume_if_next(':') {
                 return Err(self.error("expected `:`"));
             }
             let label = match name.as_str() {
@@ -302,7 +302,7 @@ impl Parser<'_> {
 
     fn parse_items(&mut self, pointer: &str, label: &str) -> Result<Vec<Node>, ConvertError> {
         let mut items = Vec::<Node>::new();
-        while !self.accept(']') {
+        while !self.consume_if_next(']') {
             // If the previous item is a command-line option, its name determines whether this item is a secret. For
             // example, the item after `--password` is a secret.
             let option = items
@@ -318,13 +318,13 @@ impl Parser<'_> {
             self.expect_separator(']')?;
         }
         if label == "args" {
-            hide_arguments(&mut items);
+            hide_passwords_in_arguments(&mut items);
         }
         Ok(items)
     }
 
     fn expect_separator(&mut self, end: char) -> Result<(), ConvertError> {
-        match self.accept(',') || self.rest.starts_with(end) {
+        match self.consume_if_next(',') || self.rest.starts_with(end) {
             true => Ok(()),
             false => Err(self.error(&format!("expected `,` or `{end}`"))),
         }

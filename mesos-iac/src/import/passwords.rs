@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 /// Placeholder that replaces a password in the comments of the generated program.
-pub(super) const HIDDEN: &str = "<hidden>";
+pub(super) const PASSWORD_PLACEHOLDER: &str = "<hidden>";
 
 /// Substrings that indicate a secret anywhere in a name.
 const SECRET_SUBSTRINGS: [&str; 21] = [
@@ -75,7 +75,7 @@ const HARMLESS_VALUES: [&str; 13] = [
 ///
 /// The placeholder `VALUE` expands to a word, which may be quoted. `ARGUMENTS` expands to command arguments, which may
 /// continue on the next line.
-const PATTERNS: [&str; 24] = [
+const PASSWORD_PATTERNS: [&str; 24] = [
     r"(?s)(?<value>-----BEGIN [A-Z ]*PRIVATE KEY.*?(-----END [A-Z ]*-----|\z))",
     r"(?<value>\$([1256y]|2[aby]|apr1)\$[\w./$=]{8,})",
     r"://[^\s/:@]*:(?<value>[^\s/]+)@",
@@ -110,7 +110,7 @@ static COMPILED_PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
             .replace("ARGUMENTS", r"(\\\n|.)*?([ \t]|\\\n)");
         Regex::new(&format!("(?i-u){pattern}")).ok()
     };
-    PATTERNS.iter().filter_map(compile).collect()
+    PASSWORD_PATTERNS.iter().filter_map(compile).collect()
 });
 
 /// Returns whether a variable, field or file with this name usually contains a secret.
@@ -129,13 +129,14 @@ pub(super) fn is_secret_name(name: &str) -> bool {
 
 /// Returns whether `value` is a secret, judging by `name`, or contains a password.
 pub(super) fn is_secret(name: &str, value: &str) -> bool {
-    let is_setting = value.is_empty() || is_path(value) || HARMLESS_VALUES.contains(&value.to_lowercase().as_str());
-    is_secret_name(name) && !is_setting || !find(value).is_empty()
+    let is_setting =
+        value.is_empty() || is_standard_path(value) || HARMLESS_VALUES.contains(&value.to_lowercase().as_str());
+    is_secret_name(name) && !is_setting || !find_passwords(value).is_empty()
 }
 
 /// Returns whether a value is a path below a standard directory such as `/etc`. Such a value may name a key file, but
 /// is not a secret itself.
-fn is_path(value: &str) -> bool {
+fn is_standard_path(value: &str) -> bool {
     ["/etc/", "/home/", "/opt/", "/root/", "/run/", "/usr/", "/var/", "~/."]
         .iter()
         .any(|start| value.starts_with(start))
@@ -158,12 +159,12 @@ fn is_harmless(value: &str) -> bool {
     };
     let first_word = value.split_whitespace().next();
     entity.or(variable).is_some_and(is_name)
-        || is_path(value)
+        || is_standard_path(value)
         || first_word.is_none_or(|word| HARMLESS_VALUES.contains(&word.to_lowercase().as_str()))
 }
 
 /// Returns the positions of the passwords in a text, sorted and without overlaps.
-pub(super) fn find(text: &str) -> Vec<Range<usize>> {
+pub(super) fn find_passwords(text: &str) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     for expression in COMPILED_PATTERNS.iter() {
         let mut start = 0;
@@ -218,16 +219,20 @@ fn merge_overlapping_ranges(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
 
 /// Replaces each password in `text` with a placeholder, without changing the number of lines.
 pub(super) fn hide(text: &str) -> String {
-    hide_ranges(text, find(text))
+    hide_ranges(text, find_passwords(text))
 }
 
 /// Replaces the given byte ranges of `text` with placeholders, without changing the number of lines.
 pub(super) fn hide_ranges(text: &str, ranges: Vec<Range<usize>>) -> String {
     let mut hidden = text.to_owned();
     for range in merge_overlapping_ranges(ranges).into_iter().rev() {
-        let lines = text[range.clone()]
-            .split('\n')
-            .map(|line| if line.trim().is_empty() { line } else { HIDDEN });
+        let lines = text[range.clone()].split('\n').map(|line| {
+            if line.trim().is_empty() {
+                line
+            } else {
+                PASSWORD_PLACEHOLDER
+            }
+        });
         hidden.replace_range(range, &lines.collect::<Vec<_>>().join("\n"));
     }
     hidden

@@ -1,6 +1,6 @@
 //! Builds the Rust program that an importer generates, and records whether each imported item was converted.
 
-use super::code::{Built, built, call_text, comment, identifier, indent, unique};
+use super::code::{Built, built, format_as_comment, format_call, indent, make_unique_name, to_identifier};
 use super::passwords::hide;
 use super::{Conversion, Outcome, SourceItem};
 use crate::lint;
@@ -11,7 +11,7 @@ use std::fmt::Display;
 use std::net::Ipv4Addr;
 
 /// Cluster name to use if the imported files do not specify one.
-pub(super) const DEFAULT_NAME: &str = "imported";
+pub(super) const DEFAULT_CLUSTER_NAME: &str = "imported";
 
 /// Names outside the prelude that a generated program may have to import, grouped by module.
 const IMPORTS: [(&str, &[&str]); 11] = [
@@ -62,7 +62,7 @@ pub(super) struct Program {
 }
 
 impl Program {
-    pub(super) fn record(&mut self, file: &str, line: usize, text: String, outcome: Outcome) {
+    pub(super) fn record_item(&mut self, file: &str, line: usize, text: String, outcome: Outcome) {
         let outcome = match outcome {
             Outcome::LeftOver(reason) => Outcome::LeftOver(hide(&reason)),
             other => other,
@@ -75,8 +75,8 @@ impl Program {
         });
     }
 
-    pub(super) fn record_at(&mut self, at: &Location, text: String, outcome: Outcome) {
-        self.record(&at.file, at.line as usize, text, outcome);
+    pub(super) fn record_item_at(&mut self, at: &Location, text: String, outcome: Outcome) {
+        self.record_item(&at.file, at.line as usize, text, outcome);
     }
 
     /// Records each warning about an inventory or table as an unconverted item.
@@ -87,7 +87,7 @@ impl Program {
                 .first()
                 .map_or(("", 0), |place| (&place.at.file, place.at.line));
             let outcome = Outcome::LeftOver("this part has no effect or an ambiguous one".into());
-            self.record(file, line as usize, hide(&warning.message), outcome);
+            self.record_item(file, line as usize, hide(&warning.message), outcome);
         }
     }
 
@@ -105,7 +105,7 @@ impl Program {
 
     /// Adds a TODO to the generated program. The TODO asks the user to supply or review a value that the imported files
     /// lack.
-    pub(super) fn todo(&mut self, text: impl Into<String>) {
+    pub(super) fn add_todo(&mut self, text: impl Into<String>) {
         let text = text.into();
         if !self.todos.contains(&text) {
             self.todos.push(text);
@@ -114,27 +114,27 @@ impl Program {
 
     /// Adds the statement `cluster = cluster.METHOD(ARGUMENT);` to the generated program. Each call gets its own
     /// statement, because a chain of thousands of calls overflows the compiler's stack.
-    pub(super) fn call(&mut self, method: &str, argument: impl Display) {
+    pub(super) fn add_cluster_call(&mut self, method: &str, argument: impl Display) {
         self.statements.push(format!(
             "cluster = cluster.{};",
-            call_text(method, &[argument.to_string()])
+            format_call(method, &[argument.to_string()])
         ));
     }
 
     /// Returns a secret that the generated program reads from a new environment variable, and adds a TODO to set that
     /// variable. `origin` describes where the user can find the value.
     pub(super) fn add_secret(&mut self, name: &str, origin: &str) -> Built<Secret> {
-        let variable = unique(&identifier(name, "_").to_uppercase(), |name| {
+        let variable = make_unique_name(&to_identifier(name, "_").to_uppercase(), |name| {
             self.secret_variables.contains(name)
         });
         self.secret_variables.insert(variable.clone());
-        self.todo(format!("set the environment variable {variable} to {origin}"));
+        self.add_todo(format!("set the environment variable {variable} to {origin}"));
         built!(Secret::from_env(variable))
     }
 
     /// Returns the next placeholder address, from reserved ranges that no real host uses.
     pub(super) fn next_placeholder_address(&mut self) -> String {
-        self.todo("replace the placeholder addresses, which start at 192.0.2.1");
+        self.add_todo("replace the placeholder addresses, which start at 192.0.2.1");
         self.placeholder_addresses += 1;
         let network = if self.placeholder_addresses < 255 {
             [192, 0, 2, 0]
@@ -177,7 +177,7 @@ impl Program {
 }
 
 /// Returns the errors that the command `check` would report for a cluster.
-pub(super) fn check(cluster: ClusterBuilder) -> Problems {
+pub(super) fn find_check_errors(cluster: ClusterBuilder) -> Problems {
     match cluster.build() {
         Err(error) => error_to_problems(error),
         Ok(cluster) => match cluster.compile() {
@@ -230,7 +230,7 @@ fn format_header(conversion: &Conversion, remarks: &[(String, usize, String)]) -
                 .map(|(file, line, text)| format!("  {file}:{line}: {text}")),
         );
     }
-    comment(&lines.join("\n"))
+    format_as_comment(&lines.join("\n"))
 }
 
 /// Returns the `use` declarations that the code needs.

@@ -1,6 +1,6 @@
 //! Generates the struct `Site`, which declares the attributes of a generated program.
 
-use super::code::{Chain, identifier, unique};
+use super::code::{Chain, make_unique_name, to_identifier};
 use super::program::Program;
 use crate::model::registry;
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ pub(super) enum Type {
 }
 
 impl Type {
-    const fn code(self) -> &'static str {
+    const fn rust_type(self) -> &'static str {
         match self {
             Self::Flag | Self::Bool => "bool",
             Self::Number => "u32",
@@ -39,18 +39,18 @@ impl Type {
 }
 
 /// Returns whether a program can declare an attribute with this name.
-pub(super) fn is_available(name: &str) -> bool {
+pub(super) fn is_name_available(name: &str) -> bool {
     let is_word = |word: &str| {
         word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
             && word
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-'))
     };
-    name.split('.').all(is_word) && !LIBRARY_NAMES.iter().any(|taken| taken == name)
+    name.split('.').all(is_word) && !BUILTIN_ATTRIBUTE_NAMES.iter().any(|taken| taken == name)
 }
 
 /// Attribute names that the built-in roles already use.
-static LIBRARY_NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
+static BUILTIN_ATTRIBUTE_NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
     let all = registry::attributes().unwrap_or_default().into_values();
     all.filter(registry::AttributeSpec::is_own)
         .map(|spec| spec.name)
@@ -67,7 +67,7 @@ pub(super) fn list_code(items: &[&str]) -> String {
 }
 
 /// Appends a `.set(KEY, VALUE)` call to `code` for each pair in `values`.
-pub(super) fn with_values(code: Chain, values: Vec<[String; 2]>) -> Chain {
+pub(super) fn append_set_calls(code: Chain, values: Vec<[String; 2]>) -> Chain {
     values.iter().fold(code, |code, arguments| code.call("set", arguments))
 }
 
@@ -78,11 +78,11 @@ pub(super) struct Site(BTreeMap<String, (String, Type)>);
 
 impl Site {
     pub(super) fn declare(&mut self, name: &str, of_type: Type) {
-        let mut field = identifier(name, "_");
+        let mut field = to_identifier(name, "_");
         if RESERVED_WORDS.split(' ').any(|word| word == field) {
             field.push_str("_value");
         }
-        let field = unique(&field, |field| self.0.values().any(|(taken, _)| taken == field));
+        let field = make_unique_name(&field, |field| self.0.values().any(|(taken, _)| taken == field));
         self.0.insert(name.to_owned(), (field, of_type));
     }
 
@@ -94,7 +94,7 @@ impl Site {
         self.0.get(name).map_or("", |(field, _)| field)
     }
 
-    pub(super) fn key(&self, name: &str) -> String {
+    pub(super) fn key_code(&self, name: &str) -> String {
         format!("Site::{}", self.field(name).to_uppercase())
     }
 
@@ -106,12 +106,13 @@ impl Site {
         }
         let mut lines = vec!["#[derive(Attributes)]\nstruct Site {".to_owned()];
         for (name, (field, of_type)) in &self.0 {
-            let mut options = Vec::from_iter((name != field && is_available(name)).then(|| format!("name = {name:?}")));
+            let mut options =
+                Vec::from_iter((name != field && is_name_available(name)).then(|| format!("name = {name:?}")));
             options.extend((*of_type == Type::Flag).then(|| "default = false".to_owned()));
             if !options.is_empty() {
                 lines.push(format!("    #[attr({})]", options.join(", ")));
             }
-            lines.push(format!("    {field}: {},", of_type.code()));
+            lines.push(format!("    {field}: {},", of_type.rust_type()));
         }
         program.declarations.insert(0, lines.join("\n") + "\n}");
     }

@@ -1,6 +1,6 @@
 use super::chronos_schedule::{is_same_period, is_same_schedule};
 use super::http_api::{HttpApi, expect_json, rejection_error, reveal_secrets};
-use super::json_state::{compare, display, keep_current_values, superseded_fields, to_pretty_json};
+use super::json_state::{compare, format_for_diff, keep_current_values, superseded_fields, to_pretty_json};
 use crate::model::{Check, Converge, Diff, Error, HttpAnswer, HttpChange, ReadSystem, Resource, Result, Shown, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ const FIELD_GROUPS: [&[&str]; 2] = [&["schedule", "scheduleTimeZone", "parents"]
 const SCHEDULER_PATH: &str = "/v1/scheduler";
 
 /// URL path prefix of the scheduler API in Chronos 2.x.
-const SCHEDULER_PATH_BEFORE_3: &str = "/scheduler";
+const CHRONOS_2_SCHEDULER_PATH: &str = "/scheduler";
 
 /// Ensures that a Chronos job matches a JSON definition, or that it does not exist.
 ///
@@ -70,9 +70,9 @@ impl ChronosJob {
         let action = format!("read job {}", self.name);
         let (mut path, mut response) = (SCHEDULER_PATH, self.api.get(system, &format!("{SCHEDULER_PATH}/jobs"))?);
         if response.status == 404 {
-            let other = self.api.get(system, &format!("{SCHEDULER_PATH_BEFORE_3}/jobs"))?;
+            let other = self.api.get(system, &format!("{CHRONOS_2_SCHEDULER_PATH}/jobs"))?;
             if other.status != 404 {
-                (path, response) = (SCHEDULER_PATH_BEFORE_3, other);
+                (path, response) = (CHRONOS_2_SCHEDULER_PATH, other);
             }
         }
         match expect_json(&response, "Chronos", &action, system)? {
@@ -114,7 +114,7 @@ impl ChronosJob {
                 };
                 diff.changes.retain(|change| !is_same(&change.property));
                 for (name, value) in fields_to_remove(desired, current) {
-                    diff.push(name, display(value), Shown::Absent);
+                    diff.push(name, format_for_diff(value), Shown::Absent);
                 }
             }
         }

@@ -1,8 +1,8 @@
 //! Compares ISO 8601 schedules. Chronos advances a job's schedule with every run. For example, two runs turn
 //! `R5/2026-01-01T03:00:00Z/P1D` into `R3/2026-01-03T03:00:00.000Z/P1D`.
 
-const HOUR: i64 = 3600;
-const DAY: i64 = 24 * HOUR;
+const SECONDS_PER_HOUR: i64 = 3600;
+const SECONDS_PER_DAY: i64 = 24 * SECONDS_PER_HOUR;
 
 /// Returns whether `current` equals the `desired` schedule, or results from it after some runs of the job.
 ///
@@ -37,7 +37,7 @@ pub(super) fn is_same_schedule(desired: &str, current: &str, has_time_zone: bool
     let is_local = has_time_zone || first.offset.is_none();
     let passed = match is_local {
         true => next.local - first.local,
-        false => next.instant() - first.instant(),
+        false => next.unix_timestamp() - first.unix_timestamp(),
     };
     let Some(period) = Period::parse(desired.period) else {
         return false;
@@ -47,11 +47,11 @@ pub(super) fn is_same_schedule(desired: &str, current: &str, has_time_zone: bool
         // period also has hours, minutes or seconds.
         Period {
             months: 1.., seconds, ..
-        } => passed >= 0 && (seconds > 0 || passed % DAY == 0),
-        Period { days, seconds, .. } => passed >= 0 && passed % (days * DAY + seconds) == 0,
+        } => passed >= 0 && (seconds > 0 || passed % SECONDS_PER_DAY == 0),
+        Period { days, seconds, .. } => passed >= 0 && passed % (days * SECONDS_PER_DAY + seconds) == 0,
     };
     let can_shift = is_local && passed > 0 && period.seconds > 0;
-    is_run(passed) || can_shift && (is_run(passed - HOUR) || is_run(passed + HOUR))
+    is_run(passed) || can_shift && (is_run(passed - SECONDS_PER_HOUR) || is_run(passed + SECONDS_PER_HOUR))
 }
 
 /// Returns whether two periods are equal, such as `PT15M` and `P0DT0H15M0S`.
@@ -113,7 +113,7 @@ impl Time {
             [sign @ (b'+' | b'-'), ..] => {
                 let digits: String = rest[1..].chars().filter(char::is_ascii_digit).collect();
                 let hhmm = digits.parse::<i64>().ok().filter(|_| digits.len() == 4)?;
-                let seconds = (hhmm / 100) * HOUR + (hhmm % 100) * 60;
+                let seconds = (hhmm / 100) * SECONDS_PER_HOUR + (hhmm % 100) * 60;
                 Some(if *sign == b'+' { seconds } else { -seconds })
             }
             _ => return None,
@@ -124,13 +124,13 @@ impl Time {
         let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
         let days = year * 365 + year / 4 - year / 100 + year / 400 + day_of_year - 719_468;
         Some(Self {
-            local: days * DAY + hour * HOUR + minute * 60 + second,
+            local: days * SECONDS_PER_DAY + hour * SECONDS_PER_HOUR + minute * 60 + second,
             offset,
         })
     }
 
     /// Returns the time as a Unix timestamp. A time without a UTC offset is treated as UTC.
-    fn instant(&self) -> i64 {
+    fn unix_timestamp(&self) -> i64 {
         self.local - self.offset.unwrap_or_default()
     }
 }
@@ -161,7 +161,7 @@ impl Period {
                     (false, 'M') => (&mut period.months, 1),
                     (false, 'W') => (&mut period.days, 7),
                     (false, 'D') => (&mut period.days, 1),
-                    (true, 'H') => (&mut period.seconds, HOUR),
+                    (true, 'H') => (&mut period.seconds, SECONDS_PER_HOUR),
                     (true, 'M') => (&mut period.seconds, 60),
                     (true, 'S') => (&mut period.seconds, 1),
                     _ => return None,
@@ -172,7 +172,7 @@ impl Period {
         }
         // Reject a period whose length in seconds overflows, because `is_same_schedule` computes that length without
         // checking for overflow.
-        period.days.checked_mul(DAY)?.checked_add(period.seconds)?;
+        period.days.checked_mul(SECONDS_PER_DAY)?.checked_add(period.seconds)?;
         (period != Self::default()).then_some(period)
     }
 }
@@ -182,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn recognizes_advanced_schedules() {
+    fn schedule_still_matches_after_job_runs() {
         for (desired, current, is_same) in [
             ("R/2026-01-01T03:00:00Z/P1D", "R/2026-03-01T03:00:00.000Z/P1D", true),
             ("R/2026-01-01T03:00:00Z/P1D", "R/2026-03-01T04:00:00.000Z/P1D", false),
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn compares_local_times_with_a_time_zone() {
+    fn job_with_time_zone_is_compared_in_local_time() {
         for (desired, current, is_same) in [
             (
                 "R/2026-01-01T03:00:00Z/P1D",
@@ -283,7 +283,7 @@ mod tests {
 
     #[test]
     fn converts_times_to_seconds_since_1970() {
-        let instant = |text: &str| Time::parse(text).map(|time| time.instant());
+        let instant = |text: &str| Time::parse(text).map(|time| time.unix_timestamp());
         assert_eq!(instant("1970-01-01T00:00:00Z"), Some(0));
         assert_eq!(instant("2026-01-01T00:00:00Z"), Some(1_767_225_600));
         assert_eq!(instant("2024-02-29T12:30:15.5+02:00"), Some(1_709_202_615));

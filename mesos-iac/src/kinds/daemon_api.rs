@@ -56,7 +56,7 @@ pub(crate) struct DaemonApi {
 }
 
 impl DaemonApi {
-    pub(crate) fn at(host: &str, port: u16, login: Option<Content>) -> Self {
+    pub(crate) fn for_host(host: &str, port: u16, login: Option<Content>) -> Self {
         Self {
             addresses: vec![DaemonAddress::Host(host.to_owned())],
             port,
@@ -79,7 +79,7 @@ impl DaemonApi {
             for address in candidate.resolve(self.port, system)? {
                 let login = login.clone().map(SecretText::new);
                 let client = Client { system, address, login };
-                match client.exchange("") {
+                match client.send_tcp_message("") {
                     Ok(_) => return Ok(client),
                     Err(error) => failure = error,
                 }
@@ -98,7 +98,7 @@ pub(super) struct Client<'s> {
 
 impl Client<'_> {
     /// Sends a message over plain TCP and returns the reply.
-    pub(super) fn exchange(&self, message: &str) -> Result<String> {
+    pub(super) fn send_tcp_message(&self, message: &str) -> Result<String> {
         let reply = self.system.socket_request(&SocketRequest {
             address: SocketAddress::Tcp(self.address),
             message: message.into(),
@@ -112,12 +112,12 @@ impl Client<'_> {
     }
 
     pub(super) fn get_json(&self, path: &str) -> Result<Json> {
-        self.parse(path, &self.get(path)?)
+        self.parse_json_response(path, &self.get(path)?)
     }
 
     /// Parses the JSON body of `response`. Returns an error unless the status is 200. The requested `path` is used in
     /// error messages.
-    pub(super) fn parse(&self, path: &str, response: &HttpAnswer) -> Result<Json> {
+    pub(super) fn parse_json_response(&self, path: &str, response: &HttpAnswer) -> Result<Json> {
         self.require_success(path, response)?;
         parse_json(
             response,
@@ -146,7 +146,7 @@ impl Client<'_> {
         )))
     }
 
-    pub(super) fn metrics(&self) -> Result<Metrics> {
+    pub(super) fn fetch_metrics(&self) -> Result<Metrics> {
         self.get_json("/metrics/snapshot").map(Metrics)
     }
 
@@ -171,7 +171,7 @@ impl Metrics {
         self.0[name].as_f64()
     }
 
-    pub(super) fn is_set(&self, name: &str) -> bool {
+    pub(super) fn is_positive(&self, name: &str) -> bool {
         self.get(name).is_some_and(|value| value > 0.0)
     }
 }

@@ -13,13 +13,13 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct DaemonCheck {
     pub(crate) name: String,
     pub(crate) api: DaemonApi,
-    pub(crate) expected: Expected,
+    pub(crate) expected: PassCondition,
 }
 
 /// The condition under which a [`DaemonCheck`] passes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "snake_case")]
-pub(crate) enum Expected {
+pub(crate) enum PassCondition {
     OpenPort,
     /// ZooKeeper's `srvr` command reports one of the listed modes. An ensemble member reports a mode only while it is
     /// part of a quorum.
@@ -46,17 +46,17 @@ impl Converge for DaemonCheck {
         let daemon = self.api.connect(system)?;
         let mut diff = Diff::new();
         match &self.expected {
-            Expected::OpenPort => {}
-            Expected::ZooKeeperMode(modes) => {
-                let reply = daemon.exchange("srvr")?;
+            PassCondition::OpenPort => {}
+            PassCondition::ZooKeeperMode(modes) => {
+                let reply = daemon.send_tcp_message("srvr")?;
                 let mode = reply.lines().find_map(|line| line.strip_prefix("Mode: "));
                 if !modes.iter().any(|expected| mode == Some(expected)) {
                     let found = shorten(mode.unwrap_or(&reply), system);
                     diff.push("the reply to `srvr`", format!("{found:?}"), modes.join(" or "));
                 }
             }
-            Expected::MasterInQuorum { quorum, peers } => {
-                let metrics = daemon.metrics()?;
+            PassCondition::MasterInQuorum { quorum, peers } => {
+                let metrics = daemon.fetch_metrics()?;
                 // Ignore missing metrics: old Mesos releases lack them, and so do masters without a replicated log.
                 // Require a quorum instead of all masters, so that one stopped master does not make the others look
                 // unhealthy.
@@ -70,10 +70,14 @@ impl Converge for DaemonCheck {
                     leaders => diff.push("the number of leading masters", leaders.to_string(), "1"),
                 }
             }
-            Expected::LeadingMaster => require_metric(&daemon.metrics()?, Metrics::ELECTED, &mut diff),
-            Expected::RegisteredAgent => require_metric(&daemon.metrics()?, Metrics::REGISTERED, &mut diff),
-            Expected::Ping => daemon.require_success("/ping", &daemon.get("/ping")?)?,
-            Expected::LeadingFramework { path, address } => {
+            PassCondition::LeadingMaster => {
+                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::ELECTED, &mut diff)
+            }
+            PassCondition::RegisteredAgent => {
+                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::REGISTERED, &mut diff)
+            }
+            PassCondition::Ping => daemon.require_success("/ping", &daemon.get("/ping")?)?,
+            PassCondition::LeadingFramework { path, address } => {
                 let leader = &daemon.get_json(path)?["leader"];
                 if leader != address {
                     diff.push("leader", shorten(&leader.to_string(), system), address.as_str());
@@ -91,8 +95,8 @@ impl Converge for DaemonCheck {
     }
 }
 
-fn require_metric(metrics: &Metrics, name: &str, diff: &mut Diff) {
-    if !metrics.is_set(name) {
+fn add_diff_unless_metric_is_positive(metrics: &Metrics, name: &str, diff: &mut Diff) {
+    if !metrics.is_positive(name) {
         diff.push(name, metrics.get(name).map_or("missing", |_| "0"), "1");
     }
 }
@@ -103,11 +107,11 @@ fn count_leaders(
     peers: Option<&[DaemonApi]>,
     system: &dyn ReadSystem,
 ) -> Result<usize> {
-    let mut leaders = usize::from(metrics.is_set(Metrics::ELECTED));
+    let mut leaders = usize::from(metrics.is_positive(Metrics::ELECTED));
     let mut is_complete = peers.is_some();
     for peer in peers.unwrap_or_default() {
-        match peer.connect(system).and_then(|peer| peer.metrics()) {
-            Ok(metrics) => leaders += usize::from(metrics.is_set(Metrics::ELECTED)),
+        match peer.connect(system).and_then(|peer| peer.fetch_metrics()) {
+            Ok(metrics) => leaders += usize::from(metrics.is_positive(Metrics::ELECTED)),
             Err(_) => is_complete = false,
         }
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum number of items that an error message quotes from an API response.
-pub(super) const MAX_ITEMS: usize = 10;
+pub(super) const MAX_ITEMS_IN_ERROR: usize = 10;
 
 /// Address of an HTTP API, as seen from the host that calls it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,7 +109,7 @@ pub(super) fn describe_failure(response: &HttpAnswer, system: &dyn ReadSystem) -
     });
     std::iter::once(format!("status {}", response.status))
         .chain(body["message"].as_str().map(shorten))
-        .chain(reasons.take(MAX_ITEMS))
+        .chain(reasons.take(MAX_ITEMS_IN_ERROR))
         .collect::<Vec<_>>()
         .join(": ")
 }

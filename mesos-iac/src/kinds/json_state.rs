@@ -2,7 +2,7 @@
 //! object omits, and values that the server adds by itself.
 //!
 //! An API request replaces each top-level field as a whole. To preserve nested values that the definition does not set,
-//! [`keep_current_values`] copies them into the request. The exceptions are [`COMPLETE_MAPS`] and [`REPLACED_FIELDS`],
+//! [`keep_current_values`] copies them into the request. The exceptions are [`REPLACED_MAPS`] and [`REPLACED_FIELDS`],
 //! which the definition replaces completely.
 
 use crate::model::{Diff, Shown};
@@ -10,7 +10,7 @@ use crate::words::SECRET_FIELD;
 use serde_json::Value as Json;
 
 /// Maps that the definition replaces completely: entries that are missing in the desired map are removed.
-const COMPLETE_MAPS: [&str; 3] = ["env", "labels", "secrets"];
+const REPLACED_MAPS: [&str; 3] = ["env", "labels", "secrets"];
 
 /// Fields that the definition replaces completely. Nested values that are missing in the desired value are removed, so
 /// the diff has to show their removal.
@@ -18,7 +18,7 @@ const REPLACED_FIELDS: [&str; 4] = ["container", "healthChecks", "portDefinition
 
 /// Nested fields that the server fills with default values. The fields are grouped by the name of their parent field.
 /// An update keeps the current values of these fields, even inside [`REPLACED_FIELDS`].
-const SERVER_FIELDS: [(&str, &[&str]); 5] = [
+const SERVER_DEFAULT_FIELDS: [(&str, &[&str]); 5] = [
     ("container", &["type"]),
     ("portMappings", &["protocol", "servicePort"]),
     ("persistent", &["type"]),
@@ -102,26 +102,34 @@ fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, curren
     match (desired, current) {
         (Json::Object(desired_fields), Some(Json::Object(current_fields))) if !is_secret => {
             compare_objects(path, desired, revealed, current, diff);
-            let is_replaced = is_replaced(path);
-            if is_replaced || COMPLETE_MAPS.contains(&path) {
+            let is_replaced = is_in_replaced_field(path);
+            if is_replaced || REPLACED_MAPS.contains(&path) {
                 let parent = path.rsplit('.').next().unwrap_or(path);
                 for (name, value) in current_fields {
-                    if desired_fields.contains_key(name) || is_replaced && is_server_value(parent, name, value) {
+                    if desired_fields.contains_key(name) || is_replaced && may_be_set_by_server(parent, name, value) {
                         continue;
                     }
-                    let from = if path == "env" { Shown::Secret } else { display(value) };
+                    let from = if path == "env" {
+                        Shown::Secret
+                    } else {
+                        format_for_diff(value)
+                    };
                     diff.push(&format!("{path}.{name}"), from, Shown::Absent);
                 }
             }
         }
-        _ if matches(name, revealed, current, is_replaced(path)) => {}
+        _ if matches(name, revealed, current, is_in_replaced_field(path)) => {}
         _ => {
             let from = match current {
                 None => Shown::Absent,
                 Some(_) if is_env || is_secret => Shown::Secret,
-                Some(current) => display(current),
+                Some(current) => format_for_diff(current),
             };
-            let to = if is_secret { Shown::Secret } else { display(desired) };
+            let to = if is_secret {
+                Shown::Secret
+            } else {
+                format_for_diff(desired)
+            };
             diff.push(path, from, to);
         }
     }
@@ -132,8 +140,8 @@ fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, curren
 pub(super) fn keep_current_values(mut desired: Json, current: &Json) -> Json {
     if let Json::Object(fields) = &mut desired {
         for (name, desired) in fields.iter_mut() {
-            if let Some(current) = current.get(name).filter(|_| !COMPLETE_MAPS.contains(&name.as_str())) {
-                copy_current_values(name, desired, current, is_replaced(name));
+            if let Some(current) = current.get(name).filter(|_| !REPLACED_MAPS.contains(&name.as_str())) {
+                copy_current_values(name, desired, current, is_in_replaced_field(name));
             }
         }
     }
@@ -149,7 +157,7 @@ fn copy_current_values(name: &str, desired: &mut Json, current: &Json, is_replac
                 }
             }
             let is_server_field = |field: &str| {
-                let mut server_fields = SERVER_FIELDS.iter().filter(|(parent, _)| *parent == name);
+                let mut server_fields = SERVER_DEFAULT_FIELDS.iter().filter(|(parent, _)| *parent == name);
                 server_fields.any(|(_, names)| names.contains(&field))
             };
             for (field, value) in current {
@@ -165,7 +173,7 @@ fn copy_current_values(name: &str, desired: &mut Json, current: &Json, is_replac
                 false => desired.iter().collect(),
             };
             // Pair each desired list item with a matching current item. Only a paired item inherits current values.
-            let counterparts = match_items(name, &items, &current.iter().collect::<Vec<_>>(), is_replaced);
+            let counterparts = pair_items(name, &items, &current.iter().collect::<Vec<_>>(), is_replaced);
             // If an unordered list contains a desired item several times, pair all copies with one current item, so
             // that the copies inherit the same values.
             let counterparts: Vec<_> = desired
@@ -189,15 +197,15 @@ fn copy_current_values(name: &str, desired: &mut Json, current: &Json, is_replac
     }
 }
 
-fn is_replaced(path: &str) -> bool {
+fn is_in_replaced_field(path: &str) -> bool {
     let first = path.split('.').next().unwrap_or(path);
     REPLACED_FIELDS.contains(&first)
 }
 
 /// Returns whether the server itself may have set the field `name` to `value`. `parent` is the name of the enclosing
 /// object.
-fn is_server_value(parent: &str, name: &str, value: &Json) -> bool {
-    let is_server_field = SERVER_FIELDS
+fn may_be_set_by_server(parent: &str, name: &str, value: &Json) -> bool {
+    let is_server_field = SERVER_DEFAULT_FIELDS
         .iter()
         .any(|(field, names)| *field == parent && names.contains(&name));
     // Older versions of Marathon set `path` to `/` if a check has no path.
@@ -218,12 +226,12 @@ fn matches(name: &str, desired: &Json, current: Option<&Json>, is_replaced: bool
             });
             let mut other_fields = current.iter().filter(|(name, _)| !desired.contains_key(*name));
             has_desired_fields
-                && (!is_replaced || other_fields.all(|(other, value)| is_server_value(name, other, value)))
+                && (!is_replaced || other_fields.all(|(other, value)| may_be_set_by_server(name, other, value)))
         }
         (Json::Array(desired), Json::Array(current)) if UNORDERED_LISTS.contains(&name) => {
             let (desired, current) = (remove_duplicates(desired), remove_duplicates(current));
             desired.len() == current.len()
-                && match_items(name, &desired, &current, is_replaced)
+                && pair_items(name, &desired, &current, is_replaced)
                     .iter()
                     .all(Option::is_some)
         }
@@ -260,7 +268,7 @@ fn remove_duplicates(items: &[Json]) -> Vec<&Json> {
 ///
 /// A desired item may omit fields, so it can match several current items. Taking the first match could leave another
 /// item unpaired, so this function computes a maximum bipartite matching.
-fn match_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_replaced: bool) -> Vec<Option<&'a Json>> {
+fn pair_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_replaced: bool) -> Vec<Option<&'a Json>> {
     let candidates: Vec<Vec<usize>> = desired
         .iter()
         .map(|desired| {
@@ -310,11 +318,13 @@ fn is_empty(json: &Json) -> bool {
 }
 
 /// Formats a value for a diff, on a single line if it is short.
-pub(super) fn display(json: &Json) -> Shown {
-    const MAX_LINE: usize = 60;
+pub(super) fn format_for_diff(json: &Json) -> Shown {
+    const MAX_LINE_LENGTH: usize = 60;
     match json {
         Json::String(text) if !text.contains('\n') => Shown::Value(text.clone()),
-        Json::Array(_) | Json::Object(_) if json.to_string().len() > MAX_LINE => Shown::Text(to_pretty_json(json)),
+        Json::Array(_) | Json::Object(_) if json.to_string().len() > MAX_LINE_LENGTH => {
+            Shown::Text(to_pretty_json(json))
+        }
         Json::String(text) => Shown::Text(text.clone()),
         other => Shown::Value(other.to_string()),
     }
@@ -510,7 +520,7 @@ mod tests {
     }
 
     #[test]
-    fn setting_one_group_field_supersedes_the_rest() {
+    fn setting_one_field_supersedes_rest_of_group() {
         let current = json!({ "cmd": "x", "args": [], "container": { "type": "DOCKER" }, "cpus": 1 });
         let superseded = |desired| {
             let fields = superseded_fields(&["cmd", "args", "container"], &desired, &current);
@@ -522,7 +532,7 @@ mod tests {
     }
 
     #[test]
-    fn reports_each_different_field() {
+    fn reports_each_field_that_differs() {
         let desired = json!({
             "cpus": 1, "labels": { "a": "1" }, "env": { "MODE": "new" }, "cmd": "x", "constraints": [], "ports": [80],
             "container": { "docker": { "image": "b" } },

@@ -1,7 +1,7 @@
 use super::http_api::{
-    HttpApi, MAX_ITEMS, describe_failure, expect_json, parse_json, rejection_error, reveal_secrets, shorten,
+    HttpApi, MAX_ITEMS_IN_ERROR, describe_failure, expect_json, parse_json, rejection_error, reveal_secrets, shorten,
 };
-use super::json_state::{compare, display, keep_current_values, superseded_fields, to_pretty_json};
+use super::json_state::{compare, format_for_diff, keep_current_values, superseded_fields, to_pretty_json};
 use crate::model::{Check, Converge, Diff, Error, HttpAnswer, HttpChange, ReadSystem, Resource, Result, Shown, System};
 use crate::words::HumanDuration;
 use mesos_iac_macros::Resource;
@@ -35,7 +35,7 @@ pub(crate) const STATUS_FIELDS: [&str; 11] = [
 const RENAMED_FIELDS: [(&str, &str); 2] = [("fetch", "uris"), ("portDefinitions", "ports")];
 
 /// First version of Marathon with complete updates, which can remove fields.
-const FIRST_WITH_COMPLETE_UPDATES: (u64, u64) = (1, 4);
+const MIN_VERSION_FOR_COMPLETE_UPDATES: (u64, u64) = (1, 4);
 
 /// Diff text for an app that must be deleted and recreated. It appears as the new value of the property `app`.
 const RECREATED: &str = "deleted and recreated";
@@ -140,14 +140,15 @@ impl MarathonApp {
                 );
                 let superseded = superseded_fields(&RUN_FIELDS, desired, current);
                 for (name, value) in &superseded {
-                    diff.push(name, display(value), Shown::Absent);
+                    diff.push(name, format_for_diff(value), Shown::Absent);
                 }
-                let residency = current.get(RESIDENCY).filter(|residency| residency.is_object());
-                if let Some(residency) = residency.filter(|_| !superseded.is_empty() && !keeps_residency(desired)) {
-                    diff.push(RESIDENCY, display(residency), Shown::Absent);
+                let residency = current.get(RESIDENCY_FIELD).filter(|residency| residency.is_object());
+                if let Some(residency) = residency.filter(|_| !superseded.is_empty() && !should_keep_residency(desired))
+                {
+                    diff.push(RESIDENCY_FIELD, format_for_diff(residency), Shown::Absent);
                 }
                 if let Some((name, _)) = superseded.first()
-                    && !self.has_complete_updates(system)?
+                    && !self.supports_complete_updates(system)?
                 {
                     self.check_recreatable(name, current)?;
                     diff.push("app", summarize_app(current), RECREATED);
@@ -163,14 +164,14 @@ impl MarathonApp {
         Ok(diff)
     }
 
-    fn has_complete_updates(&self, system: &dyn ReadSystem) -> Result<bool> {
+    fn supports_complete_updates(&self, system: &dyn ReadSystem) -> Result<bool> {
         let action = "read the version of Marathon";
         let response = self.api.get(system, "/v2/info")?;
         let info = expect_json(&response, "Marathon", action, system)?;
         let version = info["version"].as_str().unwrap_or_default();
         let mut numbers = version.split(['.', '-']).map_while(|number| number.parse::<u64>().ok());
         match (numbers.next(), numbers.next()) {
-            (Some(major), Some(minor)) => Ok((major, minor) >= FIRST_WITH_COMPLETE_UPDATES),
+            (Some(major), Some(minor)) => Ok((major, minor) >= MIN_VERSION_FOR_COMPLETE_UPDATES),
             _ => {
                 let version = shorten(version, system);
                 Err(Error::message(format!("cannot {action}: invalid version `{version}`")))
@@ -266,7 +267,7 @@ impl MarathonApp {
                     .into_iter()
                     .flatten()
                     .filter_map(|deployment| deployment["id"].as_str().map(|id| shorten(id, system)))
-                    .take(MAX_ITEMS)
+                    .take(MAX_ITEMS_IN_ERROR)
                     .collect();
                 let ids: Vec<String> = ids.into_iter().collect();
                 let deployments = match ids.as_slice() {
@@ -364,13 +365,13 @@ impl MarathonApp {
 }
 
 /// Name of the JSON field in which Marathon configures resident apps. A resident app is an app with persistent volumes.
-const RESIDENCY: &str = "residency";
+const RESIDENCY_FIELD: &str = "residency";
 
-/// Returns whether a complete update should keep the field [`RESIDENCY`]. The field is kept if the desired app sets it
-/// or has a persistent volume. Marathon rejects the field for apps without persistent volumes.
-fn keeps_residency(desired: &Json) -> bool {
+/// Returns whether a complete update should keep the field [`RESIDENCY_FIELD`]. The field is kept if the desired app
+/// sets it or has a persistent volume. Marathon rejects the field for apps without persistent volumes.
+fn should_keep_residency(desired: &Json) -> bool {
     let mut volumes = desired["container"]["volumes"].as_array().into_iter().flatten();
-    desired.get(RESIDENCY).is_some() || volumes.any(|volume| volume["persistent"].is_object())
+    desired.get(RESIDENCY_FIELD).is_some() || volumes.any(|volume| volume["persistent"].is_object())
 }
 
 /// Returns whether the changes make Marathon replace running tasks.
@@ -389,7 +390,7 @@ fn build_complete_update(desired: &Map<String, Json>, current: &Json) -> Json {
         // Omit an empty `acceptedResourceRoles`: Marathon returns the empty list in responses, but rejects it in
         // requests.
         let is_rejected = name == "acceptedResourceRoles" && *value == Json::Array(Vec::new());
-        let is_kept = name != RESIDENCY || keeps_residency(&Json::Object(desired.clone()));
+        let is_kept = name != RESIDENCY_FIELD || should_keep_residency(&Json::Object(desired.clone()));
         !value.is_null() && !STATUS_FIELDS.contains(&name) && !has_own_rule && !is_rejected && is_kept
     };
     let fields = current.as_object().into_iter().flatten();

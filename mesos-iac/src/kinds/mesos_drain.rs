@@ -16,7 +16,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 const JOURNAL_PATH: &str = "/var/lib/mesos-iac-mesos-drain.json";
 const JOURNAL_FORMAT: u32 = 1;
-const OPERATOR_API: &str = "/master/api/v1";
+const OPERATOR_API_PATH: &str = "/master/api/v1";
 const SCHEDULE_ENDPOINT: &str = "/master/maintenance/schedule";
 
 /// Extra time to wait after the grace period, so that Mesos frameworks can acknowledge that their tasks have ended.
@@ -29,8 +29,8 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 const MAINTENANCE_DURATION: Duration = Duration::from_secs(3600);
 
 /// Minimum delay between writing the maintenance schedule and reading it back to verify the change.
-const SCHEDULE_DELAY: Duration = Duration::from_millis(250);
-const SCHEDULE_ATTEMPTS: u32 = 20;
+const SCHEDULE_READ_BACK_DELAY: Duration = Duration::from_millis(250);
+const MAX_SCHEDULE_EDIT_ATTEMPTS: u32 = 20;
 
 /// Resource that performs one phase of draining the local Mesos agent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -125,7 +125,7 @@ impl Machine {
         hostname.eq_ignore_ascii_case(&self.hostname) && id["ip"] == self.ip
     }
 
-    fn is_in(&self, window: &Json) -> bool {
+    fn is_in_window(&self, window: &Json) -> bool {
         array_items(&window["machine_ids"]).iter().any(|id| self.matches(id))
     }
 }
@@ -165,14 +165,14 @@ impl AgentState {
 
 /// The state of an agent according to the leading master.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Activity {
+enum DrainStatus {
     Active,
     Deactivated,
     Draining,
     Drained,
 }
 
-impl Activity {
+impl DrainStatus {
     fn read(leader: &Client<'_>, id: &str) -> Result<Self> {
         let list = leader.get_json(&format!("/master/slaves?slave_id={id}"))?;
         let Some(agent) = array_items(&list["slaves"]).iter().find(|agent| agent["id"] == id) else {
@@ -198,14 +198,14 @@ impl MesosDrain {
             Err(Error::System(SystemError::NotListening(_) | SystemError::Unknowable { .. })) => return Ok(None),
             agent => agent?,
         };
-        if !agent.metrics()?.is_set(Metrics::REGISTERED) {
+        if !agent.fetch_metrics()?.is_positive(Metrics::REGISTERED) {
             return Ok(None);
         }
         let response = agent.get("/state")?;
         if response.status == 404 {
             return Ok(None);
         }
-        serde_json::from_value(agent.parse("/state", &response)?)
+        serde_json::from_value(agent.parse_json_response("/state", &response)?)
             .map_err(|error| Error::message(format!("invalid `/state` of the Mesos agent: {error}")))
     }
 
@@ -224,7 +224,7 @@ impl MesosDrain {
         let named = || {
             let missing = || Error::message("the Mesos agent knows no leading master");
             let host = agent.master_hostname.as_ref().ok_or_else(missing)?;
-            let master = DaemonApi::at(host, self.master_port, self.agent.login.clone()).connect(system)?;
+            let master = DaemonApi::for_host(host, self.master_port, self.agent.login.clone()).connect(system)?;
             master.get_json(SCHEDULE_ENDPOINT).map(|_| master)
         };
         // First try the master that the agent reports as the leader. If that fails, query the metrics of each master to
@@ -233,13 +233,17 @@ impl MesosDrain {
         named().or_else(|error| {
             let mut masters = self.masters.iter().filter_map(|master| master.connect(system).ok());
             masters
-                .find(|master| master.metrics().is_ok_and(|metrics| metrics.is_set(Metrics::ELECTED)))
+                .find(|master| {
+                    master
+                        .fetch_metrics()
+                        .is_ok_and(|metrics| metrics.is_positive(Metrics::ELECTED))
+                })
                 .ok_or_else(|| Error::message(format!("cannot reach the leading master: {error}")))
         })
     }
 
-    fn read_activity(&self, agent: &AgentState, system: &dyn ReadSystem) -> Result<Activity> {
-        Activity::read(&self.connect_to_leader(agent, system)?, &agent.id)
+    fn read_drain_status(&self, agent: &AgentState, system: &dyn ReadSystem) -> Result<DrainStatus> {
+        DrainStatus::read(&self.connect_to_leader(agent, system)?, &agent.id)
     }
 
     fn check_start(&self, system: &dyn ReadSystem) -> Result<Check> {
@@ -248,17 +252,17 @@ impl MesosDrain {
         };
         let mut diff = Diff::new();
         if self.uses_drain_call(&agent) {
-            match self.read_activity(&agent, system)? {
-                Activity::Active => diff.push("agent", "active", "draining"),
-                Activity::Deactivated => diff.push("agent", "deactivated", "draining"),
-                Activity::Draining | Activity::Drained => {}
+            match self.read_drain_status(&agent, system)? {
+                DrainStatus::Active => diff.push("agent", "active", "draining"),
+                DrainStatus::Deactivated => diff.push("agent", "deactivated", "draining"),
+                DrainStatus::Draining | DrainStatus::Drained => {}
             }
         } else {
             let (windows, machine) = (
                 read_maintenance_windows(&self.connect_to_leader(&agent, system)?)?,
                 agent.machine(),
             );
-            if !windows.iter().any(|window| machine.is_in(window)) {
+            if !windows.iter().any(|window| machine.is_in_window(window)) {
                 diff.push("agent", "active", "scheduled for maintenance");
             }
         }
@@ -269,9 +273,9 @@ impl MesosDrain {
         let agent = self.require_registered_agent(system)?;
         let leader = self.connect_to_leader(&agent, system)?;
         if !self.uses_drain_call(&agent) {
-            return self.add_window(&leader, &agent.machine(), system);
+            return self.add_maintenance_window(&leader, &agent.machine(), system);
         }
-        if Activity::read(&leader, &agent.id)? == Activity::Active {
+        if DrainStatus::read(&leader, &agent.id)? == DrainStatus::Active {
             Journal::update(system, |journal| journal.agent_id = Some(agent.id.clone()))?;
         }
         // Send the grace period as `seconds`. Mesos rejects a duration string here, and reads `nanoseconds` as 0.
@@ -279,18 +283,18 @@ impl MesosDrain {
         let drain = json!({"agent_id": {"value": agent.id}, "max_grace_period": {"seconds": seconds}});
         leader.post(
             system,
-            OPERATOR_API,
+            OPERATOR_API_PATH,
             &json!({"type": "DRAIN_AGENT", "drain_agent": drain}),
         )
     }
 
-    fn add_window(&self, leader: &Client<'_>, machine: &Machine, system: &dyn System) -> Result<()> {
+    fn add_maintenance_window(&self, leader: &Client<'_>, machine: &Machine, system: &dyn System) -> Result<()> {
         let start = unix_time().as_secs();
         Journal::update(system, |journal| journal.window = Some((machine.clone(), start)))?;
         let duration = (self.grace_period.0 + MAINTENANCE_DURATION).as_secs();
         let unavailability = json!({"start": to_nanoseconds_json(start), "duration": to_nanoseconds_json(duration)});
         edit_schedule(leader, system, |windows| {
-            if !windows.iter().any(|window| machine.is_in(window)) {
+            if !windows.iter().any(|window| machine.is_in_window(window)) {
                 windows.push(json!({"machine_ids": [machine], "unavailability": unavailability}));
             }
         })
@@ -304,7 +308,7 @@ impl MesosDrain {
         let must_wait = match self.uses_drain_call(&agent) {
             // Stop waiting once the agent has no tasks, without requiring the state DRAINED. If a framework never
             // acknowledges the end of a task, the agent stays DRAINING until the agent restarts.
-            true => agent.task_count() > 0 && self.read_activity(&agent, system)? != Activity::Drained,
+            true => agent.task_count() > 0 && self.read_drain_status(&agent, system)? != DrainStatus::Drained,
             // With a maintenance window, wait no longer than the grace period. The window only asks frameworks to move
             // their tasks, and many frameworks ignore the request.
             false => journal.window.is_some_and(|(_, start)| {
@@ -321,7 +325,7 @@ impl MesosDrain {
     fn check_drain_reported_complete(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if Journal::read(system)?.is_some_and(|journal| journal.agent_id.is_some())
-            && self.read_activity(&self.require_registered_agent(system)?, system)? == Activity::Draining
+            && self.read_drain_status(&self.require_registered_agent(system)?, system)? == DrainStatus::Draining
         {
             diff.push("agent", "DRAINING", "DRAINED");
         }
@@ -342,12 +346,15 @@ impl MesosDrain {
         let leader = self.connect_to_leader(&agent, system)?;
         // Reactivate the agent only if it still has the ID that was drained. An agent that has registered with a new ID
         // is already active.
-        if journal.agent_id.as_ref() == Some(&agent.id) && Activity::read(&leader, &agent.id)? != Activity::Active {
+        if journal.agent_id.as_ref() == Some(&agent.id) && DrainStatus::read(&leader, &agent.id)? != DrainStatus::Active
+        {
             let call = json!({"type": "REACTIVATE_AGENT", "reactivate_agent": {"agent_id": {"value": agent.id}}});
-            leader.post(system, OPERATOR_API, &call)?;
+            leader.post(system, OPERATOR_API_PATH, &call)?;
         }
         if let Some((machine, start)) = journal.window {
-            edit_schedule(&leader, system, |windows| remove_window(windows, &machine, start))?;
+            edit_schedule(&leader, system, |windows| {
+                remove_machine_from_window(windows, &machine, start)
+            })?;
         }
         Ok(system.remove(&AbsPath::new(JOURNAL_PATH)?)?)
     }
@@ -407,7 +414,7 @@ fn read_maintenance_windows(leader: &Client<'_>) -> Result<Vec<Json>> {
 
 /// Removes the machine from the maintenance window that begins at `start`. Windows with other start times were created
 /// by an operator and stay unchanged.
-fn remove_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
+fn remove_machine_from_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
     windows.retain_mut(|window| {
         let is_own = window["unavailability"]["start"] == to_nanoseconds_json(start);
         let machines = window.get_mut("machine_ids").and_then(Json::as_array_mut);
@@ -425,7 +432,7 @@ fn remove_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
 /// lost edit, each host waits a random time, long enough for concurrent requests to finish, and then reads the schedule
 /// again.
 fn edit_schedule(leader: &Client<'_>, system: &dyn System, edit: impl Fn(&mut Vec<Json>)) -> Result<()> {
-    for attempt in 1..=SCHEDULE_ATTEMPTS {
+    for attempt in 1..=MAX_SCHEDULE_EDIT_ATTEMPTS {
         let started = Instant::now();
         let current = read_maintenance_windows(leader)?;
         let mut edited = current.clone();
@@ -435,10 +442,10 @@ fn edit_schedule(leader: &Client<'_>, system: &dyn System, edit: impl Fn(&mut Ve
         }
         leader.post(system, SCHEDULE_ENDPOINT, &json!({"windows": edited}))?;
         let jitter = Duration::from_millis(RandomState::new().hash_one(attempt) % 250) * attempt;
-        std::thread::sleep(SCHEDULE_DELAY + started.elapsed() * 2 + jitter);
+        std::thread::sleep(SCHEDULE_READ_BACK_DELAY + started.elapsed() * 2 + jitter);
     }
     Err(Error::message(format!(
-        "cannot change the maintenance schedule: other clients replaced it {SCHEDULE_ATTEMPTS} times; use smaller batches"
+        "cannot change the maintenance schedule: other clients replaced it {MAX_SCHEDULE_EDIT_ATTEMPTS} times; use smaller batches"
     )))
 }
 

@@ -9,15 +9,15 @@ use crate::words::{AbsPath, Secret};
 /// Resources that a daemon depends on, such as its package and files. The daemon restarts when any of these resources
 /// changes.
 #[derive(Default)]
-pub(super) struct Changes(Vec<Dependency>);
+pub(super) struct RestartTriggers(Vec<Dependency>);
 
-impl Changes {
+impl RestartTriggers {
     pub(super) fn add(&mut self, handles: impl Dependencies) {
         handles.add_to(&mut self.0);
     }
 }
 
-impl Dependencies for Changes {
+impl Dependencies for RestartTriggers {
     fn add_to(self, dependencies: &mut Vec<Dependency>) {
         dependencies.extend(self.0);
     }
@@ -62,7 +62,7 @@ pub(super) fn declare_flag_directory<'a>(
     path: &str,
     flags: impl IntoIterator<Item = &'a CheckedFlag>,
     gate: &[Dependency],
-    changes: &mut Changes,
+    changes: &mut RestartTriggers,
 ) -> Result<()> {
     let mut problems = Problems::new();
     changes.add(cx.add(directory(path).exclusive().after(gate.to_vec())));
@@ -142,12 +142,18 @@ pub(super) fn principal_secret_file(path: &str, secret: &Secret<String>) -> File
 
 /// Declares an Upstart job that runs the command line in `exec`. The job is started now and at every boot, and is
 /// restarted after a change to any resource listed in `changes`.
-pub(super) fn declare_upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: &str, mut changes: Changes) {
+pub(super) fn declare_upstart_job(
+    cx: &mut Cx<'_>,
+    name: &str,
+    description: &str,
+    exec: &str,
+    mut changes: RestartTriggers,
+) {
     let job = format!("description \"{description}\"\nstart on stopped rc RUNLEVEL=[2345]\nrespawn\nexec {exec}\n");
     changes.add(cx.add(file(format!("/etc/init/{name}.conf")).content(job)));
     let started = cx.add(
         command(["initctl", "start", name])
-            .unless(["sh", "-c", &upstart_status_command(name)])
+            .unless(["sh", "-c", &upstart_is_running_command(name)])
             .after(changes.0.clone()),
     );
     // Restart the job with `stop` and `start`, because `initctl restart` does not reload the job file. The exit status
@@ -168,11 +174,11 @@ pub(super) fn declare_manual_upstart_job(cx: &mut Cx<'_>, name: &str, descriptio
         "# Only starts manually: this host does not have its role.\ndescription \"{description}\"\nexec {exec}\n"
     );
     let job = cx.add(file(format!("/etc/init/{name}.conf")).content(job));
-    let stop = command(["initctl", "stop", name]).only_if(["sh", "-c", &upstart_status_command(name)]);
+    let stop = command(["initctl", "stop", name]).only_if(["sh", "-c", &upstart_is_running_command(name)]);
     cx.add(stop.after(job));
 }
 
 /// Returns a shell command that succeeds if the Upstart job is running.
-fn upstart_status_command(name: &str) -> String {
+fn upstart_is_running_command(name: &str) -> String {
     format!("initctl status {name} | grep -q start/running")
 }

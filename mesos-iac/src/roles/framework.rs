@@ -2,7 +2,7 @@
 //! library. They are installed from packages or an archive, and started by a systemd unit, an Upstart job or a System V
 //! script.
 
-use super::common::{Changes, check_plain_path, declare_upstart_job, uses_rpm};
+use super::common::{RestartTriggers, check_plain_path, declare_upstart_job, uses_rpm};
 use super::java::{self, JavaPackages};
 use super::mesos::Init;
 use super::{Source, Version};
@@ -16,17 +16,19 @@ pub(in crate::roles) struct HasJava;
 
 impl Endpoint for HasJava {}
 
-/// Installation settings of Marathon or Chronos: the software source, the directory, the Java package and the init system.
+/// Installation settings of Marathon or Chronos: the software source, the directory, the Java package and the init
+/// system.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Placement {
+pub(super) struct InstallSettings {
     pub(super) source: Source,
-    /// Directory into which the framework's archive is unpacked, or `None` if the framework is installed from a package.
+    /// Directory into which the framework's archive is unpacked, or `None` if the framework is installed from a
+    /// package.
     pub(super) archive: Option<String>,
     pub(super) init: Init,
     pub(super) java: JavaPackages,
 }
 
-impl Placement {
+impl InstallSettings {
     /// Creates the settings for an installation from the package `name`. The package must contain the systemd unit.
     pub(super) fn from_package(name: &str) -> Self {
         Self {
@@ -38,7 +40,7 @@ impl Placement {
     }
 
     /// Creates the settings for an installation from an archive that is unpacked in the directory `prefix`.
-    pub(super) fn archive(prefix: String) -> Self {
+    pub(super) fn from_archive(prefix: String) -> Self {
         Self {
             source: Source::present(),
             archive: Some(prefix),
@@ -119,7 +121,7 @@ pub(super) struct Framework<'a> {
     /// Display name for messages and unit descriptions, such as `Marathon`.
     pub(super) title: &'static str,
     pub(super) version: Version,
-    pub(super) placement: &'a Placement,
+    pub(super) placement: &'a InstallSettings,
     /// Path of the program.
     pub(super) program: String,
     pub(super) port: u16,
@@ -127,7 +129,7 @@ pub(super) struct Framework<'a> {
 
 /// Environment variables and command-line arguments with which a framework is started.
 #[derive(Default)]
-pub(super) struct Settings {
+pub(super) struct LaunchSettings {
     /// Content of the file with environment variables. If it is empty, the file is not written.
     pub(super) variables: Content,
     /// `true` if the package's start script reads the file with the environment variables.
@@ -165,7 +167,7 @@ impl Framework<'_> {
     pub(super) fn declare_software(
         &self,
         cx: &mut Cx<'_>,
-        changes: &mut Changes,
+        changes: &mut RestartTriggers,
         provides: impl Fn(PackageBuilder) -> PackageBuilder,
     ) -> Result<()> {
         let placement = self.placement;
@@ -198,7 +200,12 @@ impl Framework<'_> {
     /// # Errors
     /// `settings` contains environment variables, but the framework starts through a System V script that might ignore
     /// them.
-    pub(super) fn declare_service(&self, cx: &mut Cx<'_>, settings: Settings, mut changes: Changes) -> Result<()> {
+    pub(super) fn declare_service(
+        &self,
+        cx: &mut Cx<'_>,
+        settings: LaunchSettings,
+        mut changes: RestartTriggers,
+    ) -> Result<()> {
         let (name, variables) = (self.name, self.variables_file());
         let has_variables = settings.variables != Content::empty();
         if has_variables && !settings.are_variables_read && self.placement.init == Init::SysV {

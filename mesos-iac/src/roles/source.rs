@@ -49,7 +49,8 @@ pub enum Repository {
     Apt(AptRepositoryBuilder),
     /// A repository for dnf, yum, tdnf or zypper.
     Yum(YumRepositoryBuilder),
-    /// A package mirror, which works with every package manager. The mirror's lock file determines the package versions.
+    /// A package mirror, which works with every package manager. The mirror's lock file determines the package
+    /// versions.
     Mirror(Mirror),
 }
 
@@ -156,8 +157,8 @@ impl Source {
                 .is_ok_and(|source| !source.package_names().is_empty())
     }
 
-    /// Adds a package repository to the host before the packages are installed. A [`Mirror`] also pins the packages to their
-    /// locked versions.
+    /// Adds a package repository to the host before the packages are installed. A [`Mirror`] also pins the packages to
+    /// their locked versions.
     pub fn repository(mut self, repository: impl Into<Repository>) -> Self {
         self.repository = Some(repository.into());
         self

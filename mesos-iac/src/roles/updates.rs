@@ -5,20 +5,20 @@ use super::flags::{Flags, Program};
 use super::mesos::{Mesos, MesosAgent, MesosMaster};
 use super::zookeeper::ZooKeeper;
 use crate::kinds::daemon_api::{DaemonAddress, DaemonApi};
-use crate::kinds::daemon_check::{DaemonCheck, Expected};
+use crate::kinds::daemon_check::{DaemonCheck, PassCondition};
 use crate::model::{Cx, Gate, GateRegistration, MaxUnavailable, Result, RollingUpdate, Rollout, RolloutOrder};
 
 /// Address that health checks connect to if a daemon listens on all interfaces.
 pub(super) const LOOPBACK: &str = "127.0.0.1";
 
 /// Default of `--https_port` in Marathon and Chronos.
-const HTTPS_PORT: u16 = 8443;
+const DEFAULT_HTTPS_PORT: u16 = 8443;
 
 /// The health check and the optional leader check that a rolling update runs on a daemon's host.
 pub(super) struct DaemonChecks {
     name: &'static str,
-    health: Expected,
-    leader: Option<Expected>,
+    health: PassCondition,
+    leader: Option<PassCondition>,
 }
 
 impl DaemonChecks {
@@ -27,23 +27,23 @@ impl DaemonChecks {
         let modes = modes.chain(may_be_standalone.then_some("standalone"));
         Self {
             name: "zookeeper",
-            health: Expected::ZooKeeperMode(modes.map(str::to_owned).collect()),
-            leader: Some(Expected::ZooKeeperMode(vec!["leader".to_owned()])),
+            health: PassCondition::ZooKeeperMode(modes.map(str::to_owned).collect()),
+            leader: Some(PassCondition::ZooKeeperMode(vec!["leader".to_owned()])),
         }
     }
 
     pub(super) const fn mesos_master(quorum: u32, peers: Option<Vec<DaemonApi>>) -> Self {
         Self {
             name: "mesos-master",
-            health: Expected::MasterInQuorum { quorum, peers },
-            leader: Some(Expected::LeadingMaster),
+            health: PassCondition::MasterInQuorum { quorum, peers },
+            leader: Some(PassCondition::LeadingMaster),
         }
     }
 
     pub(super) const fn mesos_agent() -> Self {
         Self {
             name: "mesos-agent",
-            health: Expected::RegisteredAgent,
+            health: PassCondition::RegisteredAgent,
             leader: None,
         }
     }
@@ -52,7 +52,7 @@ impl DaemonChecks {
     /// is open.
     pub(super) fn use_api_if(mut self, is_readable: bool) -> Self {
         if !is_readable {
-            (self.health, self.leader) = (Expected::OpenPort, None);
+            (self.health, self.leader) = (PassCondition::OpenPort, None);
         }
         self
     }
@@ -77,7 +77,8 @@ pub(super) struct FrameworkUpdate<'a, P> {
     pub(super) mesos: &'a Mesos,
     pub(super) flags: &'a Flags<P>,
     pub(super) port: u16,
-    /// ZooKeeper path of the framework's state. Instances with the same path elect one leader and are updated as one group.
+    /// ZooKeeper path of the framework's state. Instances with the same path elect one leader and are updated as one
+    /// group.
     pub(super) state_path: &'a str,
     /// Path of the HTTP endpoint that returns the current leader, such as `/v2/leader`.
     pub(super) leader_path: &'a str,
@@ -87,18 +88,25 @@ impl<P: Program> FrameworkUpdate<'_, P> {
     pub(super) fn build(&self, cx: &Cx<'_>) -> Result<RollingUpdate> {
         let flags = self.flags;
         let has_http = !flags.is_on("disable_http");
-        let https_port = flags.text("https_port").and_then(|port| port.parse().ok());
+        let https_port = flags.value_as_text("https_port").and_then(|port| port.parse().ok());
         let (address, port) = match has_http {
-            true => (flags.text("http_address"), self.port),
-            false => (flags.text("https_address"), https_port.unwrap_or(HTTPS_PORT)),
+            true => (flags.value_as_text("http_address"), self.port),
+            false => (
+                flags.value_as_text("https_address"),
+                https_port.unwrap_or(DEFAULT_HTTPS_PORT),
+            ),
         };
-        let api = DaemonApi::at(address.unwrap_or(LOOPBACK), port, flags.content("http_credentials"));
+        let api = DaemonApi::for_host(
+            address.unwrap_or(LOOPBACK),
+            port,
+            flags.value_as_content("http_credentials"),
+        );
         let checks = DaemonChecks {
             name: self.name,
-            health: Expected::Ping,
-            leader: Some(Expected::LeadingFramework {
+            health: PassCondition::Ping,
+            leader: Some(PassCondition::LeadingFramework {
                 path: self.leader_path.to_owned(),
-                address: format!("{}:{port}", flags.text("hostname").unwrap_or(cx.addr()?)),
+                address: format!("{}:{port}", flags.value_as_text("hostname").unwrap_or(cx.addr()?)),
             }),
         };
         Ok(checks
@@ -106,7 +114,7 @@ impl<P: Program> FrameworkUpdate<'_, P> {
             .into_update(&api, MaxUnavailable::Count(1))
             .group(format!(
                 "{} {}",
-                self.mesos.update_group(),
+                self.mesos.update_group_name(),
                 self.state_path.escape_debug()
             ))
             .after::<ZooKeeper>()
@@ -127,7 +135,7 @@ fn convert_rollout(rollout: &Rollout, cx: &Cx<'_>) -> Option<RollingUpdate> {
     if rollout.order != RolloutOrder::LeaderLast {
         checks.leader = None;
     }
-    let mut api = DaemonApi::at(LOOPBACK, port, None);
+    let mut api = DaemonApi::for_host(LOOPBACK, port, None);
     api.addresses
         .extend(cx.addr().map(|host| DaemonAddress::Host(host.to_owned())));
     Some(checks.into_update(&api, rollout.max_down.into()))

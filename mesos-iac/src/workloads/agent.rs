@@ -58,7 +58,7 @@ impl AgentView {
     /// Adds an attribute with a value in the syntax of Mesos.
     #[must_use]
     pub fn attribute(mut self, name: impl Into<String>, value: &str) -> Self {
-        self.attributes.push((name.into(), normalize(value)));
+        self.attributes.push((name.into(), normalize_attribute_value(value)));
         self
     }
 
@@ -81,18 +81,18 @@ impl AgentView {
     #[must_use]
     pub fn offers(mut self, name: impl Into<String>, amount: f64) -> Self {
         if let Some(amount) = Scalar::new(amount) {
-            self.add(name, amount);
+            self.add_resource_amount(name, amount);
         }
         self
     }
 
-    fn add(&mut self, name: impl Into<String>, amount: Scalar) {
+    fn add_resource_amount(&mut self, name: impl Into<String>, amount: Scalar) {
         let total = self.amounts.entry(name.into()).or_default();
         *total = total.saturating_add(amount.thousandths());
     }
 
     /// Returns the amount of a resource in thousandths, if it is known.
-    pub(super) fn offered(&self, name: &str) -> Option<u64> {
+    pub(super) fn offered_amount(&self, name: &str) -> Option<u64> {
         self.amounts.get(name).copied()
     }
 
@@ -148,7 +148,7 @@ impl AgentView {
         // shortage.
         for resource in agent.resources.iter() {
             if let Some(Value::Scalar(amount)) = resource.value() {
-                view.add(resource.name(), *amount);
+                view.add_resource_amount(resource.name(), *amount);
             }
         }
         let attributes = agent.attributes.iter();
@@ -157,7 +157,7 @@ impl AgentView {
 }
 
 /// Normalizes an attribute value as Marathon and Chronos do: removes spaces, rounds numbers and merges ranges.
-fn normalize(text: &str) -> String {
+fn normalize_attribute_value(text: &str) -> String {
     let text: String = text.chars().filter(|c| *c != ' ').collect();
     if let Some(ranges) = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
         return merge_ranges(ranges).unwrap_or(text);
@@ -235,7 +235,7 @@ mod tests {
             ("1.2.3", "1.2.3"),
             ("", ""),
         ] {
-            assert_eq!(normalize(text), normalized, "{text}");
+            assert_eq!(normalize_attribute_value(text), normalized, "{text}");
         }
     }
 

@@ -18,9 +18,9 @@ pub(super) fn is_variable_name(name: &str) -> bool {
 /// Searches a workload's JSON for a NUL byte, and returns the path of the first affected field, such as `env.MODE`. A
 /// Mesos agent could not start such a workload, because arguments, environment variables and paths cannot contain NUL
 /// bytes.
-pub(super) fn find_nul(json: &Json) -> Option<String> {
+pub(super) fn find_field_with_nul(json: &Json) -> Option<String> {
     let find_in = |name: &str, json: &Json| {
-        find_nul(json).map(|rest| format!("{name}{}{rest}", if rest.is_empty() { "" } else { "." }))
+        find_field_with_nul(json).map(|rest| format!("{name}{}{rest}", if rest.is_empty() { "" } else { "." }))
     };
     match json {
         Json::String(text) => text.contains('\0').then(String::new),

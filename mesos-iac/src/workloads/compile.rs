@@ -9,7 +9,7 @@ use crate::words::{Location, NameError, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A workload and the names of the workloads that it depends on.
-pub(super) struct Item<'a> {
+pub(super) struct DependencyNode<'a> {
     pub(super) name: &'a str,
     pub(super) location: &'a Location,
     pub(super) after: &'a [String],
@@ -22,8 +22,8 @@ pub(super) struct Item<'a> {
 /// group of apps.
 pub(super) fn resolve_dependencies(
     label: &str,
-    items: &[Item<'_>],
-    matches: impl Fn(&Item<'_>, &str) -> bool,
+    items: &[DependencyNode<'_>],
+    matches: impl Fn(&DependencyNode<'_>, &str) -> bool,
     problems: &mut Problems,
 ) -> Vec<BTreeSet<usize>> {
     let mut locations = BTreeMap::<&str, &Location>::new();
@@ -62,7 +62,7 @@ pub(super) fn resolve_dependencies(
 /// order of declaration. Adds a problem if the dependencies form a cycle.
 pub(super) fn sort_by_dependencies(
     label: &str,
-    items: &[Item<'_>],
+    items: &[DependencyNode<'_>],
     dependencies: &[BTreeSet<usize>],
     problems: &mut Problems,
 ) -> Vec<usize> {
@@ -163,7 +163,7 @@ pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentVi
             near.lacks.join(", ")
         )));
     }
-    if let Some((host, shortages)) = find_shortage(&requirements.amounts, candidates(&placement, agents)) {
+    if let Some((host, shortages)) = find_shortage(&requirements.amounts, candidate_agents(&placement, agents)) {
         let condition = match requirements.constraints.is_empty() {
             true => "",
             false => " that satisfies the constraints",
@@ -183,12 +183,12 @@ pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentVi
     }
     let reason = match constraint.field() {
         "hostname" | "@hostname" => {
-            let count = candidates(&placement, agents).count();
+            let count = candidate_agents(&placement, agents).count();
             format!("agents that satisfy the constraints: {count}")
         }
         field => format!(
             "values of {field}: {}",
-            format_value_counts(field, candidates(&placement, agents))
+            format_value_counts(field, candidate_agents(&placement, agents))
         ),
     };
     let message = format!(
@@ -199,7 +199,10 @@ pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentVi
 }
 
 /// Returns the agents that satisfy or might satisfy the constraints.
-pub(super) fn candidates<'a>(placement: &Placement, agents: &'a [AgentView]) -> impl Iterator<Item = &'a AgentView> {
+pub(super) fn candidate_agents<'a>(
+    placement: &Placement,
+    agents: &'a [AgentView],
+) -> impl Iterator<Item = &'a AgentView> {
     agents
         .iter()
         .filter(|agent| placement.fits.contains(&agent.host) || placement.not_checked.contains(&agent.host))
@@ -221,7 +224,7 @@ fn find_shortage<'a>(
         // unknown here.
         let missing = needed
             .iter()
-            .filter_map(|(name, needed)| needed.checked_sub(agent.offered(name)?))
+            .filter_map(|(name, needed)| needed.checked_sub(agent.offered_amount(name)?))
             .filter(|missing| *missing > 0);
         let (count, total) = missing.fold((0, 0_u64), |(count, total), missing| {
             (count + 1, total.saturating_add(missing))
@@ -235,7 +238,7 @@ fn find_shortage<'a>(
     }
     let (_, _, agent) = closest?;
     let shortages = needed.iter().filter_map(|(name, needed)| {
-        let offered = agent.offered(name).filter(|offered| offered < needed)?;
+        let offered = agent.offered_amount(name).filter(|offered| offered < needed)?;
         Some(format!(
             "{} {name} instead of {}",
             format_thousandths(offered),

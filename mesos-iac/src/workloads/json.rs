@@ -2,9 +2,9 @@ use serde_json::{Map, Value as Json};
 
 /// Builder for a JSON object that omits unset fields.
 #[derive(Default)]
-pub(super) struct Object(Map<String, Json>);
+pub(super) struct ObjectBuilder(Map<String, Json>);
 
-impl Object {
+impl ObjectBuilder {
     pub(super) fn new() -> Self {
         Self::default()
     }
@@ -15,7 +15,7 @@ impl Object {
     }
 
     /// Sets the field `name` if `value` is `Some`.
-    pub(super) fn set_some(&mut self, name: &str, value: Option<impl Into<Json>>) -> &mut Self {
+    pub(super) fn set_if_some(&mut self, name: &str, value: Option<impl Into<Json>>) -> &mut Self {
         if let Some(value) = value {
             self.set(name, value);
         }
@@ -37,7 +37,7 @@ impl Object {
 }
 
 /// Converts a number to JSON, with whole numbers as integers: 128 instead of 128.0.
-pub(super) fn number(value: f64) -> Json {
+pub(super) fn json_number(value: f64) -> Json {
     #[expect(clippy::cast_possible_truncation, reason = "the range is checked below")]
     let whole = value as i64;
     #[expect(

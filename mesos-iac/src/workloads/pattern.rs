@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn matches_the_whole_value() {
+    fn pattern_must_match_the_whole_value() {
         for (pattern, value, matches) in [
             ("r[12]", "r1", Match::Yes),
             ("r[12]", "r12", Match::No),

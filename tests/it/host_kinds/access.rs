@@ -10,7 +10,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
 use mesos_iac::system::{FakeSystem, Sandbox};
 
-const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX";
+const HOST_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX";
 
 macro_rules! recipe {
     ($($resource:expr),* $(,)?) => {
@@ -22,7 +22,7 @@ fn catalog(declare: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Catalog {
     compile(declare).hosts.remove(0).catalog
 }
 
-fn host_with(files: &[(&str, &str)]) -> FakeSystem {
+fn host_with_files(files: &[(&str, &str)]) -> FakeSystem {
     let add = |system: FakeSystem, (at, content): &(&str, &str)| system.with_file(&AbsPath::new(at).unwrap(), content);
     files.iter().fold(FakeSystem::new(), add)
 }
@@ -67,14 +67,14 @@ fn certificates_are_ordered_after_their_inputs() {
 }
 
 #[test]
-fn simulated_hosts_do_not_fail() {
+fn access_resources_converge_on_simulated_hosts() {
     let catalog = catalog(|cx| {
         declare_tls_files(cx);
         cx.add(file("/etc/tool"));
         cx.add(acl("/etc/tool", "user:root:r"));
         cx.add(file_capabilities("/etc/tool").permitted(["net_raw"]));
         cx.add(assembled_file("/etc/all").from("/etc/all.d"));
-        cx.add(known_host("git").key(KEY));
+        cx.add(known_host("git").key(HOST_KEY));
         cx.add(mysql_variable("max_connections", 10));
         cx.add(postgres_schema("billing", "shop"));
         let uid = cx.observe(uid_of("mysql").or(27)).unwrap();
@@ -82,28 +82,28 @@ fn simulated_hosts_do_not_fail() {
     });
     let directory = tempfile::tempdir().unwrap();
     assert_converges(&catalog, &Sandbox::open(directory.path(), &catalog, true).unwrap());
-    assert_converges(&catalog, &host_with(&[("/etc/ssh/ssh_config", "")]));
+    assert_converges(&catalog, &host_with_files(&[("/etc/ssh/ssh_config", "")]));
 }
 
 #[test]
 fn known_host_keeps_unrelated_entries() {
-    let old = KEY.replace("QXX", "QAA");
+    let old = HOST_KEY.replace("QXX", "QAA");
     let kept = format!("#x,git {old}\n@revoked git {old}\ngit* {old}\n[git]:2222 {old}\ngit ssh-rsa AAAA\n");
-    let system = host_with(&[("/etc/known", &format!("{kept}a,GIT,b {old} note\r\n git {old}"))]);
-    let scanned = format!("# banner\ngit {KEY}\n");
+    let system = host_with_files(&[("/etc/known", &format!("{kept}a,GIT,b {old} note\r\n git {old}"))]);
+    let scanned = format!("# banner\ngit {HOST_KEY}\n");
     assert_converges(
         &catalog(recipe!(known_host("git").path("/etc/known").key(scanned.clone()))),
         &system,
     );
     assert_eq!(
         system.text("/etc/known").unwrap(),
-        format!("{kept}a,b {old} note\r\ngit {KEY}\n")
+        format!("{kept}a,b {old} note\r\ngit {HOST_KEY}\n")
     );
 }
 
 #[test]
 fn assembled_file_reflects_fragment_changes() {
-    let system = host_with(&[
+    let system = host_with_files(&[
         ("/d/2.conf", "two"),
         ("/d/10.conf", "ten\n"),
         ("/d/.3.conf", "x"),
@@ -131,11 +131,11 @@ fn assembled_file_reflects_fragment_changes() {
 }
 
 #[test]
-fn pruning_keeps_a_file_that_is_now_edited() {
+fn pruning_keeps_file_that_is_now_partly_managed() {
     let whole = catalog(recipe!(file("/known").content("old\n")));
     for edit in [
         catalog(recipe!(line("/known").content("new"))),
-        catalog(recipe!(known_host("git").path("/known").key(KEY))),
+        catalog(recipe!(known_host("git").path("/known").key(HOST_KEY))),
     ] {
         let system = FakeSystem::new();
         apply_each_with_prune(&[&whole, &edit], &system);
@@ -146,8 +146,8 @@ fn pruning_keeps_a_file_that_is_now_edited() {
 #[test]
 fn pruning_keeps_host_key_in_a_managed_file() {
     let (part, content) = (
-        catalog(recipe!(known_host("git").path("/known").key(KEY))),
-        format!("git {KEY}\n"),
+        catalog(recipe!(known_host("git").path("/known").key(HOST_KEY))),
+        format!("git {HOST_KEY}\n"),
     );
     let (system, declared) = (FakeSystem::new(), content.clone());
     apply_each_with_prune(
@@ -173,7 +173,7 @@ fn assert_plan_fails(catalog: &Catalog, system: &dyn ReadSystem, expected: &str)
 
 #[test]
 fn assembly_rejects_missing_or_private_fragments() {
-    let system = host_with(&[("/all", "old\n"), ("/d/a.conf", "secret\n")]);
+    let system = host_with_files(&[("/all", "old\n"), ("/d/a.conf", "secret\n")]);
     let assembled = || assembled_file("/all").from("/d");
     assert_plan_fails(
         &catalog(recipe!(assembled().matching("*.cnof"))),
@@ -188,7 +188,7 @@ fn assembly_rejects_missing_or_private_fragments() {
 
 #[test]
 fn certificates_do_not_replace_other_data() {
-    let system = host_with(&[
+    let system = host_with_files(&[
         ("/store", "keystore"),
         ("/crt", "-----BEGIN CERTIFICATE-----\n"),
         ("/key", ""),
@@ -204,7 +204,7 @@ fn certificates_do_not_replace_other_data() {
 
 #[test]
 fn lookups_see_objects_created_in_the_same_run() {
-    let system = host_with(&[("/d/b.c", ""), ("/d/.h.c", ""), ("/d/bxc", "")]).with_package("jq", "1.6-2");
+    let system = host_with_files(&[("/d/b.c", ""), ("/d/.h.c", ""), ("/d/bxc", "")]).with_package("jq", "1.6-2");
     let catalog = catalog(|cx| {
         let (paths, uid) = (
             cx.observe(paths_in("/d", "*.c")).unwrap(),
@@ -251,10 +251,10 @@ fn invalid_declarations_are_rejected() {
     rejects!(acl("/a", "u:anna:r"), private_key("/a") => "set the mode 0640");
     rejects!(file_capabilities("/a") => "expected either");
     rejects!(file_capabilities("/a").permitted(["cap_net_raw=ep"]) => "unknown capability");
-    rejects!(known_host("git:22").key(KEY) => "set a port with");
+    rejects!(known_host("git:22").key(HOST_KEY) => "set a port with");
     rejects!(known_host("git") => "either `.key(…)` or `.absent()`");
-    rejects!(known_host("git").key(&KEY[..40]) => "one public key per line");
-    rejects!(known_host("git").key(KEY).path("/a"), file("/a").content("") => "manages the whole file");
+    rejects!(known_host("git").key(&HOST_KEY[..40]) => "one public key per line");
+    rejects!(known_host("git").key(HOST_KEY).path("/a"), file("/a").content("") => "manages the whole file");
     rejects!(assembled_file("/d/all").from("/d") => "it would contain itself");
     rejects!(assembled_file("/a").from("/d"), file("/a") => "is also declared");
     rejects!(private_key("/a").rsa(1024) => "from 2048 to 8192");

@@ -7,9 +7,9 @@ use mesos_iac::state::Store;
 use mesos_iac::system::{FakeSystem, Sandbox};
 use mesos_iac::testing::FakeHost;
 
-const ANNA: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
-const BERT: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJq/1CzLdJuhSEsPSxKX5xUZrGpDg1104Ujoclu9YUK7 bert";
-const KEYS: &str = "/home/anna/.ssh/authorized_keys";
+const ANNA_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
+const BERT_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJq/1CzLdJuhSEsPSxKX5xUZrGpDg1104Ujoclu9YUK7 bert";
+const AUTHORIZED_KEYS_PATH: &str = "/home/anna/.ssh/authorized_keys";
 
 pub(super) type Declaration = fn(&mut Cx<'_>);
 
@@ -38,9 +38,12 @@ fn anna() -> mesos_iac::kinds::UserBuilder {
 fn invalid_input_is_rejected() {
     let cases: [(Declaration, &str); 7] = [
         (|cx| _ = cx.add(group_member("a,b", "anna")), "user or group name"),
-        (|cx| _ = cx.add(authorized_key("anna", &ANNA[..40])), "invalid SSH key"),
         (
-            |cx| _ = cx.add(authorized_key("anna", ANNA).option("no-ptty")),
+            |cx| _ = cx.add(authorized_key("anna", &ANNA_KEY[..40])),
+            "invalid SSH key",
+        ),
+        (
+            |cx| _ = cx.add(authorized_key("anna", ANNA_KEY).option("no-ptty")),
             "invalid option \"no-ptty\"",
         ),
         (
@@ -64,47 +67,47 @@ fn invalid_input_is_rejected() {
 }
 
 #[test]
-fn exact_lists_keep_separately_declared_entries() {
-    fn recipe(cx: &mut Cx<'_>) {
+fn exact_list_keeps_separately_declared_entries() {
+    fn declare_accounts(cx: &mut Cx<'_>) {
         cx.add(group_member("docker", "anna"));
-        cx.add(authorized_key("anna", BERT));
-        cx.add(authorized_keys("anna", [ANNA]));
+        cx.add(authorized_key("anna", BERT_KEY));
+        cx.add(authorized_keys("anna", [ANNA_KEY]));
         cx.add(anna().groups(["ops"]));
         cx.add(group("ops"));
         cx.add(group("docker"));
     }
     let directory = tempfile::tempdir().unwrap();
-    let sandbox = Sandbox::open(directory.path(), &compile(recipe).hosts[0].catalog, true).unwrap();
+    let sandbox = Sandbox::open(directory.path(), &compile(declare_accounts).hosts[0].catalog, true).unwrap();
     for system in [&sandbox as &dyn System, &FakeSystem::new()] {
         let mut store = Store::in_memory();
-        assert_eq!(apply(system, &mut store, recipe), 6);
-        assert_eq!(apply(system, &mut store, recipe), 0);
+        assert_eq!(apply(system, &mut store, declare_accounts), 6);
+        assert_eq!(apply(system, &mut store, declare_accounts), 0);
         assert_eq!(system.user("anna").unwrap().unwrap().groups, ["docker", "ops"]);
-        let keys = system.read(&path(KEYS)).unwrap().unwrap();
-        assert_eq!(keys, format!("{BERT}\n{ANNA}\n").as_bytes());
+        let keys = system.read(&path(AUTHORIZED_KEYS_PATH)).unwrap().unwrap();
+        assert_eq!(keys, format!("{BERT_KEY}\n{ANNA_KEY}\n").as_bytes());
     }
 }
 
 #[test]
-fn pruning_keeps_entries_that_moved_into_a_set() {
+fn pruning_keeps_entries_that_moved_into_a_list() {
     let (system, mut store) = (FakeSystem::new(), Store::in_memory());
     apply(&system, &mut store, |cx| {
         cx.add(group("ops"));
         cx.add(anna());
         cx.add(group_member("ops", "anna"));
-        cx.add(authorized_key("anna", ANNA));
+        cx.add(authorized_key("anna", ANNA_KEY));
     });
     apply(&system, &mut store, |cx| {
         cx.add(group("ops"));
         cx.add(anna().groups(["ops"]));
-        cx.add(authorized_keys("anna", [ANNA]));
+        cx.add(authorized_keys("anna", [ANNA_KEY]));
     });
     assert_eq!(system.user("anna").unwrap().unwrap().groups, ["ops"]);
-    assert_eq!(system.text(KEYS).unwrap(), format!("{ANNA}\n"));
+    assert_eq!(system.text(AUTHORIZED_KEYS_PATH).unwrap(), format!("{ANNA_KEY}\n"));
 }
 
 #[test]
-fn pruning_keeps_user_whose_home_was_created() {
+fn pruning_keeps_preexisting_user_with_new_home() {
     let system = FakeSystem::new();
     apply(&system, &mut Store::in_memory(), |cx| {
         cx.add(user("anna").home("/home/anna"));
@@ -116,16 +119,16 @@ fn pruning_keeps_user_whose_home_was_created() {
 }
 
 #[test]
-fn single_key_keeps_other_lines_of_a_messy_file() {
-    let rest = [b"# caf\xe9\r\n\nbroken\n", BERT.as_bytes()].concat();
-    let old = format!("no-pty {ANNA} old\n{ANNA}\n");
-    let system = FakeSystem::new().with_file(&path(KEYS), [old.as_bytes(), &rest].concat());
+fn authorized_key_keeps_unrelated_lines() {
+    let rest = [b"# caf\xe9\r\n\nbroken\n", BERT_KEY.as_bytes()].concat();
+    let old = format!("no-pty {ANNA_KEY} old\n{ANNA_KEY}\n");
+    let system = FakeSystem::new().with_file(&path(AUTHORIZED_KEYS_PATH), [old.as_bytes(), &rest].concat());
     apply(&system, &mut Store::in_memory(), |cx| {
         cx.add(anna());
-        cx.add(authorized_key("anna", ANNA).option("restrict"));
+        cx.add(authorized_key("anna", ANNA_KEY).option("restrict"));
     });
-    let expected = [format!("restrict {ANNA}\n").as_bytes(), &rest, b"\n"].concat();
-    assert_eq!(system.read(&path(KEYS)).unwrap().unwrap(), expected);
+    let expected = [format!("restrict {ANNA_KEY}\n").as_bytes(), &rest, b"\n"].concat();
+    assert_eq!(system.read(&path(AUTHORIZED_KEYS_PATH)).unwrap().unwrap(), expected);
 }
 
 #[test]
@@ -140,7 +143,7 @@ fn contradicting_memberships_fail() {
 }
 
 #[test]
-fn password_changes_only_for_valid_hashes() {
+fn password_is_changed_only_to_a_valid_hash() {
     let events = |value: &str, current: &str, is_initial: bool| {
         let secret = || Secret::from_env("HASH");
         let system = FakeSystem::new()
@@ -175,7 +178,7 @@ fn password_changes_only_for_valid_hashes() {
 
 #[test]
 fn blank_key_is_rejected_but_empty_list_is_not() {
-    super::code::assert_rejected(authorized_keys("anna", [ANNA, " \n"]), "an item is empty");
+    super::code::assert_rejected(authorized_keys("anna", [ANNA_KEY, " \n"]), "an item is empty");
     compile(|cx| _ = cx.add(authorized_keys("anna", [""; 0])));
 }
 
@@ -184,20 +187,20 @@ fn key_survives_pruning_if_its_id_changes() {
     let (system, mut store) = (FakeSystem::new(), Store::in_memory());
     apply(&system, &mut store, |cx| {
         cx.add(anna());
-        cx.add(authorized_key("anna", ANNA));
+        cx.add(authorized_key("anna", ANNA_KEY));
     });
     apply(&system, &mut store, |cx| {
         cx.add(anna());
-        cx.add(authorized_key("anna", ANNA).path(KEYS));
+        cx.add(authorized_key("anna", ANNA_KEY).path(AUTHORIZED_KEYS_PATH));
     });
-    assert_eq!(system.text(KEYS).unwrap(), format!("{ANNA}\n"));
+    assert_eq!(system.text(AUTHORIZED_KEYS_PATH).unwrap(), format!("{ANNA_KEY}\n"));
 }
 
 #[test]
 fn missing_home_error_suggests_create_home() {
     let compiled = compile(|cx| {
         cx.add(user("anna").home("/srv/missing/anna"));
-        cx.add(authorized_key("anna", ANNA));
+        cx.add(authorized_key("anna", ANNA_KEY));
     });
     let mut host = FakeHost::with_system(FakeSystem::new());
     host.converge(&compiled.hosts[0]);

@@ -21,7 +21,7 @@ pub(super) fn assert_rejected(resource: impl Declare + Clone + Send + Sync + 'st
 /// Asserts that the recipe applies without failures on a fake host. Also asserts that a plan in a sandbox reports every
 /// resource as unknown.
 #[track_caller]
-pub(super) fn assert_simulated(recipe: fn(&mut Cx<'_>)) {
+pub(super) fn assert_runs_on_simulated_hosts(recipe: fn(&mut Cx<'_>)) {
     let host = compile(recipe).hosts.remove(0);
     let mut fake = FakeHost::new(&host);
     assert_eq!(fake.converge(&host).failed, 0, "{:?}", fake.events());
@@ -66,7 +66,7 @@ fn invalid_packages_are_rejected() {
 }
 
 #[test]
-fn spellings_of_a_python_package_conflict() {
+fn two_spellings_of_one_python_package_conflict() {
     let error = compile_errors(|cx| {
         cx.add(pip_package("Zope.Interface").version("5"));
         cx.add(pip_package("zope_interface").version("6"));
@@ -123,8 +123,8 @@ fn installed_packages_are_read_from_files() {
 }
 
 #[test]
-fn simulated_hosts_do_not_fail() {
-    assert_simulated(|cx| {
+fn code_resources_run_on_simulated_hosts() {
+    assert_runs_on_simulated_hosts(|cx| {
         cx.add(git_checkout("/srv/app", "https://example.org/app.git"));
         cx.add(pip_package("flask"));
         cx.add(pip_package("flask").virtualenv("/opt/app"));
@@ -134,7 +134,7 @@ fn simulated_hosts_do_not_fail() {
 
 /// Script that creates the repository `origin` and its clone `checkout`. The branch `z/refs/heads/main` is a decoy that
 /// a lookup of `main` must not match.
-const REPOSITORIES: &str = "\
+const CREATE_REPOSITORIES_SCRIPT: &str = "\
     git() { command git -c user.name=a -c user.email=a@example.org \"$@\"; }
     commit() { git commit -q --allow-empty -m $1; git rev-parse HEAD >../$1; }
     git init -qb main origin; cd origin
@@ -145,7 +145,7 @@ const REPOSITORIES: &str = "\
     git checkout -qb next; commit next";
 
 #[test]
-fn checkout_asks_repository_for_its_revision() {
+fn checkout_looks_up_revision_in_remote() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path().canonicalize().unwrap();
     let shell = |script: &str| {
@@ -153,7 +153,7 @@ fn checkout_asks_repository_for_its_revision() {
         shell.args(["-ec", script]).current_dir(&root);
         assert!(shell.env("GIT_CONFIG_GLOBAL", "/dev/null").status().unwrap().success());
     };
-    shell(REPOSITORIES);
+    shell(CREATE_REPOSITORIES_SCRIPT);
     let id = |name: &str| std::fs::read_to_string(root.join(name)).unwrap().trim().to_owned();
     let checkout = || {
         let [path, url] = ["checkout", "origin"].map(|name| root.join(name).to_str().unwrap().to_owned());

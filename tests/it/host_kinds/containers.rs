@@ -1,6 +1,6 @@
 //! Tests of Docker and Podman resources. They need no real host.
 
-use super::code::{assert_rejected, assert_simulated};
+use super::code::{assert_rejected, assert_runs_on_simulated_hosts};
 use crate::compile::{compile, compile_errors, edges};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
@@ -39,7 +39,7 @@ fn invalid_containers_are_rejected() {
 }
 
 #[test]
-fn invalid_waits_are_rejected() {
+fn invalid_lifecycle_options_are_rejected() {
     let web = || container("web").image("nginx");
     assert_rejected(web().health_check([""; 0]), "a program and its arguments");
     assert_rejected(web().health_interval(Duration::ZERO), "invalid health interval");
@@ -126,7 +126,7 @@ fn two_containers_cannot_publish_the_same_port() {
 }
 
 #[test]
-fn stopped_engine_fails_unless_the_run_starts_it() {
+fn plan_fails_if_engine_will_not_be_started() {
     let directory = tempfile::tempdir().unwrap();
     let planned = |starts_engine: bool| {
         let socket = format!("{}/docker.sock", directory.path().display());
@@ -148,8 +148,8 @@ fn stopped_engine_fails_unless_the_run_starts_it() {
 }
 
 #[test]
-fn simulated_hosts_do_not_fail() {
-    assert_simulated(|cx| {
+fn container_resources_run_on_simulated_hosts() {
+    assert_runs_on_simulated_hosts(|cx| {
         cx.add(container("web").image("nginx"));
         cx.add(container_image("nginx"));
         cx.add(container_network("back"));

@@ -11,7 +11,7 @@ use mesos_iac::testing::FakeHost;
 use mesos_iac::{HostName, HumanDuration};
 use std::time::Duration;
 
-const PATH: &str = "/etc/hosts";
+const EDITED_FILE: &str = "/etc/hosts";
 const PASSWORD: &str = r"hunter\1$2";
 
 /// Returns the catalog of a role with these declarations.
@@ -43,10 +43,10 @@ fn secret() -> Secret {
 
 fn named_block(name: &str, content: &str) -> BlockBuilder {
     let (begin, end) = (format!("<{name}"), format!(">{name}"));
-    block(PATH, name).markers(&begin, &end).content(content)
+    block(EDITED_FILE, name).markers(&begin, &end).content(content)
 }
 
-/// Fake host that contains the file [`PATH`].
+/// Fake host that contains the file [`EDITED_FILE`].
 struct Machine {
     system: FakeSystem,
     store: Store,
@@ -54,7 +54,7 @@ struct Machine {
 
 impl Machine {
     fn new(content: impl AsRef<[u8]>) -> Self {
-        let system = FakeSystem::new().with_file(&path(PATH), content);
+        let system = FakeSystem::new().with_file(&path(EDITED_FILE), content);
         Self {
             system: system.with_secret(secret().source().clone(), PASSWORD),
             store: Store::in_memory(),
@@ -90,12 +90,12 @@ impl Machine {
         format!("{events:?}")
     }
 
-    /// Applies a catalog, verifies that the next plan is empty, and returns the content of the file [`PATH`].
+    /// Applies a catalog, verifies that the next plan is empty, and returns the content of the file [`EDITED_FILE`].
     #[track_caller]
     fn apply(&mut self, catalog: &Catalog) -> String {
         let events = self.run(catalog);
         assert_eq!(self.plan_as_lines(catalog), [""; 0], "{events}");
-        let content = self.system.read(&path(PATH)).unwrap().unwrap();
+        let content = self.system.read(&path(EDITED_FILE)).unwrap().unwrap();
         content.iter().copied().map(char::from).collect()
     }
 }
@@ -107,7 +107,7 @@ fn content_after_edits(content: &str, catalog: &Catalog) -> String {
 
 #[test]
 fn line_replaces_one_match_or_is_added() {
-    let port = || line(PATH).matching("^#?Port").content("Port 1");
+    let port = || line(EDITED_FILE).matching("^#?Port").content("Port 1");
     assert_eq!(
         content_after_edits("Port 2\n#Port 3\nx\n", catalog![port()]),
         "Port 2\nPort 1\nx\n"
@@ -117,11 +117,11 @@ fn line_replaces_one_match_or_is_added() {
         "Port 1\nPort 3\n"
     );
     assert_eq!(
-        content_after_edits("a\na\nb\n", catalog![line(PATH).matching("a").content("x")]),
+        content_after_edits("a\na\nb\n", catalog![line(EDITED_FILE).matching("a").content("x")]),
         "a\nx\nb\n"
     );
     assert_eq!(
-        content_after_edits("a\n", catalog![line(PATH).content("b\tc\n")]),
+        content_after_edits("a\n", catalog![line(EDITED_FILE).content("b\tc\n")]),
         "a\nb\tc\n"
     );
     let text = "a\nb\na\nb\n";
@@ -146,11 +146,11 @@ fn line_replaces_one_match_or_is_added() {
 #[test]
 fn absent_line_removes_all_matches() {
     assert_eq!(
-        content_after_edits("a\nab\nc\na", catalog![line(PATH).content("a").absent()]),
+        content_after_edits("a\nab\nc\na", catalog![line(EDITED_FILE).content("a").absent()]),
         "ab\nc"
     );
     assert_eq!(
-        content_after_edits("a\nab\nc\n", catalog![line(PATH).matching("^a").absent()]),
+        content_after_edits("a\nab\nc\n", catalog![line(EDITED_FILE).matching("^a").absent()]),
         "c\n"
     );
     assert_eq!(
@@ -162,7 +162,7 @@ fn absent_line_removes_all_matches() {
 #[test]
 fn back_references_keep_parts_of_the_match() {
     let heap = catalog![
-        line(PATH)
+        line(EDITED_FILE)
             .matching(r"^(.*)-Xmx\w+(.*)")
             .content(r"\1-Xmx2g\2 $HOME")
             .backrefs()
@@ -172,7 +172,7 @@ fn back_references_keep_parts_of_the_match() {
         "every run would change",
     );
     let heap = catalog![
-        line(PATH)
+        line(EDITED_FILE)
             .matching(r"^(.*)-Xmx\w+(.*)")
             .content(r"\1-Xmx2g\2")
             .backrefs()
@@ -188,7 +188,7 @@ fn block_replaces_only_its_own_lines() {
         content_after_edits(text, catalog![named_block("a", "x\ny")]),
         "<ab\n1\n>ab\n<a\nx\ny\n>a\nz\n"
     );
-    let absent = catalog![block(PATH, "a").markers("<a", ">a").absent()];
+    let absent = catalog![block(EDITED_FILE, "a").markers("<a", ">a").absent()];
     assert_eq!(content_after_edits(text, absent), "<ab\n1\n>ab\nz\n");
     for broken in ["<a\nz\n", ">a\n<a\n", "<a\n>a\n<a\n>a\n"] {
         let mut machine = Machine::new(broken);
@@ -196,13 +196,13 @@ fn block_replaces_only_its_own_lines() {
             &machine.run(catalog![named_block("a", "x")]),
             "the markers are incomplete",
         );
-        assert_eq!(machine.system.text(PATH).unwrap(), broken);
+        assert_eq!(machine.system.text(EDITED_FILE).unwrap(), broken);
     }
 }
 
 #[test]
-fn setting_changes_only_its_section() {
-    let size = catalog![ini_setting(PATH, "b", "size").value("2")];
+fn ini_setting_affects_only_its_own_section() {
+    let size = catalog![ini_setting(EDITED_FILE, "b", "size").value("2")];
     for (before, after) in [
         (
             "[a]\nsize=1\n[b] ; x\n  size =\t1\n",
@@ -218,10 +218,10 @@ fn setting_changes_only_its_section() {
         assert_eq!(content_after_edits(before, size), after);
     }
     let others = catalog![
-        ini_setting(PATH, "", "top").value("1").no_extra_spaces(),
-        ini_setting(PATH, "a", "flag").no_value(),
-        ini_setting(PATH, "a", "empty").value(""),
-        ini_setting(PATH, "a", "top").absent()
+        ini_setting(EDITED_FILE, "", "top").value("1").no_extra_spaces(),
+        ini_setting(EDITED_FILE, "a", "flag").no_value(),
+        ini_setting(EDITED_FILE, "a", "empty").value(""),
+        ini_setting(EDITED_FILE, "a", "top").absent()
     ];
     assert_eq!(
         content_after_edits("[a]\ntop=0\nflag=0\n", others),
@@ -231,37 +231,37 @@ fn setting_changes_only_its_section() {
 
 #[test]
 fn replacement_changes_all_matches() {
-    let swap = catalog![replacement(PATH, r"^([^#\n].*[ \t]swap[ \t].*)$").with(r"# \1")];
+    let swap = catalog![replacement(EDITED_FILE, r"^([^#\n].*[ \t]swap[ \t].*)$").with(r"# \1")];
     assert_eq!(
         content_after_edits("a swap b\r\nc\r\nd swap e", swap),
         "# a swap b\r\nc\r\n# d swap e"
     );
     assert_eq!(
-        content_after_edits("a\nb\nc\n", catalog![replacement(PATH, "a\nb\n").with("")]),
+        content_after_edits("a\nb\nc\n", catalog![replacement(EDITED_FILE, "a\nb\n").with("")]),
         "c\n"
     );
     assert_eq!(
-        content_after_edits("a\r\n", catalog![replacement(PATH, "^a$").with("$1\nc")]),
+        content_after_edits("a\r\n", catalog![replacement(EDITED_FILE, "^a$").with("$1\nc")]),
         "$1\r\nc\r\n"
     );
     assert_eq!(
-        content_after_edits("a\n\n", catalog![replacement(PATH, "^$").with("#")]),
+        content_after_edits("a\n\n", catalog![replacement(EDITED_FILE, "^$").with("#")]),
         "a\n#\n"
     );
     assert_eq!(
-        content_after_edits("n 1\n", catalog![replacement(PATH, r"n \d+").with("n 2")]),
+        content_after_edits("n 1\n", catalog![replacement(EDITED_FILE, r"n \d+").with("n 2")]),
         "n 2\n"
     );
 }
 
 #[test]
 fn non_idempotent_replacement_is_rejected() {
-    assert_rejected!("every run would change": replacement(PATH, "quiet").with("quiet splash"));
-    let endless = catalog![replacement(PATH, "^(a.*)$").with(r"\1b")];
+    assert_rejected!("every run would change": replacement(EDITED_FILE, "quiet").with("quiet splash"));
+    let endless = catalog![replacement(EDITED_FILE, "^(a.*)$").with(r"\1b")];
     let mut machine = Machine::new("a\n");
     assert_contains(&machine.plan_as_lines(endless)[0], "every run would change");
     assert_contains(&machine.run(endless), "every run would change");
-    assert_eq!(machine.system.text(PATH).unwrap(), "a\n");
+    assert_eq!(machine.system.text(EDITED_FILE).unwrap(), "a\n");
 }
 
 #[test]
@@ -289,11 +289,11 @@ fn hosts_entry_keeps_one_address_per_ip_version() {
 #[test]
 fn edits_and_pruning_keep_all_other_bytes() {
     let edits = catalog![
-        line(PATH).content("first").insert_at_start(),
-        ini_setting(PATH, "a", "k").value(secret()),
+        line(EDITED_FILE).content("first").insert_at_start(),
+        ini_setting(EDITED_FILE, "a", "k").value(secret()),
         named_block("b", "x\n"),
         hosts_entry("db").address("10.0.0.9"),
-        file(PATH)
+        file(EDITED_FILE)
     ];
     let mut machine = Machine::new(b"\xef\xbb\xbf[a]\r\ncaf\xe9=1\nend");
     let before = machine.apply(catalog![]);
@@ -309,10 +309,10 @@ fn edits_and_pruning_keep_all_other_bytes() {
 fn pruning_keeps_replaced_and_managed_lines() {
     let mut machine = Machine::new("a=0\n");
     machine.apply(catalog![
-        ini_setting(PATH, "", "a").value("1"),
-        line(PATH).content("b=1")
+        ini_setting(EDITED_FILE, "", "a").value("1"),
+        line(EDITED_FILE).content("b=1")
     ]);
-    let renamed = catalog![line(PATH).matching("^b=").content("b=1")];
+    let renamed = catalog![line(EDITED_FILE).matching("^b=").content("b=1")];
     assert!(
         machine
             .plan(renamed)
@@ -321,15 +321,15 @@ fn pruning_keeps_replaced_and_managed_lines() {
             .all(|orphan| orphan.removal == Planned::NoChange)
     );
     assert_eq!(machine.apply(renamed), "a=1\nb=1\n");
-    machine.apply(catalog![line(PATH).content("c=1")]);
-    assert_eq!(machine.apply(catalog![file(PATH).content("c=1\n")]), "c=1\n");
+    machine.apply(catalog![line(EDITED_FILE).content("c=1")]);
+    assert_eq!(machine.apply(catalog![file(EDITED_FILE).content("c=1\n")]), "c=1\n");
 }
 
 #[test]
-fn secrets_are_literal_and_hidden() {
+fn secret_is_inserted_literally() {
     let assignment = || Content::text(r"\1=").and(Content::secret(secret().source().clone()));
     let compiled = compile(move |cx| {
-        cx.add(replacement(PATH, "^(a)=.*").with(assignment()));
+        cx.add(replacement(EDITED_FILE, "^(a)=.*").with(assignment()));
     });
     let mut machine = Machine::new("a=former\nb=foreign\n");
     assert_eq!(
@@ -340,7 +340,7 @@ fn secrets_are_literal_and_hidden() {
         machine.apply(&compiled.hosts[0].catalog),
         format!("a={PASSWORD}\nb=foreign\n")
     );
-    let lost = catalog![line(PATH).matching("^c").content(secret())];
+    let lost = catalog![line(EDITED_FILE).matching("^c").content(secret())];
     assert_contains(
         &machine.plan_as_lines(lost)[0],
         "the pattern does not match the new line",
@@ -352,7 +352,7 @@ fn edits_accept_observed_values() {
     let compiled = compile(|cx| {
         let address = cx.observe(content_of("/in")).unwrap();
         cx.add(hosts_entry("db").address(&address));
-        cx.add(line(PATH).matching("^bind ").content(format!("bind {address}")));
+        cx.add(line(EDITED_FILE).matching("^bind ").content(format!("bind {address}")));
     });
     let mut machine = Machine::new("");
     for address in ["10.0.0.1", "10.0.0.2"] {
@@ -364,12 +364,12 @@ fn edits_accept_observed_values() {
 }
 
 #[test]
-fn plan_shows_each_edit_after_earlier_ones() {
+fn planned_edit_builds_on_earlier_edits() {
     let edits = catalog![
-        line(PATH).content("b"),
-        line(PATH).content("c").insert_before("^b"),
-        replacement(PATH, "^a$").with("z"),
-        line(PATH).content("z")
+        line(EDITED_FILE).content("b"),
+        line(EDITED_FILE).content("c").insert_before("^b"),
+        replacement(EDITED_FILE, "^a$").with("z"),
+        line(EDITED_FILE).content("z")
     ];
     let mut machine = Machine::new("a\n");
     assert_eq!(
@@ -439,7 +439,7 @@ fn readers_of_a_file_are_ordered_after_its_edits() {
 
 #[test]
 fn unconfirmed_edits_are_reverted() {
-    let edits = catalog![line(PATH).content("b"), line(PATH).content("c")];
+    let edits = catalog![line(EDITED_FILE).content("b"), line(EDITED_FILE).content("c")];
     let machine = Machine::new("a\n");
     assert!(lasting(edits, &machine.plan(edits)).is_empty());
     let directory = tempfile::tempdir().unwrap();
@@ -460,16 +460,16 @@ fn unconfirmed_edits_are_reverted() {
     );
     let (steps, _) = UndoLog::of(directory.path()).steps().unwrap();
     undo(&steps, &machine.system, UndoOptions::default());
-    assert_eq!(machine.system.text(PATH).unwrap(), "a\n");
+    assert_eq!(machine.system.text(EDITED_FILE).unwrap(), "a\n");
 }
 
 #[test]
 fn file_that_is_created_once_can_be_edited() {
-    let port = || line(PATH).matching("^Port").content("Port 2");
-    let edits = catalog![port(), file(PATH).content("Port 1\nx\n").only_if_missing()];
+    let port = || line(EDITED_FILE).matching("^Port").content("Port 2");
+    let edits = catalog![port(), file(EDITED_FILE).content("Port 1\nx\n").only_if_missing()];
     assert_eq!(content_after_edits("Port 3\ny\n", edits), "Port 2\ny\n");
     let mut machine = Machine::new("");
-    machine.system.remove(&path(PATH)).unwrap();
+    machine.system.remove(&path(EDITED_FILE)).unwrap();
     let planned = machine.plan(edits).resources.pop().unwrap().planned;
     let is_exact = matches!(&planned, Planned::WouldChange(diff) if format!("{diff:?}").contains("Port 1"));
     assert!(is_exact, "{planned:?}");
@@ -479,81 +479,82 @@ fn file_that_is_created_once_can_be_edited() {
 #[test]
 fn copy_that_is_created_once_can_be_edited() {
     let mut machine = Machine::new("");
-    machine.system.remove(&path(PATH)).unwrap();
+    machine.system.remove(&path(EDITED_FILE)).unwrap();
     machine.system = machine.system.with_file(&path("/srv/sample"), "a\n");
     let edits = catalog![
-        line(PATH).content("b"),
-        copy(PATH).from("/srv/sample").only_if_missing()
+        line(EDITED_FILE).content("b"),
+        copy(EDITED_FILE).from("/srv/sample").only_if_missing()
     ];
     assert_eq!(machine.apply(edits), "a\nb\n");
 }
 
 #[test]
 fn check_rejects_contradictions() {
-    assert_rejected!("manages the whole file": line(PATH).content("a"), file(PATH).content("a\n"));
-    assert_rejected!("manages the whole file": line(PATH).content("a"), file(PATH).absent());
-    assert_rejected!("different settings": line(PATH).content("a"), line(PATH).content("a").absent());
+    assert_rejected!("manages the whole file": line(EDITED_FILE).content("a"), file(EDITED_FILE).content("a\n"));
+    assert_rejected!("manages the whole file": line(EDITED_FILE).content("a"), file(EDITED_FILE).absent());
+    assert_rejected!("different settings": line(EDITED_FILE).content("a"), line(EDITED_FILE).content("a").absent());
     assert_rejected!("contradicts edit[/etc/hosts: line a]":
-        line(PATH).content("a"), line(PATH).content("b"), line(PATH).matching("^a").absent());
-    assert_rejected!("contradicts": line(PATH).matching("^a").absent(), named_block("b", "a"));
-    assert_rejected!("contradicts": ini_setting(PATH, "s", "k").value("1"), line(PATH).matching("^k").content("k=2"));
-    assert_rejected!("contradicts": replacement(PATH, "a").with("b"), replacement(PATH, "b").with("a"));
-    assert_rejected!("contradicts": line(PATH).content("a"), replacement(PATH, "a").with("b"));
+        line(EDITED_FILE).content("a"), line(EDITED_FILE).content("b"), line(EDITED_FILE).matching("^a").absent());
+    assert_rejected!("contradicts": line(EDITED_FILE).matching("^a").absent(), named_block("b", "a"));
+    assert_rejected!("contradicts": ini_setting(EDITED_FILE, "s", "k").value("1"), line(EDITED_FILE).matching("^k").content("k=2"));
+    assert_rejected!("contradicts": replacement(EDITED_FILE, "a").with("b"), replacement(EDITED_FILE, "b").with("a"));
+    assert_rejected!("contradicts": line(EDITED_FILE).content("a"), replacement(EDITED_FILE, "a").with("b"));
     assert_rejected!("contradicts":
         hosts_entry("a").address("10.0.0.1"), hosts_entry("b").address("10.0.0.2").aliases(["a"]));
     compile(|cx| {
         let is_new = cx.observe(existence_of("/new")).unwrap();
-        cx.when_observed(&is_new, |cx| cx.add(line(PATH).content("a")));
-        cx.when_observed(!&is_new, |cx| cx.add(line(PATH).matching("a").absent()));
+        cx.when_observed(&is_new, |cx| cx.add(line(EDITED_FILE).content("a")));
+        cx.when_observed(!&is_new, |cx| cx.add(line(EDITED_FILE).matching("a").absent()));
     });
 }
 
 #[test]
 fn check_rejects_invalid_edits() {
-    assert_rejected!("invalid pattern `(`: unclosed group": line(PATH).matching("(").content("a"));
-    assert_rejected!("invalid pattern": line(PATH).content("a").insert_after("(?=a)"));
-    assert_rejected!("invalid pattern": replacement(PATH, "a{9999}{9999}").with(""));
-    assert_rejected!("line break": line(PATH).content("a\nb"));
-    assert_rejected!("expected `.content(…)`": line(PATH).matching("a"));
-    assert_rejected!("needs `.matching(…)`": line(PATH).content(secret()));
-    assert_rejected!("cannot be combined": line(PATH).content("a").absent().create());
-    assert_rejected!("invalid back reference \\2": replacement(PATH, "(a)").with(r"\2"));
-    assert_rejected!("invalid back reference \\1": line(PATH).matching("a").content(r"\1").backrefs());
+    assert_rejected!("invalid pattern `(`: unclosed group": line(EDITED_FILE).matching("(").content("a"));
+    assert_rejected!("invalid pattern": line(EDITED_FILE).content("a").insert_after("(?=a)"));
+    assert_rejected!("invalid pattern": replacement(EDITED_FILE, "a{9999}{9999}").with(""));
+    assert_rejected!("line break": line(EDITED_FILE).content("a\nb"));
+    assert_rejected!("expected `.content(…)`": line(EDITED_FILE).matching("a"));
+    assert_rejected!("needs `.matching(…)`": line(EDITED_FILE).content(secret()));
+    assert_rejected!("cannot be combined": line(EDITED_FILE).content("a").absent().create());
+    assert_rejected!("invalid back reference \\2": replacement(EDITED_FILE, "(a)").with(r"\2"));
+    assert_rejected!("invalid back reference \\1": line(EDITED_FILE).matching("a").content(r"\1").backrefs());
     assert_rejected!("contains a marker": named_block("a", ">a"));
-    assert_rejected!("different markers": block(PATH, "a").markers("#", "#").content(""));
-    assert_rejected!("invalid key": ini_setting(PATH, "s", "a=b").value("1"));
-    assert_rejected!("invalid section": ini_setting(PATH, "[s]", "a").value("1"));
-    assert_rejected!("invalid value of a setting": ini_setting(PATH, "s", "a").value("1\n[t]"));
-    assert_rejected!("no final backslash": ini_setting(PATH, "s", "a").value("C:\\"));
-    assert_rejected!("exactly one of": ini_setting(PATH, "s", "a"));
+    assert_rejected!("different markers": block(EDITED_FILE, "a").markers("#", "#").content(""));
+    assert_rejected!("invalid key": ini_setting(EDITED_FILE, "s", "a=b").value("1"));
+    assert_rejected!("invalid section": ini_setting(EDITED_FILE, "[s]", "a").value("1"));
+    assert_rejected!("invalid value of a setting": ini_setting(EDITED_FILE, "s", "a").value("1\n[t]"));
+    assert_rejected!("no final backslash": ini_setting(EDITED_FILE, "s", "a").value("C:\\"));
+    assert_rejected!("exactly one of": ini_setting(EDITED_FILE, "s", "a"));
     assert_rejected!("invalid address \"10.0.0.256\"": hosts_entry("db").address("10.0.0.256"));
     assert_rejected!("invalid host name": hosts_entry("10.0.0.1").address("10.0.0.1"));
 }
 
 #[test]
 fn plan_hides_content_of_removed_lines() {
-    let planned = Machine::new("password=former\n").plan_as_lines(catalog![line(PATH).matching("^password").absent()]);
+    let planned =
+        Machine::new("password=former\n").plan_as_lines(catalog![line(EDITED_FILE).matching("^password").absent()]);
     assert_eq!(planned.len(), 1);
     assert!(!planned[0].contains("former"), "{planned:?}");
 }
 
 #[test]
 fn secret_in_a_new_public_file_is_rejected() {
-    let plain = || line(PATH).content("a").create();
-    let private = || ini_setting(PATH, "s", "k").value(secret()).create();
-    assert_rejected!("readable by all users": line(PATH).content("a").create(), ini_setting(PATH, "s", "k").value(secret()).create());
-    let declared = catalog![plain(), private(), file(PATH).mode(0o600)];
+    let plain = || line(EDITED_FILE).content("a").create();
+    let private = || ini_setting(EDITED_FILE, "s", "k").value(secret()).create();
+    assert_rejected!("readable by all users": line(EDITED_FILE).content("a").create(), ini_setting(EDITED_FILE, "s", "k").value(secret()).create());
+    let declared = catalog![plain(), private(), file(EDITED_FILE).mode(0o600)];
     assert_contains(&Machine::new("").apply(declared), PASSWORD);
 }
 
 #[test]
 fn multiline_ini_setting_is_not_changed() {
-    let setting = || ini_setting(PATH, "", "a");
+    let setting = || ini_setting(EDITED_FILE, "", "a");
     for (text, number) in [("a=1 \\\nb=2\n", 1), ("a=1\n  more\n", 1), ("a=2\na=1 \\\n  more\n", 2)] {
         for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
             let mut machine = Machine::new(text);
             assert_contains(&machine.run(edit), &format!("line {number} continues"));
-            assert_eq!(machine.system.text(PATH).unwrap(), text);
+            assert_eq!(machine.system.text(EDITED_FILE).unwrap(), text);
         }
     }
     for text in ["a=1\n  b=3\n", "a=1\n  # note\n", "  a=1\n  flag\n"] {
@@ -564,7 +565,7 @@ fn multiline_ini_setting_is_not_changed() {
 
 #[test]
 fn ini_setting_never_splits_a_multiline_value() {
-    let setting = || ini_setting(PATH, "", "a");
+    let setting = || ini_setting(EDITED_FILE, "", "a");
     for text in [
         "run=x \\\r\n  a=1\r\nb=2",
         "a =\n  x>=1\n",
@@ -583,7 +584,7 @@ fn ini_setting_never_splits_a_multiline_value() {
         for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
             let mut machine = Machine::new(text);
             assert_contains(&machine.run(edit), "line 1 continues");
-            assert_eq!(machine.system.text(PATH).unwrap(), text);
+            assert_eq!(machine.system.text(EDITED_FILE).unwrap(), text);
         }
     }
     for text in ["run=x \\\n\n", "run=x \\\n# a=1\n  more\n"] {
@@ -607,7 +608,7 @@ fn ini_key_is_set_after_a_multiline_value() {
         for rest in ["", "a = 1\n"] {
             let edited = content_after_edits(
                 &format!("{value}{rest}[b]\n"),
-                catalog![ini_setting(PATH, "", "a").value("2")],
+                catalog![ini_setting(EDITED_FILE, "", "a").value("2")],
             );
             assert_eq!(edited, format!("{value}a = 2\n[b]\n"));
         }
@@ -616,7 +617,7 @@ fn ini_key_is_set_after_a_multiline_value() {
 
 #[test]
 fn ini_setting_with_a_colon_is_not_duplicated() {
-    let setting = || ini_setting(PATH, "", "a");
+    let setting = || ini_setting(EDITED_FILE, "", "a");
     for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
         assert_contains(&Machine::new("a: 1\n").run(edit), "line 1 has the form `key: value`");
     }
@@ -631,7 +632,7 @@ fn indented_ini_settings_are_not_list_items() {
         "[r]\n  x = y\nempty =\n  [s]\n  a = 1\n",
         "[s]\n\tempty =\n    a = 1\n",
     ] {
-        let edited = content_after_edits(text, catalog![ini_setting(PATH, "s", "a").value("2")]);
+        let edited = content_after_edits(text, catalog![ini_setting(EDITED_FILE, "s", "a").value("2")]);
         assert_eq!(edited, text.replace('1', "2"));
     }
 }
@@ -640,27 +641,27 @@ fn indented_ini_settings_are_not_list_items() {
 fn file_with_cr_line_endings_is_rejected() {
     let mut machine = Machine::new("a\rb\r");
     assert_contains(
-        &machine.run(catalog![line(PATH).matching("^a").content("a2")]),
+        &machine.run(catalog![line(EDITED_FILE).matching("^a").content("a2")]),
         "CR only",
     );
-    assert_eq!(machine.system.text(PATH).unwrap(), "a\rb\r");
+    assert_eq!(machine.system.text(EDITED_FILE).unwrap(), "a\rb\r");
 }
 
 #[test]
-fn multiline_diff_reports_no_missing_newline() {
+fn block_diff_has_no_missing_newline_note() {
     let planned = Machine::new("<a\nold\n>a\n").plan_as_lines(catalog![named_block("a", "x\ny")]);
     assert_eq!(planned, ["line 2:", "  @@ -1 +1,2 @@", "  -old", "  +x", "  +y"]);
 }
 
 #[test]
-fn broken_markers_are_reported_by_line() {
+fn broken_marker_error_shows_line_numbers() {
     let planned = Machine::new("<a\nz\n<a\n").plan_as_lines(catalog![named_block("a", "x")]);
     assert_contains(&planned[0], "(found in lines 1, 3)");
     assert_contains(&planned[0], "(not found)");
 }
 
 #[test]
-fn edit_of_a_dangling_link_names_the_link() {
+fn dangling_link_is_reported_in_the_plan() {
     let mut machine = Machine::new("");
     // On a simulated host, the plan for a missing file is "unknown" instead of an error. `with_real_http` makes the
     // fake host count as a real one.

@@ -62,7 +62,7 @@ fn contradicting_resources_conflict() {
 }
 
 #[test]
-fn rules_follow_zones_and_precede_enabling_ufw() {
+fn firewall_resources_are_ordered_automatically() {
     let order = order(&compile(declare_all_firewalls));
     let position = |prefix: &str| order.iter().position(|id| id.starts_with(prefix)).unwrap();
     assert!(position("ufw-rule[") < position("ufw["), "{order:?}");
@@ -70,7 +70,7 @@ fn rules_follow_zones_and_precede_enabling_ufw() {
 }
 
 #[test]
-fn default_zone_switches_after_its_rules() {
+fn default_zone_is_set_after_its_rules() {
     let compiled = compile(|cx| {
         cx.add(firewalld_zone("old").absent());
         cx.add(firewalld_default_zone("edge"));
@@ -112,7 +112,7 @@ fn only_firewall_packages_are_irreversible() {
 }
 
 #[test]
-fn simulated_hosts_do_not_fail() {
+fn firewall_resources_run_on_simulated_hosts() {
     let catalog = &compile(declare_all_firewalls).hosts[0].catalog;
     let directory = tempfile::tempdir().unwrap();
     let sandbox = Sandbox::open(directory.path(), catalog, true).unwrap();
@@ -127,7 +127,7 @@ fn simulated_hosts_do_not_fail() {
 }
 
 #[test]
-fn port_ranges_detect_partial_overlaps() {
+fn partly_overlapping_port_ranges_are_detected() {
     let xml = r#"<zone><port port="2222" protocol="tcp"/><port port="6000-6003" protocol="tcp"/></zone>"#;
     let system = FakeSystem::new()
         .with_program_of("firewalld", "firewall-cmd")

@@ -13,7 +13,7 @@ use std::net::TcpListener;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-const URL: &str = "http://127.0.0.1:1/a";
+const UNREACHABLE_URL: &str = "http://127.0.0.1:1/a";
 
 fn catalog(declare: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Catalog {
     let cluster = cluster(declare).build().unwrap();
@@ -39,7 +39,7 @@ fn token() -> Secret<String> {
     Secret::from_env("TOKEN")
 }
 
-fn local_system(value: &str) -> LocalSystem {
+fn local_system_with_token(value: &str) -> LocalSystem {
     let secrets = [(token().source().clone(), SecretText::new(value.into()))];
     LocalSystem::new().unwrap().with_secrets(secrets.into())
 }
@@ -84,13 +84,13 @@ fn serve(responses: &[(u16, &str)]) -> (String, Receiver<String>) {
     (url, requests)
 }
 
-fn put(url: &str) -> mesos_iac::kinds::HttpRequestBuilder {
+fn guarded_put_request(url: &str) -> mesos_iac::kinds::HttpRequestBuilder {
     http_request(url).method("PUT").unless(http_request(url))
 }
 
 #[test]
 fn invalid_declarations_are_rejected() {
-    let get = || http_request(URL);
+    let get = || http_request(UNREACHABLE_URL);
     for (request, text) in [
         (http_request("ftp://a"), "invalid URL"),
         (http_request("http://a:hunter@b/"), "use `.basic_auth(…)`"),
@@ -102,9 +102,15 @@ fn invalid_declarations_are_rejected() {
         (get().header("A", "b\nC: d"), "expected one line in A"),
         (get().status(99), "200-599"),
         (get().unless(get().method("POST")), "plans send its guard"),
-        (get().unless(put(URL).read_only()), "of its own"),
+        (
+            get().unless(guarded_put_request(UNREACHABLE_URL).read_only()),
+            "of its own",
+        ),
         (get().undo(get()), "requires a guard"),
-        (put(URL).follow_redirects(), "requires `GET`"),
+        (
+            guarded_put_request(UNREACHABLE_URL).follow_redirects(),
+            "requires `GET`",
+        ),
         (get().ca_certificate("ca.pem"), "ca.pem"),
     ] {
         assert_rejected(request, text);
@@ -113,7 +119,10 @@ fn invalid_declarations_are_rejected() {
     assert_rejected(assertion("a"), "incomplete assertion");
     assert_rejected(download("/a").without_digest(), "`.url(…)` is required");
     assert_rejected(
-        download("/a").url(URL).sha256(&"0".repeat(64)).without_digest(),
+        download("/a")
+            .url(UNREACHABLE_URL)
+            .sha256(&"0".repeat(64))
+            .without_digest(),
         "contradicts",
     );
 }
@@ -121,9 +130,14 @@ fn invalid_declarations_are_rejected() {
 #[test]
 fn request_sends_secrets_unaltered() {
     let (url, requests) = serve(&[(404, ""), (201, ""), (200, "")]);
-    let change = put(&url).header("X-Token", token()).basic_auth("u", token());
+    let change = guarded_put_request(&url)
+        .header("X-Token", token())
+        .basic_auth("u", token());
     let change = change.json(Content::text("@x\n").and(Content::secret(token().source().clone())));
-    assert_eq!(apply(&catalog_with(change), &local_system(r#"a "\n"#)), ["Changed"]);
+    assert_eq!(
+        apply(&catalog_with(change), &local_system_with_token(r#"a "\n"#)),
+        ["Changed"]
+    );
     let sent = requests.try_iter().nth(1).unwrap();
     for part in [
         "PUT /a ",
@@ -138,8 +152,8 @@ fn request_sends_secrets_unaltered() {
 #[test]
 fn secret_with_a_line_break_is_rejected() {
     let lines = apply(
-        &catalog_with(http_request(URL).header("A", token())),
-        &local_system("hunter\nB: c"),
+        &catalog_with(http_request(UNREACHABLE_URL).header("A", token())),
+        &local_system_with_token("hunter\nB: c"),
     );
     assert!(
         lines[0].contains("line break") && !lines[0].contains("hunter"),
@@ -152,7 +166,7 @@ fn error_hides_the_encoded_login() {
     let (url, _requests) = serve(&[(401, "rejected Basic dTpodW50ZXI=")]);
     let lines = apply(
         &catalog_with(http_request(url).basic_auth("u", token())),
-        &local_system("hunter"),
+        &local_system_with_token("hunter"),
     );
     assert!(lines[0].ends_with("rejected Basic «login»="), "{lines:?}");
 }
@@ -178,7 +192,7 @@ fn prune_deletes_only_objects_that_a_run_created() {
         let object = || http_request(&url);
         let change = object().method("PUT").unless(object().containing("new"));
         let catalogs = [catalog_with(change.undo(object().method("DELETE"))), catalog(|_| {})];
-        apply_and_prune(catalogs, &local_system("hunter"));
+        apply_and_prune(catalogs, &local_system_with_token("hunter"));
         assert_eq!(requests.try_iter().any(|sent| sent.starts_with("DELETE")), is_deleted);
     }
 }
@@ -188,7 +202,7 @@ fn prune_keeps_path_owned_by_another_kind() {
     let system = FakeSystem::new();
     let catalogs = [
         catalog_with(file("/a").content("a")),
-        catalog_with(download("/a").url(URL).without_digest()),
+        catalog_with(download("/a").url(UNREACHABLE_URL).without_digest()),
     ];
     apply_and_prune(catalogs, &system);
     assert_eq!(system.text("/a").as_deref(), Some("a"));
@@ -198,8 +212,8 @@ fn prune_keeps_path_owned_by_another_kind() {
 fn plan_sends_only_the_guard_request() {
     let (url, requests) = serve(&[(404, ""), (200, "")]);
     let plan = plan(
-        &catalog_with(put(&url)),
-        &PlanningSystem(&local_system("x")),
+        &catalog_with(guarded_put_request(&url)),
+        &PlanningSystem(&local_system_with_token("x")),
         &Ledger::default(),
     );
     assert!(matches!(plan.resources[0].planned, Planned::WouldChange(_)), "{plan:?}");
@@ -214,21 +228,30 @@ fn failed_or_unconfirmed_change_is_an_error() {
         (&[(404, ""), (200, ""), (404, "")], "still requires the change"),
     ] {
         let (url, _requests) = serve(responses);
-        let lines = apply(&catalog_with(put(&url)), &local_system("hunter"));
+        let lines = apply(
+            &catalog_with(guarded_put_request(&url)),
+            &local_system_with_token("hunter"),
+        );
         assert!(lines[0].contains(text), "{lines:?}");
     }
 }
 
 #[test]
-fn until_option_repeats_checks_and_guards() {
+fn until_option_polls_for_the_expected_response() {
     let limit = Duration::from_secs(30);
     let large = format!("UP{}", " ".repeat(100_000));
     let (url, _requests) = serve(&[(503, "UP"), (200, "DOWN"), (200, &large)]);
     let check = http_request(url).containing("UP").until(limit);
-    assert_eq!(apply(&catalog_with(check), &local_system("hunter")), ["NoChange"]);
+    assert_eq!(
+        apply(&catalog_with(check), &local_system_with_token("hunter")),
+        ["NoChange"]
+    );
     let (url, requests) = serve(&[(404, ""), (202, ""), (404, ""), (200, "")]);
     assert_eq!(
-        apply(&catalog_with(put(&url).until(limit)), &local_system("hunter")),
+        apply(
+            &catalog_with(guarded_put_request(&url).until(limit)),
+            &local_system_with_token("hunter")
+        ),
         ["Changed"]
     );
     assert_eq!(requests.try_iter().filter(|sent| sent.starts_with("PUT")).count(), 1);
@@ -244,7 +267,7 @@ fn built_in_client_and_curl_give_equal_results() {
         let (url, requests) = serve(&[response, response]);
         let plain = http_request(url).containing("UP");
         for (request, client) in [(plain.clone(), "mesos-iac"), (plain.header("A", "b"), "curl")] {
-            let lines = apply(&catalog_with(request), &local_system("hunter"));
+            let lines = apply(&catalog_with(request), &local_system_with_token("hunter"));
             assert!(lines[0].ends_with(result), "{client}: {lines:?}");
             let sent = requests.try_recv().unwrap();
             let headers = [format!("User-Agent: {client}"), "Accept: */*".to_owned()];
@@ -260,16 +283,16 @@ fn request_is_rerun_after_its_trigger_changes() {
         let changed = cx.add(command(["true"]).on_every_apply());
         cx.add(http_request(&url).method("POST").refresh_only().rerun_on(changed));
     });
-    apply(&catalog, &local_system("hunter"));
+    apply(&catalog, &local_system_with_token("hunter"));
     assert!(requests.try_recv().unwrap().starts_with("POST /a "));
 }
 
 #[test]
 fn fake_hosts_report_unknown_results() {
     for catalog in [
-        catalog_with(http_request(URL)),
-        catalog_with(put(URL)),
-        catalog_with(download("/a").url(URL).without_digest()),
+        catalog_with(http_request(UNREACHABLE_URL)),
+        catalog_with(guarded_put_request(UNREACHABLE_URL)),
+        catalog_with(download("/a").url(UNREACHABLE_URL).without_digest()),
         catalog_with(assertion("a").file("/a")),
     ] {
         assert_eq!(apply(&catalog, &FakeSystem::new()), ["Unknown"]);

@@ -6,7 +6,7 @@ use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
 use mesos_iac::testing::{FakeHost, FakeSystem};
 
-const AUTHORITY: &str = include_str!("../../testbed/definitions/life_cycles/authority.crt");
+const CA_CERTIFICATE_PEM: &str = include_str!("../../testbed/definitions/life_cycles/authority.crt");
 
 type Recipe = fn(&mut Cx<'_>);
 
@@ -72,7 +72,7 @@ fn invalid_input_is_rejected() {
             "cannot be combined",
         ),
         (
-            recipe!(ca_certificate("a").content(AUTHORITY)),
+            recipe!(ca_certificate("a").content(CA_CERTIFICATE_PEM)),
             "missing operating system",
         ),
         (recipe!(tmpfiles("a").entry("d run/a")), "an absolute path"),
@@ -150,7 +150,7 @@ fn storage_is_ordered_from_disk_to_directory() {
 #[resource(timezone("UTC"))]
 #[resource(locale("de_DE.UTF-8").system_default())]
 #[resource(kernel_module("overlay"))]
-#[resource(ca_certificate("a").content(AUTHORITY))]
+#[resource(ca_certificate("a").content(CA_CERTIFICATE_PEM))]
 #[resource(tmpfiles("a").entry("d /run/a"))]
 #[resource(logrotate("a").path("/var/log/a"))]
 #[resource(filesystem("/dev/a/b").fstype("xfs"))]
@@ -169,7 +169,7 @@ fn fake_host_simulates_all_kinds() {
     assert_eq!(host.system().text("/etc/locale.conf").unwrap(), "LANG=de_DE.UTF-8\n");
     assert_eq!(
         host.system().text("/etc/pki/ca-trust/source/anchors/a.crt").unwrap(),
-        AUTHORITY
+        CA_CERTIFICATE_PEM
     );
     host.converge(&compiled.hosts[0]);
     assert!(host.changed().is_empty(), "{:?}", host.changed());
@@ -189,9 +189,9 @@ impl Declares for CaCertificateRole {
 #[test]
 fn ca_certificate_rejects_bundles_and_keys() {
     for (pem, expected) in [
-        (AUTHORITY.repeat(2), "declare each certificate separately"),
+        (CA_CERTIFICATE_PEM.repeat(2), "declare each certificate separately"),
         (
-            AUTHORITY.replace("CERTIFICATE", "PRIVATE KEY"),
+            CA_CERTIFICATE_PEM.replace("CERTIFICATE", "PRIVATE KEY"),
             "contains a private key",
         ),
         ("/etc/ssl/a.crt".to_owned(), "expected PEM format"),
@@ -212,7 +212,7 @@ fn mount_replaces_only_its_own_lines() {
 }
 
 #[test]
-fn mount_keeps_comment_dump_and_pass() {
+fn mount_keeps_undeclared_fstab_fields() {
     for (before, after) in [
         ("/dev/b /a xfs rw 1 2\t# disk #2\n", "/dev/b /a xfs ro 1 2\t# disk #2\n"),
         ("/dev/b /a xfs # 1 2\n", "/dev/b /a xfs ro 0 0 # 1 2\n"),

@@ -10,7 +10,7 @@ use mesos_iac::prelude::*;
 use mesos_iac::state::Store;
 use mesos_iac::system::FakeSystem;
 
-const PSQL: [&str; 6] = [
+const PSQL_COMMAND: [&str; 6] = [
     "psql",
     "-XqAtw",
     "-F\t",
@@ -19,7 +19,7 @@ const PSQL: [&str; 6] = [
     "--dbname=dbname='postgres' client_encoding=UTF8",
 ];
 
-const MARIADB: &str = "mariadb --host=localhost --protocol=socket --batch --skip-column-names --skip-force \
+const MARIADB_COMMAND: &str = "mariadb --host=localhost --protocol=socket --batch --skip-column-names --skip-force \
                        --skip-table --binary-mode --default-character-set=utf8mb4";
 
 fn path(text: &str) -> AbsPath {
@@ -73,10 +73,10 @@ fn planned_properties(system: &FakeSystem, declaration: Declaration) -> Vec<Stri
 #[test]
 fn postgres_password_is_not_an_argument() {
     for encryption in ["md5", "scram-sha-256"] {
-        let system = host_with_secret("hunter2").with_output(PSQL, format!("encryption\t{encryption}\n"));
+        let system = host_with_secret("hunter2").with_output(PSQL_COMMAND, format!("encryption\t{encryption}\n"));
         let mut commands = apply(&system, |cx| _ = cx.add(postgres_user("shop").password(&secret())));
         commands.dedup();
-        assert_eq!(commands, [PSQL.join(" ")]);
+        assert_eq!(commands, [PSQL_COMMAND.join(" ")]);
     }
 }
 
@@ -86,10 +86,10 @@ fn mysql_password_is_not_an_argument() {
         // Use the account that the `mysql` client logs in with. For any other account, the resource checks the password
         // again after changing it. That check would fail, because the fake server always gives the same answer.
         let rows = format!("login\tshop@localhost\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");
-        let system = host_with_secret("hunter2").with_output(MARIADB.split(' '), rows);
+        let system = host_with_secret("hunter2").with_output(MARIADB_COMMAND.split(' '), rows);
         let mut commands = apply(&system, |cx| _ = cx.add(mysql_user("shop").password(&secret())));
         commands.dedup();
-        assert_eq!(commands, [MARIADB]);
+        assert_eq!(commands, [MARIADB_COMMAND]);
     }
 }
 
@@ -141,7 +141,10 @@ fn postgres_attributes_are_compared_separately() {
     };
     for granted in attributes {
         let columns = attributes.map(|name| (name == granted).to_string()).join("\t");
-        let system = FakeSystem::new().with_output(PSQL, format!("user\tshop\t-1\t\ttrue\tfalse\tfalse\t{columns}\n"));
+        let system = FakeSystem::new().with_output(
+            PSQL_COMMAND,
+            format!("user\tshop\t-1\t\ttrue\tfalse\tfalse\t{columns}\n"),
+        );
         assert_eq!(planned_properties(&system, all_off), [granted]);
         let missing: Vec<_> = attributes.into_iter().filter(|name| *name != granted).collect();
         assert_eq!(planned_properties(&system, all_on), missing);

@@ -1,6 +1,6 @@
 //! Tests of package options, dpkg diversions, debconf and alternatives. They need no real host.
 
-use crate::compile::{Recipe, Test, compile, compile_errors, order};
+use crate::compile::{Recipe, RecipeRole, compile, compile_errors, order};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -61,14 +61,14 @@ fn rpm_hosts_reject_features_of_dpkg() {
         cx.add(dpkg_divert("/a"));
         cx.add(debconf("bb").boolean("bb/q", true));
     });
-    let cluster = Cluster::new("x").hosts(host("a").os(Os::rocky("9")).role(Test { recipe }));
+    let cluster = Cluster::new("x").hosts(host("a").os(Os::rocky("9")).role(RecipeRole { recipe }));
     let errors = cluster.build().unwrap().compile().unwrap_err().to_string();
     assert_eq!(errors.matches("rpm cannot purge packages").count(), 2, "{errors}");
     assert_eq!(errors.matches("this host has no dpkg").count(), 2, "{errors}");
 }
 
 #[test]
-fn order_is_independent_of_declaration_order() {
+fn package_resources_are_ordered_automatically() {
     let compiled = compile(|cx| {
         cx.add(package_autoremove());
         cx.add(package_upgrade());

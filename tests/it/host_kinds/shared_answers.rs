@@ -12,7 +12,7 @@ use std::time::Duration;
 
 const MAX_OBJECTS: usize = 50;
 
-const PYTHON: [&str; 4] = ["python3", "-B", "-c", "import sys; print('\\n'.join(sys.path))"];
+const PYTHON_PATH_QUERY: [&str; 4] = ["python3", "-B", "-c", "import sys; print('\\n'.join(sys.path))"];
 
 /// Returns a fake host that already has every object that [`declare_objects`] declares. Its programs print fixed
 /// output.
@@ -48,7 +48,7 @@ fn fake_host() -> FakeSystem {
         .with_output(psql("postgres"), server)
         .with_output(psql("shop"), shop)
         .with_output(mariadb.split(' '), mysql)
-        .with_output(PYTHON, "/packages\n")
+        .with_output(PYTHON_PATH_QUERY, "/packages\n")
         .with_command(["true"], 0);
     (0..MAX_OBJECTS).fold(system, |system, n| {
         let record = AbsPath::new(format!("/packages/p{n}-1.0.dist-info/RECORD"));
@@ -123,7 +123,7 @@ fn count_python_queries(resource: impl Declare + Clone + Send + Sync + 'static) 
 }
 
 #[test]
-fn changes_commands_and_waits_clear_the_cache() {
+fn cache_is_cleared_if_the_host_may_have_changed() {
     assert_eq!(count_python_queries(file("/same").content("text")), 1);
     assert_eq!(count_python_queries(file("/same").content("other")), 2);
     assert_eq!(count_python_queries(package("hello")), 2);

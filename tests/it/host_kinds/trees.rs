@@ -28,7 +28,7 @@ fn catalog(declare: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> Catalog {
     compile(declare).hosts.remove(0).catalog
 }
 
-fn host_with(files: &[(&str, &str)]) -> FakeSystem {
+fn host_with_files(files: &[(&str, &str)]) -> FakeSystem {
     let add = |system: FakeSystem, (at, content): &(&str, &str)| system.with_file(&path(at), content);
     files.iter().fold(FakeSystem::new(), add)
 }
@@ -83,7 +83,7 @@ fn entry_names(system: &FakeSystem, at: &str) -> Vec<String> {
     system.list(&path(at)).unwrap().unwrap()
 }
 
-fn synchronize_from(source: &Path) -> impl Fn(&mut Cx<'_>) + Send + Sync + 'static {
+fn synchronized_directory_recipe(source: &Path) -> impl Fn(&mut Cx<'_>) + Send + Sync + 'static {
     let source = source.to_owned();
     recipe!(synchronized_directory("/srv/site").from(&source).excluding([".git"]))
 }
@@ -132,7 +132,7 @@ fn invalid_declarations_are_rejected() {
 
 #[test]
 fn copy_keeps_other_files_and_existing_modes() {
-    let system = host_with(&[
+    let system = host_with_files(&[
         ("/srv/a/bin/run", "new"),
         ("/srv/a/x.log", "log"),
         ("/srv/a/own", "source"),
@@ -167,7 +167,7 @@ fn copy_keeps_other_files_and_existing_modes() {
 
 #[test]
 fn exclusive_copy_removes_only_unknown_entries() {
-    let system = host_with(&[
+    let system = host_with_files(&[
         ("/srv/a/was-directory", "file"),
         ("/srv/a/was-link/x", "x"),
         ("/srv/b/was-directory/x", ""),
@@ -192,14 +192,14 @@ fn exclusive_copy_removes_only_unknown_entries() {
 
 #[test]
 fn copy_of_a_file_does_not_replace_a_directory() {
-    let system = host_with(&[("/srv/a", "a"), ("/srv/b/data", "")]);
+    let system = host_with_files(&[("/srv/a", "a"), ("/srv/b/data", "")]);
     let errors = apply(&catalog(recipe!(copy("/srv/b").from("/srv/a"))), &system);
     assert!(errors[0].contains("a directory already exists there"), "{errors:?}");
 }
 
 #[test]
 fn plan_is_unknown_if_the_source_changes() {
-    let system = host_with(&[("/srv/a/x", "old"), ("/srv/b/x", "old")]);
+    let system = host_with_files(&[("/srv/a/x", "old"), ("/srv/b/x", "old")]);
     let declare = recipe!(
         recursive_permissions("/srv/b").file_mode(0o644),
         copy("/srv/b").from("/srv/a"),
@@ -222,7 +222,7 @@ fn plan_is_unknown_if_the_source_changes() {
 
 #[test]
 fn only_if_missing_keeps_existing_content() {
-    let system = host_with(&[
+    let system = host_with_files(&[
         ("/srv/a/x", "x"),
         ("/srv/a/y", "y"),
         ("/srv/b/x", "edited"),
@@ -240,8 +240,8 @@ fn only_if_missing_keeps_existing_content() {
 }
 
 #[test]
-fn permissions_skip_declared_paths() {
-    let system = host_with(&[("/srv/a/d/x", ""), ("/srv/a/key", ""), ("/srv/a/bin/run", "")]);
+fn recursive_permissions_skip_declared_paths() {
+    let system = host_with_files(&[("/srv/a/d/x", ""), ("/srv/a/key", ""), ("/srv/a/bin/run", "")]);
     let permissions = || recursive_permissions("/srv/a").file_mode(0o640).directory_mode(0o750);
     let catalog = catalog(recipe!(
         permissions().excluding(["/bin"]).content_only(),
@@ -254,7 +254,7 @@ fn permissions_skip_declared_paths() {
 
 #[test]
 fn plan_shows_how_much_a_removal_deletes() {
-    let system = host_with(&[("/srv/a/d/x", "12345"), ("/srv/a/y", "12")]);
+    let system = host_with_files(&[("/srv/a/d/x", "12345"), ("/srv/a/y", "12")]);
     let catalog = catalog(recipe!(directory("/srv/a").absent().recursive()));
     assert_eq!(
         planned_changes(&catalog, &system, "directory[/srv/a]"),
@@ -269,7 +269,7 @@ fn plan_shows_how_much_a_removal_deletes() {
 
 #[test]
 fn links_to_system_trees_are_rejected() {
-    let system = host_with(&[("/var/lib/x", ""), ("/srv/x", "")]);
+    let system = host_with_files(&[("/var/lib/x", ""), ("/srv/x", "")]);
     system.write_symlink(&path("/srv/link"), "/var/lib").unwrap();
     let errors = apply(
         &catalog(recipe!(recursive_permissions("/srv/link").file_mode(0o600))),
@@ -283,7 +283,7 @@ fn links_to_system_trees_are_rejected() {
 
 #[test]
 fn only_the_newest_backups_are_kept() {
-    let system = host_with(&[("/etc/a", "0")]);
+    let system = host_with_files(&[("/etc/a", "0")]);
     for version in 1..=10 {
         assert_converges(
             &catalog(recipe!(file("/etc/a").content(version.to_string()).backups(2))),
@@ -297,10 +297,14 @@ fn only_the_newest_backups_are_kept() {
 }
 
 #[test]
-fn catalog_changes_with_local_directory_content() {
+fn catalog_depends_on_local_directory_content() {
     let source = tempfile::tempdir().unwrap();
     let at = |name: &str| source.path().join(name);
-    let json = || catalog(synchronize_from(source.path())).to_canonical_json().unwrap();
+    let json = || {
+        catalog(synchronized_directory_recipe(source.path()))
+            .to_canonical_json()
+            .unwrap()
+    };
     fs::create_dir_all(at("sub/.git")).unwrap();
     fs::write(at("sub/run"), "«value.a»").unwrap();
     fs::write(at("sub.bin"), [0xff, 0]).unwrap();
@@ -313,8 +317,8 @@ fn catalog_changes_with_local_directory_content() {
     assert_ne!(json(), first);
     fs::set_permissions(at("sub/run"), fs::Permissions::from_mode(0o700)).unwrap();
 
-    let system = host_with(&[("/srv/x", "")]);
-    assert_converges(&catalog(synchronize_from(source.path())), &system);
+    let system = host_with_files(&[("/srv/x", "")]);
+    assert_converges(&catalog(synchronized_directory_recipe(source.path())), &system);
     assert_eq!(entry_names(&system, "/srv/site/sub"), ["run"]);
     assert_eq!(system.read(&path("/srv/site/sub.bin")).unwrap().unwrap(), [0xff, 1]);
     assert_eq!(
@@ -330,7 +334,7 @@ fn large_local_directory_is_rejected() {
     let source = tempfile::tempdir().unwrap();
     let sparse = fs::File::create(source.path().join("sparse")).unwrap();
     sparse.set_len(1 << 40).unwrap();
-    let error = compile_errors(synchronize_from(source.path()));
+    let error = compile_errors(synchronized_directory_recipe(source.path()));
     assert!(error.contains("exceeds the limit of 8 MiB"), "{error}");
 }
 
@@ -359,7 +363,7 @@ fn sandbox_simulates_trees() {
 
 #[test]
 fn revert_restores_the_target_of_a_copy() {
-    let system = host_with(&[
+    let system = host_with_files(&[
         ("/srv/a/x", "new"),
         ("/srv/a/d/y", ""),
         ("/srv/b/x", "old"),
@@ -418,10 +422,10 @@ fn pruning_keeps_files_moved_to_or_from_a_tree() {
         catalog(recipe!(copy("/srv/b").from("/srv/a"))),
         catalog(recipe!(synchronized_directory("/srv/b").from(from.as_str()))),
     ] {
-        let system = host_with(&[("/srv/a/x", "x")]);
+        let system = host_with_files(&[("/srv/a/x", "x")]);
         apply_each_with_prune(&[&tree, &single], &system);
         assert_eq!(entry_names(&system, "/srv/b"), ["x", "y"]);
-        let system = host_with(&[("/srv/a/x", "x")]);
+        let system = host_with_files(&[("/srv/a/x", "x")]);
         apply_each_with_prune(&[&single, &tree], &system);
         assert_eq!(entry_names(&system, "/srv/b"), ["x"]);
     }
@@ -429,7 +433,7 @@ fn pruning_keeps_files_moved_to_or_from_a_tree() {
 
 #[test]
 fn pruning_keeps_paths_with_only_if_missing() {
-    let system = host_with(&[("/srv/a/x", "x")]);
+    let system = host_with_files(&[("/srv/a/x", "x")]);
     let first = catalog(recipe!(copy("/srv/b").from("/srv/a"), file("/srv/c").content("c")));
     let second = catalog(recipe!(
         copy("/srv/b").from("/srv/a").only_if_missing(),
@@ -458,7 +462,7 @@ fn stopped_run_manages_only_files_it_wrote() {
 
 #[test]
 fn exclusive_copy_keeps_paths_of_other_resources() {
-    let system = host_with(&[
+    let system = host_with_files(&[
         ("/srv/a/x", ""),
         ("/srv/b/d/made", ""),
         ("/srv/b/edited", "a\n"),
@@ -484,13 +488,13 @@ fn edit_of_a_file_from_a_tree_is_rejected() {
     ));
     assert!(found.contains("manages the whole file"), "{found}");
     let copied = catalog(recipe!(copy("/srv/b").from("/srv/a"), line("/srv/b/x").content("a")));
-    let errors = apply(&copied, &host_with(&[("/srv/a/x", ""), ("/srv/b/x", "a\n")]));
+    let errors = apply(&copied, &host_with_files(&[("/srv/a/x", ""), ("/srv/b/x", "a\n")]));
     assert!(errors[0].contains("another resource edits it"), "{errors:?}");
 }
 
 #[test]
 fn nested_permissions_override_outer_ones() {
-    let system = host_with(&[("/srv/a/x", "a\n"), ("/srv/a/inner/y", "")]);
+    let system = host_with_files(&[("/srv/a/x", "a\n"), ("/srv/a/inner/y", "")]);
     let catalog = catalog(recipe!(
         recursive_permissions("/srv/a").file_mode(0o640),
         recursive_permissions("/srv/a/inner").file_mode(0o600),

@@ -1,12 +1,12 @@
 //! Tests the evaluation of Stacki's conditions, which are Python expressions. `tests/imported/conditions/record.py`
 //! recorded the expected results from a real Python interpreter.
 
-use super::read;
+use super::read_fixture;
 use mesos_iac::import::stacki::{Cond, CondError, CondValue, Release};
 use serde_json::Value as Json;
 
 fn evaluate(text: &str, release: Release) -> Result<bool, CondError> {
-    let attributes: Json = serde_json::from_str(&read("conditions/attributes.json")).unwrap();
+    let attributes: Json = serde_json::from_str(&read_fixture("conditions/attributes.json")).unwrap();
     Cond::parse(text, release)?.evaluate(|name| match attributes.get(name)? {
         Json::String(text) => Some(text.as_str().into()),
         list => Some(CondValue::List(serde_json::from_value(list.clone()).unwrap())),
@@ -14,9 +14,9 @@ fn evaluate(text: &str, release: Release) -> Result<bool, CondError> {
 }
 
 #[test]
-fn conditions_give_the_answers_of_python() {
+fn conditions_evaluate_as_in_python() {
     let rows: Vec<(String, Option<bool>, Option<bool>)> =
-        serde_json::from_str(&read("conditions/answers.json")).unwrap();
+        serde_json::from_str(&read_fixture("conditions/answers.json")).unwrap();
     assert!(rows.len() >= 150);
     let mut differences = Vec::new();
     for (text, old, new) in rows {

@@ -1,8 +1,8 @@
 //! Tests of importing apps from Marathon's JSON files and from a running fake Marathon.
 
 use super::{
-    assert_every_value_is_reported, files, marathon_1_4, marathon_1_5, marathon_group, marathon_www, read,
-    unconverted_items,
+    assert_every_value_is_reported, marathon_1_4, marathon_1_5, marathon_group, marathon_www, read_fixture,
+    read_source_files, unconverted_items,
 };
 use crate::fake_marathon::{Behavior, FakeMarathon};
 use mesos_iac::import::SourceFile;
@@ -17,10 +17,10 @@ use serde_json::{Value as Json, json};
 
 #[test]
 fn deimos_app_becomes_a_docker_app() {
-    let conversion = convert(&files("marathon", &["www.json"]), None).unwrap();
+    let conversion = convert(&read_source_files("marathon", &["www.json"]), None).unwrap();
     let compiled = marathon_www::PROGRAM.check(&conversion);
     assert!(conversion.is_complete());
-    assert_every_value_is_reported(&conversion, "www.json", &read("marathon/www.json"));
+    assert_every_value_is_reported(&conversion, "www.json", &read_fixture("marathon/www.json"));
     let json = &compiled.deployments[0].workloads[0].json;
     assert_eq!(json["container"]["docker"]["image"], "mhamrah/mesos-sample");
     assert_eq!(
@@ -31,9 +31,9 @@ fn deimos_app_becomes_a_docker_app() {
 
 #[test]
 fn invalid_fields_of_a_group_are_not_imported() {
-    let conversion = convert(&files("marathon", &["group.json"]), None).unwrap();
+    let conversion = convert(&read_source_files("marathon", &["group.json"]), None).unwrap();
     let compiled = marathon_group::PROGRAM.check(&conversion);
-    assert_every_value_is_reported(&conversion, "group.json", &read("marathon/group.json"));
+    assert_every_value_is_reported(&conversion, "group.json", &read_fixture("marathon/group.json"));
     assert_eq!(
         unconverted_items(&conversion),
         [
@@ -61,8 +61,8 @@ fn dependency_cycle_makes_the_import_incomplete() {
 #[test]
 fn plan_for_imported_running_apps_is_empty() {
     for (minor, program) in [(4, marathon_1_4::PROGRAM), (5, marathon_1_5::PROGRAM)] {
-        let fake = FakeMarathon::of_version((1, minor));
-        let text = read(&format!("marathon/running-1.{minor}.json"));
+        let fake = FakeMarathon::start_with_version((1, minor));
+        let text = read_fixture(&format!("marathon/running-1.{minor}.json"));
         for app in serde_json::from_str::<Json>(&text).unwrap()["apps"].as_array().unwrap() {
             fake.state()
                 .apps
@@ -95,7 +95,7 @@ fn plan_for_imported_running_apps_is_empty() {
                 .map(|resource| resource.planned)
         };
         assert_eq!(planned().collect::<Vec<_>>(), [Planned::NoChange, Planned::NoChange]);
-        assert!(fake.changes().is_empty());
+        assert!(fake.take_write_requests().is_empty());
 
         fake.state()
             .apps
@@ -181,5 +181,5 @@ fn pods_and_group_settings_are_not_imported() {
         ]
     );
     assert!(!conversion.is_complete() && !conversion.program.contains("hunter2"));
-    assert!(fake.changes().is_empty());
+    assert!(fake.take_write_requests().is_empty());
 }

@@ -46,10 +46,10 @@ impl ExpectedProgram {
     /// Asserts that the conversion generated exactly this program and contains no passwords. Also asserts that the
     /// program passes the `check` command. Returns the compiled cluster.
     fn check(&self, conversion: &Conversion) -> Compiled {
-        if std::env::var("INSTA_UPDATE").as_deref() == Ok("always") && conversion.program != read(self.path) {
+        if std::env::var("INSTA_UPDATE").as_deref() == Ok("always") && conversion.program != read_fixture(self.path) {
             fs::write(repository().join("tests/imported").join(self.path), &conversion.program).unwrap();
         }
-        assert_eq!(conversion.program, read(self.path));
+        assert_eq!(conversion.program, read_fixture(self.path));
         assert!(!json!(conversion).to_string().contains("hunter2"));
         assert!(conversion.errors.is_empty(), "{:?}", conversion.errors);
         for item in conversion.left_over() {
@@ -67,21 +67,21 @@ impl ExpectedProgram {
         compiled
     }
 
-    fn value(&self, host: &str, attribute: &str) -> Json {
+    fn attribute_value(&self, host: &str, attribute: &str) -> Json {
         let cluster = (self.cluster)().unwrap();
         let assignments = cluster.assignments(cluster.host_index(host).unwrap(), attribute);
         assignments.last().unwrap().1.value.to_json().unwrap()
     }
 }
 
-fn read(path: &str) -> String {
+fn read_fixture(path: &str) -> String {
     fs::read_to_string(repository().join("tests/imported").join(path)).unwrap()
 }
 
-fn files(directory: &str, names: &[&str]) -> Vec<SourceFile> {
+fn read_source_files(directory: &str, names: &[&str]) -> Vec<SourceFile> {
     names
         .iter()
-        .map(|name| SourceFile::new(*name, &read(&format!("{directory}/{name}"))))
+        .map(|name| SourceFile::new(*name, &read_fixture(&format!("{directory}/{name}"))))
         .collect()
 }
 
@@ -143,12 +143,16 @@ fn assert_every_line_is_reported(conversion: &Conversion, name: &str, text: &str
 
 #[test]
 fn bde_files_become_a_cluster_of_masters() {
-    let conversion = bde::convert(&files("bde", &["spec.json", "map", "manifest", "mesos.repo"])).unwrap();
+    let conversion = bde::convert(&read_source_files(
+        "bde",
+        &["spec.json", "map", "manifest", "mesos.repo"],
+    ))
+    .unwrap();
     let compiled = bde_masters::PROGRAM.check(&conversion);
     for name in ["spec.json", "map", "manifest"] {
-        assert_every_value_is_reported(&conversion, name, &read(&format!("bde/{name}")));
+        assert_every_value_is_reported(&conversion, name, &read_fixture(&format!("bde/{name}")));
     }
-    assert_every_line_is_reported(&conversion, "mesos.repo", &read("bde/mesos.repo"));
+    assert_every_line_is_reported(&conversion, "mesos.repo", &read_fixture("bde/mesos.repo"));
     assert_eq!(
         unconverted_items(&conversion),
         [
@@ -160,7 +164,10 @@ fn bde_files_become_a_cluster_of_masters() {
         ]
     );
     assert_eq!(compiled.hosts.len(), 5);
-    assert_eq!(bde_masters::PROGRAM.value("master-1", "machine.memory_mib"), 7500);
+    assert_eq!(
+        bde_masters::PROGRAM.attribute_value("master-1", "machine.memory_mib"),
+        7500
+    );
     assert!(
         compiled
             .host("master-1")
@@ -178,17 +185,17 @@ fn bde_files_become_a_cluster_of_masters() {
 
 #[test]
 fn bde_sizes_follow_presets_and_bounds() {
-    let conversion = bde::convert(&files("bde", &["workers.json"])).unwrap();
+    let conversion = bde::convert(&read_source_files("bde", &["workers.json"])).unwrap();
     let program = bde_workers::PROGRAM;
     program.check(&conversion);
-    assert_every_value_is_reported(&conversion, "workers.json", &read("bde/workers.json"));
+    assert_every_value_is_reported(&conversion, "workers.json", &read_fixture("bde/workers.json"));
     assert_eq!(
         unconverted_items(&conversion),
         ["/password", "/groups/0/cpu", "/groups/1/roles/2"]
     );
-    assert_eq!(program.value("head-0", "machine.memory_mib"), 4096);
-    assert_eq!(program.value("worker-1", "machine.cpus"), 4);
-    assert_eq!(program.value("worker-1", "machine.apart"), true);
+    assert_eq!(program.attribute_value("head-0", "machine.memory_mib"), 4096);
+    assert_eq!(program.attribute_value("worker-1", "machine.cpus"), 4);
+    assert_eq!(program.attribute_value("worker-1", "machine.apart"), true);
 }
 
 #[test]
@@ -204,18 +211,21 @@ fn bde_numbers_can_be_strings_or_floats() {
 
 #[test]
 fn inventory_becomes_hosts_and_appliances() {
-    let text = read("ansible/hosts");
+    let text = read_fixture("ansible/hosts");
     let conversion = ansible::convert(&ansible::parse("hosts", &text).unwrap());
     assert_eq!(ansible_mesos::PROGRAM.check(&conversion).hosts.len(), 5);
     assert!(conversion.is_complete());
     // Each word of the inventory is a group, a host or a variable, so the conversion must report one item per word.
     assert_eq!(conversion.items.len(), text.split_whitespace().count());
-    assert_eq!(ansible_mesos::PROGRAM.value("master-b.example.com", "zoo_id"), 2);
+    assert_eq!(
+        ansible_mesos::PROGRAM.attribute_value("master-b.example.com", "zoo_id"),
+        2
+    );
 }
 
 #[test]
 fn ansible_values_keep_spelling_and_precedence() {
-    let conversion = ansible::convert(&ansible::parse("shop.yml", &read("ansible/shop.yml")).unwrap());
+    let conversion = ansible::convert(&ansible::parse("shop.yml", &read_fixture("ansible/shop.yml")).unwrap());
     let program = ansible_shop::PROGRAM;
     program.check(&conversion);
     assert_eq!(
@@ -223,11 +233,11 @@ fn ansible_values_keep_spelling_and_precedence() {
         ["ansible_become_pass", "shop_url", "shop_size", "ansible_connection"]
     );
     assert_eq!(
-        ["web-1", "web-2", "db-1"].map(|host| program.value(host, "shop_size")),
+        ["web-1", "web-2", "db-1"].map(|host| program.attribute_value(host, "shop_size")),
         ["2", "large", "3"]
     );
-    assert_eq!(program.value("db-1", "shop_version"), "1.10");
-    assert_eq!(program.value("db-1", "group.production"), true);
+    assert_eq!(program.attribute_value("db-1", "shop_version"), "1.10");
+    assert_eq!(program.attribute_value("db-1", "group.production"), true);
     let cluster = (program.cluster)().unwrap();
     let web = &cluster.hosts()[cluster.host_index("web-1").unwrap()];
     assert_eq!(

@@ -1,6 +1,6 @@
 //! Tests of importing Stacki's node files and tables.
 
-use super::{assert_every_line_is_reported, file_text, files, read, stacki_cart, stacki_mesos};
+use super::{assert_every_line_is_reported, file_text, read_fixture, read_source_files, stacki_cart, stacki_mesos};
 use mesos_iac::Compiled;
 use mesos_iac::import::stacki::{Release, convert};
 use mesos_iac::import::{Outcome, SourceFile};
@@ -26,7 +26,7 @@ fn resource_keys(compiled: &Compiled, host: &str) -> String {
 #[test]
 fn node_xml_becomes_a_role_with_conditions() {
     let conversion = convert(
-        &files("stacki", &["extend-base.xml", "hosts.csv", "attributes.csv"]),
+        &read_source_files("stacki", &["extend-base.xml", "hosts.csv", "attributes.csv"]),
         None,
     )
     .unwrap();
@@ -44,7 +44,7 @@ fn node_xml_becomes_a_role_with_conditions() {
         "zk://10.1.255.254:2181/mesos\n"
     );
 
-    let xml = read("stacki/extend-base.xml");
+    let xml = read_fixture("stacki/extend-base.xml");
     assert_every_line_is_reported(&conversion, "extend-base.xml", &xml);
     let commands = xml
         .lines()
@@ -56,7 +56,7 @@ fn node_xml_becomes_a_role_with_conditions() {
         parts
     );
     for (table, first_column) in [("hosts.csv", 0), ("attributes.csv", 1)] {
-        let text = read(&format!("stacki/{table}"));
+        let text = read_fixture(&format!("stacki/{table}"));
         let cells = text
             .lines()
             .skip(1)
@@ -71,9 +71,9 @@ fn node_xml_becomes_a_role_with_conditions() {
 
 #[test]
 fn ambiguous_parts_of_node_file_are_not_imported() {
-    let conversion = convert(&files("stacki", &["cart.xml", "cart.csv"]), None).unwrap();
+    let conversion = convert(&read_source_files("stacki", &["cart.xml", "cart.csv"]), None).unwrap();
     let compiled = stacki_cart::PROGRAM.check(&conversion);
-    let xml = read("stacki/cart.xml");
+    let xml = read_fixture("stacki/cart.xml");
     assert_every_line_is_reported(&conversion, "cart.xml", &xml);
     for (line, item) in xml
         .lines()
@@ -98,7 +98,7 @@ fn ambiguous_parts_of_node_file_are_not_imported() {
 
 #[test]
 fn line_endings_do_not_change_the_program() {
-    let xml = read("stacki/extend-base.xml");
+    let xml = read_fixture("stacki/extend-base.xml");
     let program = |text: &str| convert(&[SourceFile::new("base.xml", text)], None).unwrap().program;
     assert_eq!(
         program(&format!("\u{feff}{}", xml.replace('\n', "\r\n"))),
@@ -156,7 +156,7 @@ fn passwords_are_hidden_in_code_and_comments() {
 }
 
 #[test]
-fn password_related_settings_are_not_hidden() {
+fn settings_without_a_password_are_not_hidden() {
     let text = "PasswordAuthentication no\npasswd: files sss\npassword required pam_unix.so\npassword_file=/etc/x\n\
         client-key: /opt/kube/key.pem\npassword = $root_pw\n";
     let xml = format!("<kickstart><post><file name='/etc/a'>{text}</file></post></kickstart>");
@@ -213,7 +213,7 @@ fn replaced_node_files_are_not_imported() {
 
 #[test]
 fn table_separators_do_not_change_the_program() {
-    let table = read("stacki/attributes.csv");
+    let table = read_fixture("stacki/attributes.csv");
     let program = |text: &str| convert(&[SourceFile::new("a.csv", text)], None).unwrap().program;
     for (old, new) in [(',', ";"), (',', "\t"), ('\n', "\r")] {
         assert_eq!(program(&table.replace(old, new)), program(&table));

@@ -45,7 +45,7 @@ fn values_convert_to_the_type_of_the_attribute() {
 }
 
 #[test]
-fn explain_and_check_show_the_line_of_the_inventory() {
+fn commands_show_the_inventory_line_of_a_value() {
     let lab = Lab::new("inventories");
     let explain = lab
         .run(&["explain", "web-2", "version", "--set", "version=2.0"])
@@ -75,7 +75,7 @@ fn host_definition_overrides_imports() {
 }
 
 #[test]
-fn ansible_variables_set_address_user_and_port() {
+fn ansible_variables_configure_the_connection() {
     let text = "a:2222 ansible_host=a.example.org ansible_user=anna ansible_become=yes\n\
                 b ip=10.0.0.2 ansible_ssh_user=ben ansible_user=anna\n\
                 c ansible_host=c.example.org ansible_connection=local\n\

@@ -2,7 +2,7 @@
 //! `tests/inventories/compare.py --record`.
 
 use super::describe_errors;
-use super::listing::listing;
+use super::listing::inventory_to_json;
 use crate::support::{assert_snapshot, repository};
 use mesos_iac::import::{ansible, stacki};
 use proptest::prelude::*;
@@ -24,10 +24,10 @@ fn ansible_result(name: &str) -> serde_json::Value {
 }
 
 #[test]
-fn inventories_equal_the_answers_of_ansible() {
+fn parsed_inventories_match_ansible_results() {
     for name in SAMPLES {
         assert_eq!(
-            listing(&ansible::read(sample_path(name)).unwrap()),
+            inventory_to_json(&ansible::read(sample_path(name)).unwrap()),
             ansible_result(name),
             "{name}"
         );
@@ -42,7 +42,7 @@ fn format_is_detected_in_files_from_windows() {
             fs::read_to_string(sample_path(name)).unwrap().replace('\n', "\r\n")
         );
         assert_eq!(
-            listing(&ansible::parse("hosts", &text).unwrap()),
+            inventory_to_json(&ansible::parse("hosts", &text).unwrap()),
             ansible_result(name),
             "{name}"
         );
@@ -90,7 +90,7 @@ fn group_variables_override_playbook_defaults() {
         "file_of_all: playbook\nlater_file: playbook",
     )
     .unwrap();
-    let variables = &listing(&read().unwrap())["hosts"]["web1"];
+    let variables = &inventory_to_json(&read().unwrap())["hosts"]["web1"];
     assert_eq!(
         [&variables["file_of_all"], &variables["later_file"]],
         ["playbook", "second"]
@@ -98,7 +98,7 @@ fn group_variables_override_playbook_defaults() {
 }
 
 #[test]
-fn inventory_errors_name_their_line() {
+fn inventory_errors_include_the_line_number() {
     let inputs = [
         "",
         "[web\na",
@@ -180,7 +180,7 @@ fn directory_that_contains_itself_is_rejected() {
 
 proptest! {
     #[test]
-    fn errors_for_damaged_input_name_the_file(
+    fn errors_in_damaged_input_include_the_file_name(
         name in prop::sample::select(&SAMPLES[..3]),
         position: prop::sample::Index,
         damage in r#"[\[\]{}:,'"\\#*&!=é0 \n-]{0,4}"#,

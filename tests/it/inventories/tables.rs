@@ -80,7 +80,7 @@ fn host_table_declares_and_configures_hosts() {
 }
 
 #[test]
-fn attribute_table_sets_the_scope_of_each_target() {
+fn target_column_determines_attribute_scope() {
     for text in [
         "target,site/label\nglobal,1.10\nbackend,\"a,\"\"b\"\"\"\ndefault,c\nNode-1,",
         "target,attrName,attrVal\nglobal,site.label,1.10\nbackend,site.label,\"a,\"\"b\"\"\"\nnode-1,site.label,c",
@@ -98,7 +98,7 @@ fn attribute_table_sets_the_scope_of_each_target() {
 }
 
 #[test]
-fn blank_cell_of_a_later_row_keeps_the_value() {
+fn blank_cell_does_not_override_earlier_value() {
     let cluster = import_attribute_table("target,site.label\nnode-1,a\nnode-1,").unwrap();
     assert_eq!(attribute_values(&cluster, "node-1", "site.label"), ["host a table:2"]);
     assert!(
@@ -110,7 +110,7 @@ fn blank_cell_of_a_later_row_keeps_the_value() {
 }
 
 #[test]
-fn invalid_tables_are_rejected_with_their_line() {
+fn table_errors_include_the_line_number() {
     let hosts = [
         "",
         "name,ip",

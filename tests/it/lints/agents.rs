@@ -1,19 +1,19 @@
 //! Tests the lints for Mesos agents, systemd units and ports.
 
-use super::{ByHand, Case, by_hand, lab, one};
+use super::{ByHand, Case, by_hand, lab, one_host_cluster};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::{Init, Mesos, MesosAgent, MesosLayout, Tls};
 use mesos_iac::roles::{Version, lints};
 
-const ZK: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos\n";
+const ZOOKEEPER_URL: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos\n";
 
 /// Returns a role that sets up a Mesos agent by hand, with the file layout of Mesosphere's packages.
 fn agent() -> ByHand {
     by_hand()
         .package("mesos")
-        .runs("mesos-slave")
-        .stops("mesos-master")
-        .file("/etc/mesos/zk", ZK)
+        .running_service("mesos-slave")
+        .stopped_service("mesos-master")
+        .file("/etc/mesos/zk", ZOOKEEPER_URL)
 }
 
 /// Returns a cluster with a Mesos agent that runs under Upstart.
@@ -41,10 +41,10 @@ fn cluster_with_layout(layout: MesosLayout) -> ClusterBuilder {
 /// Returns a role that sets up a Mesos agent by hand, with the `mesos` package pinned to this version.
 fn pinned_agent(version: &'static str) -> ByHand {
     by_hand()
-        .pinned("mesos", version)
-        .runs("mesos-slave")
-        .stops("mesos-master")
-        .file("/etc/mesos/zk", ZK)
+        .pinned_package("mesos", version)
+        .running_service("mesos-slave")
+        .stopped_service("mesos-master")
+        .file("/etc/mesos/zk", ZOOKEEPER_URL)
 }
 
 /// Returns a role for a Mesos agent that uses the Docker containerizer. `timeout` is the executor registration timeout.
@@ -71,13 +71,13 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::WIPED_AGENT_METADATA,
             bad: || {
-                one(agent_unit(
+                one_host_cluster(agent_unit(
                     "ExecStartPre=/usr/bin/rm -f /tmp/mesos/meta/slaves/latest\n",
                     VALID_UNIT_SETTINGS,
                 ))
             },
             good: || {
-                one(agent_unit(
+                one_host_cluster(agent_unit(
                     "ExecStartPre=/usr/bin/rm -f /var/log/mesos/old.log\n",
                     VALID_UNIT_SETTINGS,
                 ))
@@ -85,21 +85,32 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::WORK_DIR_IN_TMP,
-            bad: || one(agent().file("/etc/mesos-slave/work_dir", "/tmp/mesos\n")),
-            good: || one(agent().file("/etc/mesos-slave/work_dir", "/srv/mesos\n")),
+            bad: || one_host_cluster(agent().file("/etc/mesos-slave/work_dir", "/tmp/mesos\n")),
+            good: || one_host_cluster(agent().file("/etc/mesos-slave/work_dir", "/srv/mesos\n")),
         },
         Case {
             lint: &lints::OTHER_DAEMON_RUNS,
-            bad: || one(by_hand().package("mesos").runs("mesos-slave").file("/etc/mesos/zk", ZK)),
-            good: || one(agent()),
+            bad: || {
+                one_host_cluster(
+                    by_hand()
+                        .package("mesos")
+                        .running_service("mesos-slave")
+                        .file("/etc/mesos/zk", ZOOKEEPER_URL),
+                )
+            },
+            good: || one_host_cluster(agent()),
         },
         Case {
             lint: &lints::CGROUP_V2,
-            bad: || one(pinned_agent("1.11.0-2.0.1").file("/etc/mesos-slave/isolation", "cgroups/cpu,cgroups/mem\n")),
+            bad: || {
+                one_host_cluster(
+                    pinned_agent("1.11.0-2.0.1").file("/etc/mesos-slave/isolation", "cgroups/cpu,cgroups/mem\n"),
+                )
+            },
             good: || {
                 let agent =
                     pinned_agent("1.11.0-2.0.1").file("/etc/mesos-slave/isolation", "cgroups/cpu,cgroups/mem\n");
-                one(agent.file(
+                one_host_cluster(agent.file(
                     "/etc/default/grub",
                     "GRUB_CMDLINE_LINUX=\"systemd.unified_cgroup_hierarchy=0\"\n",
                 ))
@@ -107,34 +118,34 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::DOCKER_TIMEOUT,
-            bad: || one(agent_with_docker("90secs").package("docker.io")),
-            good: || one(agent_with_docker("5mins").package("docker.io")),
+            bad: || one_host_cluster(agent_with_docker("90secs").package("docker.io")),
+            good: || one_host_cluster(agent_with_docker("5mins").package("docker.io")),
         },
         Case {
             lint: &lints::NO_DOCKER,
-            bad: || one(agent_with_docker("5mins")),
-            good: || one(agent_with_docker("5mins").runs("docker")),
+            bad: || one_host_cluster(agent_with_docker("5mins")),
+            good: || one_host_cluster(agent_with_docker("5mins").running_service("docker")),
         },
         Case {
             lint: &mesos_iac::roles::docker::DOCKER_VERSION,
             bad: || {
                 let agent = pinned_agent("0.22.1-1.0").file("/etc/mesos-slave/containerizers", "docker,mesos\n");
-                one(agent.pinned("docker-engine", "1.8.1-0~jessie"))
+                one_host_cluster(agent.pinned_package("docker-engine", "1.8.1-0~jessie"))
             },
             good: || {
                 let agent = pinned_agent("0.22.1-1.0").file("/etc/mesos-slave/containerizers", "docker,mesos\n");
-                one(agent.pinned("docker-engine", "1.7.1-0~jessie"))
+                one_host_cluster(agent.pinned_package("docker-engine", "1.7.1-0~jessie"))
             },
         },
         Case {
             lint: &lints::AGENT_UNIT_KILLS_TASKS,
-            bad: || one(agent_unit("", "Restart=always\nRestartSec=20\n")),
-            good: || one(agent_unit("", VALID_UNIT_SETTINGS)),
+            bad: || one_host_cluster(agent_unit("", "Restart=always\nRestartSec=20\n")),
+            good: || one_host_cluster(agent_unit("", VALID_UNIT_SETTINGS)),
         },
         Case {
             lint: &lints::UNIT_WITHOUT_RESTART,
-            bad: || one(agent_unit("", "KillMode=process\n")),
-            good: || one(agent_unit("", VALID_UNIT_SETTINGS)),
+            bad: || one_host_cluster(agent_unit("", "KillMode=process\n")),
+            good: || one_host_cluster(agent_unit("", VALID_UNIT_SETTINGS)),
         },
         Case {
             lint: &lints::UNPINNED_VERSION,
@@ -170,40 +181,46 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lints::PORT_CLASH,
             // The master and the agent both read `MESOS_PORT`, so they try to listen on the same port.
             bad: || {
-                one(by_hand()
-                    .runs("mesos-master")
-                    .runs("mesos-slave")
-                    .file("/etc/default/mesos", "export MESOS_PORT=5050\n"))
+                one_host_cluster(
+                    by_hand()
+                        .running_service("mesos-master")
+                        .running_service("mesos-slave")
+                        .file("/etc/default/mesos", "export MESOS_PORT=5050\n"),
+                )
             },
             good: || {
                 let both = by_hand()
-                    .runs("mesos-master")
-                    .runs("mesos-slave")
+                    .running_service("mesos-master")
+                    .running_service("mesos-slave")
                     .file("/etc/default/mesos", "LOGS=/var/log/mesos\n");
                 // Two listeners may share a port if they bind different addresses.
                 let proxy = "listen one\n bind 127.0.0.1:9090\nlisten other\n bind 198.18.0.1:9090\n";
-                one(both.file("/etc/haproxy/haproxy.cfg", proxy))
+                one_host_cluster(both.file("/etc/haproxy/haproxy.cfg", proxy))
             },
         },
         Case {
             lint: &lints::PORT_AMONG_TASKS,
-            bad: || one(agent().file("/etc/haproxy/haproxy.cfg", "listen web\n bind :31080\n")),
-            good: || one(agent().file("/etc/haproxy/haproxy.cfg", "listen web\n bind :10080\n")),
+            bad: || one_host_cluster(agent().file("/etc/haproxy/haproxy.cfg", "listen web\n bind :31080\n")),
+            good: || one_host_cluster(agent().file("/etc/haproxy/haproxy.cfg", "listen web\n bind :10080\n")),
         },
         Case {
             lint: &lints::PORT_AMONG_TASKS,
             // The lint must also check the port ranges that the agent reserves for a Mesos role, such as `lab`.
             bad: || {
                 let ports = "ports(web):[31000-31999];ports(lab):[10000-10999]\n";
-                one(agent()
-                    .file("/etc/mesos-slave/resources", ports)
-                    .file("/etc/haproxy/haproxy.cfg", "listen web\n bind :10080\n"))
+                one_host_cluster(
+                    agent()
+                        .file("/etc/mesos-slave/resources", ports)
+                        .file("/etc/haproxy/haproxy.cfg", "listen web\n bind :10080\n"),
+                )
             },
             good: || {
                 let ports = "ports(web):[31000-31999];ports(lab):[12000-12999]\n";
-                one(agent()
-                    .file("/etc/mesos-slave/resources", ports)
-                    .file("/etc/haproxy/haproxy.cfg", "listen web\n bind :10080\n"))
+                one_host_cluster(
+                    agent()
+                        .file("/etc/mesos-slave/resources", ports)
+                        .file("/etc/haproxy/haproxy.cfg", "listen web\n bind :10080\n"),
+                )
             },
         },
         Case {
@@ -230,45 +247,47 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::MISSING_JRE,
-            bad: || one(by_hand().package("marathon").file("/etc/mesos/zk", ZK)),
+            bad: || one_host_cluster(by_hand().package("marathon").file("/etc/mesos/zk", ZOOKEEPER_URL)),
             good: || {
-                one(by_hand()
-                    .package("marathon")
-                    .package("default-jre-headless")
-                    .file("/etc/mesos/zk", ZK))
+                one_host_cluster(
+                    by_hand()
+                        .package("marathon")
+                        .package("default-jre-headless")
+                        .file("/etc/mesos/zk", ZOOKEEPER_URL),
+                )
             },
         },
         Case {
             lint: &lints::ATTRIBUTE_GRAMMAR,
-            bad: || one(agent().file("/etc/mesos-slave/attributes/storage", "{ssd,shared}\n")),
-            good: || one(agent().file("/etc/mesos-slave/attributes/storage", "ssd/shared\n")),
+            bad: || one_host_cluster(agent().file("/etc/mesos-slave/attributes/storage", "{ssd,shared}\n")),
+            good: || one_host_cluster(agent().file("/etc/mesos-slave/attributes/storage", "ssd/shared\n")),
         },
         // Spaces in attributes are not a syntax error, because the Mesos agent removes the spaces.
         Case {
             lint: &lints::ATTRIBUTE_GRAMMAR,
-            bad: || one(agent().file("/etc/mesos-slave/attributes", "rack:r1;\n:s2\n")),
-            good: || one(agent().file("/etc/mesos-slave/attributes", "rack:r1 s2\nlevel: 3\n")),
+            bad: || one_host_cluster(agent().file("/etc/mesos-slave/attributes", "rack:r1;\n:s2\n")),
+            good: || one_host_cluster(agent().file("/etc/mesos-slave/attributes", "rack:r1 s2\nlevel: 3\n")),
         },
         Case {
             lint: &lints::ATTRIBUTE_SPACES,
-            bad: || one(agent().file("/etc/mesos-slave/attributes", "rack:r1 s2\n")),
-            good: || one(agent().file("/etc/mesos-slave/attributes", "rack: r1;ports:[1-9, 11-19]\n")),
+            bad: || one_host_cluster(agent().file("/etc/mesos-slave/attributes", "rack:r1 s2\n")),
+            good: || one_host_cluster(agent().file("/etc/mesos-slave/attributes", "rack: r1;ports:[1-9, 11-19]\n")),
         },
         Case {
             lint: &lints::ATTRIBUTE_SPACES,
-            bad: || one(agent().file("/etc/mesos-slave/attributes/level", "1 2\n")),
-            good: || one(agent().file("/etc/mesos-slave/attributes/level", "12\n")),
+            bad: || one_host_cluster(agent().file("/etc/mesos-slave/attributes/level", "1 2\n")),
+            good: || one_host_cluster(agent().file("/etc/mesos-slave/attributes/level", "12\n")),
         },
         Case {
             lint: &lints::ATTRIBUTE_GIVEN_TWICE,
-            bad: || one(agent().file("/etc/mesos-slave/attributes", "rack:r1;storage:ssd;rack:r2\n")),
-            good: || one(agent().file("/etc/mesos-slave/attributes", "rack:r1;storage:ssd\n")),
+            bad: || one_host_cluster(agent().file("/etc/mesos-slave/attributes", "rack:r1;storage:ssd;rack:r2\n")),
+            good: || one_host_cluster(agent().file("/etc/mesos-slave/attributes", "rack:r1;storage:ssd\n")),
         },
         Case {
             lint: &lints::RESOURCE_GRAMMAR,
-            bad: || one(agent().file("/etc/mesos-slave/resources", "cpus:4;mem:8GB\n")),
+            bad: || one_host_cluster(agent().file("/etc/mesos-slave/resources", "cpus:4;mem:8GB\n")),
             good: || {
-                one(agent().file(
+                one_host_cluster(agent().file(
                     "/etc/mesos-slave/resources",
                     "cpus:4;mem(web):8192;ports:[31000-31999]\n",
                 ))
@@ -276,19 +295,19 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::RESOURCE_GRAMMAR,
-            bad: || one(agent().file("/etc/mesos-slave/resources", "disks:{a,b,a}\n")),
-            good: || one(agent().file("/etc/mesos-slave/resources", "disks:{a,b}\n")),
+            bad: || one_host_cluster(agent().file("/etc/mesos-slave/resources", "disks:{a,b,a}\n")),
+            good: || one_host_cluster(agent().file("/etc/mesos-slave/resources", "disks:{a,b}\n")),
         },
         Case {
             lint: &lints::RESOURCE_GRAMMAR,
-            bad: || one(agent().file("/etc/mesos-slave/resources", "cpus:0.5;gpus:0.5\n")),
-            good: || one(agent().file("/etc/mesos-slave/resources", "cpus:0.5; gpus:1\n")),
+            bad: || one_host_cluster(agent().file("/etc/mesos-slave/resources", "cpus:0.5;gpus:0.5\n")),
+            good: || one_host_cluster(agent().file("/etc/mesos-slave/resources", "cpus:0.5; gpus:1\n")),
         },
         Case {
             lint: &lints::RESOURCE_GRAMMAR,
             // Each entry is valid alone, but `disks` cannot be both a set and a number.
-            bad: || one(agent().file("/etc/mesos-slave/resources", "disks(a):{a,b};disks(b):2\n")),
-            good: || one(agent().file("/etc/mesos-slave/resources", "disks(a):{a,b};disks(b):{c}\n")),
+            bad: || one_host_cluster(agent().file("/etc/mesos-slave/resources", "disks(a):{a,b};disks(b):2\n")),
+            good: || one_host_cluster(agent().file("/etc/mesos-slave/resources", "disks(a):{a,b};disks(b):{c}\n")),
         },
     ]
 }
@@ -296,7 +315,9 @@ pub(super) fn cases() -> Vec<Case> {
 #[test]
 fn conflicting_port_range_is_reported_once() {
     let proxy = "listen all\n bind *:1-65535\nlisten web\n bind 198.18.0.1:80\n";
-    let cluster = one(agent().file("/etc/haproxy/haproxy.cfg", proxy)).build().unwrap();
+    let cluster = one_host_cluster(agent().file("/etc/haproxy/haproxy.cfg", proxy))
+        .build()
+        .unwrap();
     let found = super::findings(&cluster).found;
     let messages = |lint| {
         let matching = found.iter().filter(move |finding| finding.lint == lint);

@@ -1,6 +1,6 @@
 //! Tests the lints for ZooKeeper.
 
-use super::{ByHand, Case, by_hand, lab, one};
+use super::{ByHand, Case, by_hand, lab, one_host_cluster};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::lints;
 
@@ -21,21 +21,24 @@ fn server_lines(count: usize) -> String {
     lines.concat()
 }
 
-const NAMES: [&str; 5] = ["z1", "z2", "z3", "z4", "z5"];
-const IDS: [&str; 5] = ["1", "2", "3", "4", "5"];
+const HOST_NAMES: [&str; 5] = ["z1", "z2", "z3", "z4", "z5"];
+const SERVER_IDS: [&str; 5] = ["1", "2", "3", "4", "5"];
 
 /// Returns an ensemble in which all servers have the same configuration.
 fn ensemble(count: usize) -> ClusterBuilder {
-    ensemble_with_ids(&IDS[..count], &server_lines(count))
+    ensemble_with_ids(&SERVER_IDS[..count], &server_lines(count))
 }
 
 fn ensemble_with_ids(ids: &[&str], lines: &str) -> ClusterBuilder {
-    lab(NAMES.into_iter().zip(ids).map(|(name, id)| (name, server(id, lines))))
+    lab(HOST_NAMES
+        .into_iter()
+        .zip(ids)
+        .map(|(name, id)| (name, server(id, lines))))
 }
 
 /// Returns a cluster with a single ZooKeeper server whose `zoo.cfg` contains `config`.
 fn standalone_server(config: &str) -> ClusterBuilder {
-    one(by_hand().file("/etc/zookeeper/conf/zoo.cfg", config))
+    one_host_cluster(by_hand().file("/etc/zookeeper/conf/zoo.cfg", config))
 }
 
 /// Returns a cluster whose only host runs a Mesos master and a ZooKeeper server. `tick` is the `tickTime` line of the
@@ -45,9 +48,11 @@ fn server_with_mesos_master(tick: &str) -> ClusterBuilder {
         "/etc/zookeeper/conf/zoo.cfg",
         VALID_CONFIG.replace("tickTime=2000", tick),
     );
-    one(master
-        .file("/etc/mesos/zk", "zk://198.18.0.1:2181/mesos\n")
-        .runs("mesos-master"))
+    one_host_cluster(
+        master
+            .file("/etc/mesos/zk", "zk://198.18.0.1:2181/mesos\n")
+            .running_service("mesos-master"),
+    )
 }
 
 pub(super) fn cases() -> Vec<Case> {
@@ -58,7 +63,7 @@ pub(super) fn cases() -> Vec<Case> {
             // Four servers are valid if one is an observer, because only three of them vote.
             good: || {
                 ensemble_with_ids(
-                    &IDS[..4],
+                    &SERVER_IDS[..4],
                     &server_lines(4).replace("198.18.0.4:2888:3888", "198.18.0.4:2888:3888:observer"),
                 )
             },
@@ -103,12 +108,14 @@ pub(super) fn cases() -> Vec<Case> {
             bad: || standalone_server(&format!("{VALID_CONFIG}{}", server_lines(3))),
             good: || {
                 let init: &[&str] = &["service", "zookeeper-server", "init", "--myid=1"];
-                one(by_hand()
-                    .file(
-                        "/etc/zookeeper/conf/zoo.cfg",
-                        format!("{VALID_CONFIG}{}", server_lines(3)),
-                    )
-                    .command(init))
+                one_host_cluster(
+                    by_hand()
+                        .file(
+                            "/etc/zookeeper/conf/zoo.cfg",
+                            format!("{VALID_CONFIG}{}", server_lines(3)),
+                        )
+                        .command(init),
+                )
             },
         },
         Case {
@@ -150,15 +157,19 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lints::ADMIN_SERVER_PORT,
             bad: || {
                 let config = VALID_CONFIG.replace("admin.enableServer=false\n", "");
-                one(by_hand()
-                    .file("/opt/zookeeper/conf/zoo.cfg", config)
-                    .package("marathon"))
+                one_host_cluster(
+                    by_hand()
+                        .file("/opt/zookeeper/conf/zoo.cfg", config)
+                        .package("marathon"),
+                )
             },
             good: || {
                 let config = VALID_CONFIG.replace("admin.enableServer=false", "admin.serverPort=8081");
-                one(by_hand()
-                    .file("/opt/zookeeper/conf/zoo.cfg", config)
-                    .package("marathon"))
+                one_host_cluster(
+                    by_hand()
+                        .file("/opt/zookeeper/conf/zoo.cfg", config)
+                        .package("marathon"),
+                )
             },
         },
         Case {

@@ -1,12 +1,12 @@
 //! Tests the lints that apply to any cluster, with or without Mesos.
 
-use super::{Case, by_hand, one, with_files};
+use super::{Case, by_hand, one_host_cluster, with_files};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::{Source, Version};
 use mesos_iac::{CommandBuilder, Complete, lint};
 
-const KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n";
+const SIGNING_KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n";
 
 fn service_restarted_by(watched: CommandBuilder<Complete>) -> ClusterBuilder {
     crate::steps::cluster(move |cx| {
@@ -26,7 +26,7 @@ impl Declares for YumRepositoryRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let mirror = yum_repository("mirror").base_url("http://mirror.lan/el7");
         cx.add(if self.is_signed {
-            mirror.signed_by(KEY)
+            mirror.signed_by(SIGNING_KEY)
         } else {
             mirror.unsigned()
         });
@@ -100,18 +100,20 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::WORLD_WRITABLE,
-            bad: || one(by_hand().directory("/srv/artifacts", Some("0777"))),
-            good: || one(by_hand().directory("/srv/artifacts", Some("1777"))),
+            bad: || one_host_cluster(by_hand().directory("/srv/artifacts", Some("0777"))),
+            good: || one_host_cluster(by_hand().directory("/srv/artifacts", Some("1777"))),
         },
         Case {
             lint: &lint::MISSING_DIRECTORY,
-            bad: || one(by_hand().directory("/etc/marathon/conf", None)),
+            bad: || one_host_cluster(by_hand().directory("/etc/marathon/conf", None)),
             good: || {
-                one(by_hand()
-                    .directory("/etc/marathon", None)
-                    .directory("/etc/marathon/conf", None)
-                    .package("zookeeper")
-                    .file("/etc/zookeeper/conf/myid", "1\n"))
+                one_host_cluster(
+                    by_hand()
+                        .directory("/etc/marathon", None)
+                        .directory("/etc/marathon/conf", None)
+                        .package("zookeeper")
+                        .file("/etc/zookeeper/conf/myid", "1\n"),
+                )
             },
         },
         Case {
@@ -127,7 +129,7 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::UPGRADE_WITHOUT_RESTART,
-            bad: || one(by_hand().pinned("nginx", "1.22.1-9").runs("nginx")),
+            bad: || one_host_cluster(by_hand().pinned_package("nginx", "1.22.1-9").running_service("nginx")),
             good: || {
                 let source = Source::packages(["docker.io"]).version("20.10.24+dfsg1-1");
                 Cluster::new("lab").hosts(host("h").role(Docker::new(Version::new(20, 10, 24), source)))
@@ -136,7 +138,7 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lint::SCRIPT_NOT_EXECUTABLE,
             bad: || with_files([("/usr/local/bin/bridge", "#!/bin/sh\ntrue\n")]),
-            good: || one(by_hand().file_of_mode("/usr/local/bin/bridge", "0755", "#!/bin/sh\ntrue\n")),
+            good: || one_host_cluster(by_hand().file_with_mode("/usr/local/bin/bridge", "0755", "#!/bin/sh\ntrue\n")),
         },
         Case {
             lint: &lint::CRON_FILE_IGNORED,
@@ -150,8 +152,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::FILE_NAME_IGNORED,
-            bad: || one(by_hand().file_of_mode("/etc/cron.daily/backup.sh", "0755", "#!/bin/sh\n")),
-            good: || one(by_hand().file_of_mode("/etc/cron.daily/backup", "0755", "#!/bin/sh\n")),
+            bad: || one_host_cluster(by_hand().file_with_mode("/etc/cron.daily/backup.sh", "0755", "#!/bin/sh\n")),
+            good: || one_host_cluster(by_hand().file_with_mode("/etc/cron.daily/backup", "0755", "#!/bin/sh\n")),
         },
         Case {
             lint: &lint::CONSTANT_TRIGGER,
@@ -160,10 +162,10 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::LOST_AT_BOOT,
-            bad: || one(by_hand().directory("/run/app", None)),
+            bad: || one_host_cluster(by_hand().directory("/run/app", None)),
             good: || {
                 let app = by_hand().directory("/run/app", None);
-                one(app.file("/etc/tmpfiles.d/app.conf", "d /run/app 0755 root root -\n"))
+                one_host_cluster(app.file("/etc/tmpfiles.d/app.conf", "d /run/app 0755 root root -\n"))
             },
         },
         Case {

@@ -8,19 +8,20 @@ use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::roles::{Version, lints};
 use mesos_iac::workloads::marathon::{App, PortMapping, app, docker};
 
-const DEFAULTS: &str = "defaults\n  mode http\n  timeout connect 5s\n  timeout client 50s\n  timeout server 50s\n";
+const DEFAULTS_SECTION: &str =
+    "defaults\n  mode http\n  timeout connect 5s\n  timeout client 50s\n  timeout server 50s\n";
 
 fn cluster_with_config(text: &str) -> ClusterBuilder {
-    super::one(super::by_hand().file("/etc/haproxy/haproxy.cfg", text))
+    super::one_host_cluster(super::by_hand().file("/etc/haproxy/haproxy.cfg", text))
 }
 
 /// Returns a cluster whose HAProxy configuration has a valid `defaults` section followed by `text`.
 fn cluster_with_defaults(text: &str) -> ClusterBuilder {
-    cluster_with_config(&format!("{DEFAULTS}{text}"))
+    cluster_with_config(&format!("{DEFAULTS_SECTION}{text}"))
 }
 
 fn cluster_with_cron_job(command: &str) -> ClusterBuilder {
-    super::one(super::by_hand().file("/etc/cron.d/bridge", format!("* * * * * root {command}\n")))
+    super::one_host_cluster(super::by_hand().file("/etc/cron.d/bridge", format!("* * * * * root {command}\n")))
 }
 
 /// Returns a cluster with Marathon, HAProxy and these apps.
@@ -117,9 +118,9 @@ pub(super) fn cases() -> Vec<Case> {
             good: || {
                 let old = "defaults\n  contimeout 5000\n  clitimeout 50000\n  srvtimeout 50000\n";
                 // These keywords are still valid in HAProxy 1.4.
-                super::one(
+                super::one_host_cluster(
                     super::by_hand()
-                        .pinned("haproxy", "1.4.24-2")
+                        .pinned_package("haproxy", "1.4.24-2")
                         .file("/etc/haproxy/haproxy.cfg", old),
                 )
             },

@@ -84,7 +84,7 @@ fn other_roles_pass_all_lints() {
 }
 
 #[test]
-fn different_package_versions_are_reported() {
+fn unpinned_and_mismatched_versions_are_reported() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere())
         .zookeeper("zk://198.18.0.1:2181/mesos".parse().unwrap());
     let marathon = Marathon::new(Version::new(1, 5, 15), MarathonLayout::mesosphere(), &mesos);
@@ -164,7 +164,7 @@ fn pins_without_packages_are_reported() {
 
 /// If the package version is not pinned, lints use the software version that was passed to the role.
 mod releases_of_roles {
-    use super::super::{by_hand, finds, lab};
+    use super::super::{by_hand, lab, triggers_lint};
     use mesos_iac::lint::Lint;
     use mesos_iac::prelude::*;
     use mesos_iac::roles::docker::{DOCKER_VERSION, Docker};
@@ -174,27 +174,27 @@ mod releases_of_roles {
     use mesos_iac::roles::mesos::{Mesos, MesosAgent, MesosLayout};
     use mesos_iac::roles::{Source, Version};
 
-    const ZK: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos";
+    const ZOOKEEPER_URL: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos";
 
     fn mesos(version: Version, layout: MesosLayout) -> Mesos {
-        Mesos::new(version, layout).zookeeper(ZK.parse().unwrap())
+        Mesos::new(version, layout).zookeeper(ZOOKEEPER_URL.parse().unwrap())
     }
 
-    fn on(os: Os, role: impl Role) -> ClusterBuilder {
+    fn cluster_with_os_and_role(os: Os, role: impl Role) -> ClusterBuilder {
         Cluster::new("lab").hosts(host("a").addr("198.18.0.1").os(os).role(role))
     }
 
     #[track_caller]
     fn assert_lint_finds_only_bad_cluster(lint: &Lint, bad: ClusterBuilder, good: ClusterBuilder) {
         assert!(
-            finds(&bad.build().unwrap(), lint),
+            triggers_lint(&bad.build().unwrap(), lint),
             "{} does not find the mistake",
             lint.name
         );
         let good = good.build().unwrap();
         let found = super::findings(&good).found;
         assert!(
-            !finds(&good, lint),
+            !triggers_lint(&good, lint),
             "{} rejects the valid cluster: {found:#?}",
             lint.name
         );
@@ -211,8 +211,12 @@ mod releases_of_roles {
             MesosLayout::environment_file,
             MesosLayout::command_line,
         ] {
-            let bad = on(Os::debian("12"), agent(layout()));
-            assert_lint_finds_only_bad_cluster(&lints::CGROUP_V2, bad, on(Os::debian("10"), agent(layout())));
+            let bad = cluster_with_os_and_role(Os::debian("12"), agent(layout()));
+            assert_lint_finds_only_bad_cluster(
+                &lints::CGROUP_V2,
+                bad,
+                cluster_with_os_and_role(Os::debian("10"), agent(layout())),
+            );
         }
     }
 
@@ -256,7 +260,10 @@ mod releases_of_roles {
         };
         let (old, new) = (Version::new(1, 4, 13), Version::new(1, 5, 15));
         assert_lint_finds_only_bad_cluster(&lints::MARATHON_CONF_IGNORED, lab(new, false), lab(new, true));
-        assert!(!finds(&lab(old, true).build().unwrap(), &lints::MARATHON_CONF_IGNORED));
+        assert!(!triggers_lint(
+            &lab(old, true).build().unwrap(),
+            &lints::MARATHON_CONF_IGNORED
+        ));
     }
 
     #[test]
@@ -265,13 +272,15 @@ mod releases_of_roles {
             let mesos = mesos(Version::new(0, 22, 1), MesosLayout::mesosphere());
             mesos.agent().flag(agent::CONTAINERIZERS, ["docker", "mesos"])
         };
-        let pinned = |version| on(Os::debian("8"), agent()).role(by_hand().pinned("docker-engine", version));
+        let pinned = |version| {
+            cluster_with_os_and_role(Os::debian("8"), agent()).role(by_hand().pinned_package("docker-engine", version))
+        };
         assert_lint_finds_only_bad_cluster(&DOCKER_VERSION, pinned("1.8.1-0~jessie"), pinned("1.7.1-0~jessie"));
         let docker = |version| {
             let by_hand = by_hand()
-                .pinned("mesos", "0.22.1-1.0")
-                .runs("mesos-slave")
-                .file("/etc/mesos/zk", format!("{ZK}\n"))
+                .pinned_package("mesos", "0.22.1-1.0")
+                .running_service("mesos-slave")
+                .file("/etc/mesos/zk", format!("{ZOOKEEPER_URL}\n"))
                 .file("/etc/mesos-slave/containerizers", "docker,mesos\n");
             lab([("a", by_hand)]).role(Docker::new(version, Source::present()))
         };
@@ -280,7 +289,8 @@ mod releases_of_roles {
             docker(Version::new(1, 8, 1)),
             docker(Version::new(1, 7, 1)),
         );
-        let both = on(Os::debian("8"), agent()).role(Docker::new(Version::new(1, 8, 1), Source::present()));
+        let both = cluster_with_os_and_role(Os::debian("8"), agent())
+            .role(Docker::new(Version::new(1, 8, 1), Source::present()));
         let found = super::findings(&both.build().unwrap()).found;
         let messages = found.iter().filter(|finding| finding.lint == &DOCKER_VERSION);
         assert_eq!(messages.count(), 1, "{found:#?}");

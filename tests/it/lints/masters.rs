@@ -1,6 +1,6 @@
 //! Tests the lints for Mesos masters and for their ZooKeeper URLs.
 
-use super::{ByHand, Case, by_hand, lab, one};
+use super::{ByHand, Case, by_hand, lab, one_host_cluster};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
@@ -10,8 +10,8 @@ use mesos_iac::roles::{Version, lints};
 fn master(zk: &str, quorum: Option<&str>) -> ByHand {
     let role = by_hand()
         .package("mesos")
-        .runs("mesos-master")
-        .stops("mesos-slave")
+        .running_service("mesos-master")
+        .stopped_service("mesos-slave")
         .file("/etc/mesos/zk", format!("{zk}\n"));
     match quorum {
         Some(quorum) => role.file("/etc/mesos-master/quorum", format!("{quorum}\n")),
@@ -22,12 +22,12 @@ fn master(zk: &str, quorum: Option<&str>) -> ByHand {
 fn agent(zk: &str) -> ByHand {
     by_hand()
         .package("mesos")
-        .runs("mesos-slave")
-        .stops("mesos-master")
+        .running_service("mesos-slave")
+        .stopped_service("mesos-master")
         .file("/etc/mesos/zk", format!("{zk}\n"))
 }
 
-const ZK: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos";
+const ZOOKEEPER_URL: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos";
 
 /// Returns a cluster with a Mesos master and a Mesos agent. Each host also gets the given files.
 fn master_and_agent(
@@ -35,13 +35,13 @@ fn master_and_agent(
     agent_files: impl IntoIterator<Item = (&'static str, &'static str)>,
 ) -> ClusterBuilder {
     let files = |role: ByHand, (path, content): (&'static str, &'static str)| role.file(path, content);
-    let master = master_files.into_iter().fold(master(ZK, Some("1")), files);
-    let agent = agent_files.into_iter().fold(agent(ZK), files);
+    let master = master_files.into_iter().fold(master(ZOOKEEPER_URL, Some("1")), files);
+    let agent = agent_files.into_iter().fold(agent(ZOOKEEPER_URL), files);
     lab([("m1", master), ("a1", agent)])
 }
 
 /// Paths and contents of the files that give a master its list of accepted credentials.
-const CREDENTIALS: [(&str, &str); 2] = [
+const MASTER_CREDENTIAL_FILES: [(&str, &str); 2] = [
     ("/etc/mesos-master/credentials", "file:///etc/mesos/credentials\n"),
     (
         "/etc/mesos/credentials",
@@ -67,7 +67,7 @@ fn masters_with_addresses(addresses: [&'static str; 3]) -> ClusterBuilder {
 }
 
 /// Path and content of the flag file that makes a master require authentication from agents.
-const REQUIRES_AUTHENTICATION: (&str, &str) = ("/etc/mesos-master/authenticate_slaves", "true\n");
+const AUTHENTICATION_FLAG_FILE: (&str, &str) = ("/etc/mesos-master/authenticate_slaves", "true\n");
 
 /// Returns the paths and contents of the files that give an agent this credential.
 fn credential_files(credential: &'static str) -> [(&'static str, &'static str); 2] {
@@ -77,15 +77,18 @@ fn credential_files(credential: &'static str) -> [(&'static str, &'static str); 
     ]
 }
 
-const NAMES: [&str; 5] = ["m1", "m2", "m3", "m4", "m5"];
+const HOST_NAMES: [&str; 5] = ["m1", "m2", "m3", "m4", "m5"];
 
 fn masters(count: usize, quorum: Option<&str>) -> ClusterBuilder {
-    lab(NAMES.into_iter().take(count).map(|name| (name, master(ZK, quorum))))
+    lab(HOST_NAMES
+        .into_iter()
+        .take(count)
+        .map(|name| (name, master(ZOOKEEPER_URL, quorum))))
 }
 
 fn cluster_with_versions(master_version: &'static str, agent_version: &'static str) -> ClusterBuilder {
-    let master = master(ZK, None);
-    let agent = agent(ZK);
+    let master = master(ZOOKEEPER_URL, None);
+    let agent = agent(ZOOKEEPER_URL);
     let pin = |mut role: ByHand, version| {
         role.packages = vec![("mesos", Some(version))];
         role
@@ -97,21 +100,26 @@ pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
             lint: &lints::CREDENTIALS_MISMATCH,
-            bad: || master_and_agent(CREDENTIALS, credential_files("agents y\n")),
-            good: || master_and_agent(CREDENTIALS, credential_files("agent y\n")),
+            bad: || master_and_agent(MASTER_CREDENTIAL_FILES, credential_files("agents y\n")),
+            good: || master_and_agent(MASTER_CREDENTIAL_FILES, credential_files("agent y\n")),
         },
         Case {
             lint: &lints::CREDENTIALS_MISMATCH,
             bad: || master_and_agent([], credential_files(r#"{"principal":"agent","secret":"y"}"#)),
             // An agent needs no credential if the master does not require authentication.
-            good: || master_and_agent(CREDENTIALS, []),
+            good: || master_and_agent(MASTER_CREDENTIAL_FILES, []),
         },
         Case {
             lint: &lints::CREDENTIALS_MISMATCH,
-            bad: || master_and_agent(CREDENTIALS.into_iter().chain([REQUIRES_AUTHENTICATION]), []),
+            bad: || {
+                master_and_agent(
+                    MASTER_CREDENTIAL_FILES.into_iter().chain([AUTHENTICATION_FLAG_FILE]),
+                    [],
+                )
+            },
             good: || {
                 master_and_agent(
-                    CREDENTIALS.into_iter().chain([REQUIRES_AUTHENTICATION]),
+                    MASTER_CREDENTIAL_FILES.into_iter().chain([AUTHENTICATION_FLAG_FILE]),
                     credential_files("agent y\n"),
                 )
             },
@@ -144,24 +152,29 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::ZK_URL_FORM,
-            bad: || one(master("zk://10.0.0.1:2181,zk://10.0.0.2:2181/mesos", None)),
-            good: || one(master("zk://10.0.0.1:2181,10.0.0.2:2181/mesos", None)),
+            bad: || one_host_cluster(master("zk://10.0.0.1:2181,zk://10.0.0.2:2181/mesos", None)),
+            good: || one_host_cluster(master("zk://10.0.0.1:2181,10.0.0.2:2181/mesos", None)),
         },
         Case {
             lint: &lints::LEADING_BLANK_LINE,
-            bad: || one(agent("\nzk://10.0.0.1:2181/mesos")),
-            good: || one(agent("zk://10.0.0.1:2181/mesos\n")),
+            bad: || one_host_cluster(agent("\nzk://10.0.0.1:2181/mesos")),
+            good: || one_host_cluster(agent("zk://10.0.0.1:2181/mesos\n")),
         },
         Case {
             lint: &lints::ZK_PATH_MISMATCH,
-            bad: || lab([("m1", master(ZK, None)), ("s1", agent(&format!("{ZK}/")))]),
+            bad: || {
+                lab([
+                    ("m1", master(ZOOKEEPER_URL, None)),
+                    ("s1", agent(&format!("{ZOOKEEPER_URL}/"))),
+                ])
+            },
             // Different ZooKeeper paths are valid if they belong to two Mesos clusters that share one ZooKeeper
             // ensemble.
             good: || {
-                let other = ZK.replace("/mesos", "/staging");
+                let other = ZOOKEEPER_URL.replace("/mesos", "/staging");
                 lab([
-                    ("m1", master(ZK, None)),
-                    ("s1", agent(ZK)),
+                    ("m1", master(ZOOKEEPER_URL, None)),
+                    ("s1", agent(ZOOKEEPER_URL)),
                     ("m2", master(&other, None)),
                     ("s2", agent(&other)),
                 ])
@@ -169,10 +182,15 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::ZK_SERVERS_DIFFER,
-            bad: || lab([("m1", master(ZK, None)), ("s1", agent("zk://10.0.0.1:2181/mesos"))]),
+            bad: || {
+                lab([
+                    ("m1", master(ZOOKEEPER_URL, None)),
+                    ("s1", agent("zk://10.0.0.1:2181/mesos")),
+                ])
+            },
             good: || {
                 lab([
-                    ("m1", master(ZK, None)),
+                    ("m1", master(ZOOKEEPER_URL, None)),
                     ("s1", agent("zk://10.0.0.3:2181,10.0.0.2:2181,10.0.0.1:2181/mesos")),
                 ])
             },
@@ -188,10 +206,13 @@ pub(super) fn cases() -> Vec<Case> {
             // Without `/etc/mesos/zk`, the agent uses the package's default, `localhost`.
             bad: || {
                 lab([
-                    ("m1", master(ZK, None)),
+                    ("m1", master(ZOOKEEPER_URL, None)),
                     (
                         "s1",
-                        by_hand().package("mesos").runs("mesos-slave").stops("mesos-master"),
+                        by_hand()
+                            .package("mesos")
+                            .running_service("mesos-slave")
+                            .stopped_service("mesos-master"),
                     ),
                 ])
             },
@@ -203,12 +224,12 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::ZK_ONE_SERVER,
             bad: || lab(["m1", "m2", "m3"].map(|name| (name, master("zk://10.0.0.1:2181/mesos", Some("2"))))),
-            good: || one(master("zk://10.0.0.1:2181/mesos", None)),
+            good: || one_host_cluster(master("zk://10.0.0.1:2181/mesos", None)),
         },
         Case {
             lint: &lints::ZK_PASSWORD_SHOWN,
-            bad: || one(master("zk://mesos:correct-horse@10.0.0.1:2181/mesos", None)),
-            good: || one(master("file:///etc/mesos/zk-with-password", None)),
+            bad: || one_host_cluster(master("zk://mesos:correct-horse@10.0.0.1:2181/mesos", None)),
+            good: || one_host_cluster(master("file:///etc/mesos/zk-with-password", None)),
         },
     ]
 }
@@ -231,10 +252,13 @@ fn invalid_quorum_is_reported_with_file_and_hint() {
 
 #[test]
 fn quorum_excludes_masters_of_other_clusters() {
-    let other = ZK.replace("/mesos", "/staging");
-    let cluster = lab([("m1", master(ZK, Some("1"))), ("m2", master(&other, Some("1")))])
-        .build()
-        .unwrap();
+    let other = ZOOKEEPER_URL.replace("/mesos", "/staging");
+    let cluster = lab([
+        ("m1", master(ZOOKEEPER_URL, Some("1"))),
+        ("m2", master(&other, Some("1"))),
+    ])
+    .build()
+    .unwrap();
     let findings = super::findings(&cluster).found;
     let master_findings = findings
         .iter()
@@ -243,10 +267,10 @@ fn quorum_excludes_masters_of_other_clusters() {
 }
 
 #[test]
-fn flags_in_units_are_checked_like_files() {
+fn unit_flags_are_checked_like_flag_files() {
     let unit = |quorum: &str| {
         format!(
-            "[Service]\nExecStart=/bin/bash -c \"/usr/sbin/mesos-master --zk={ZK} --quorum={quorum} --work_dir=/var/lib/mesos \
+            "[Service]\nExecStart=/bin/bash -c \"/usr/sbin/mesos-master --zk={ZOOKEEPER_URL} --quorum={quorum} --work_dir=/var/lib/mesos \
              --ip=$(hostname -i)\"\nRestart=always\n"
         )
     };
@@ -260,8 +284,8 @@ fn flags_in_units_are_checked_like_files() {
 
 /// Tests for the lint that finds passwords on command lines.
 mod passwords {
-    use super::{ByHand, ZK, by_hand, lab, master, one};
-    use crate::lints::{findings, finds};
+    use super::{ByHand, ZOOKEEPER_URL, by_hand, lab, master, one_host_cluster};
+    use crate::lints::{findings, triggers_lint};
     use mesos_iac::prelude::*;
     use mesos_iac::roles::chronos::{Chronos, ChronosLayout};
     use mesos_iac::roles::flags::chronos;
@@ -270,9 +294,9 @@ mod passwords {
     use mesos_iac::roles::mesos::{MasterUrl, Mesos, MesosLayout};
     use mesos_iac::roles::{Source, Version};
 
-    fn mesos(layout: MesosLayout) -> Mesos {
+    fn mesos_with_password(layout: MesosLayout) -> Mesos {
         Mesos::new(Version::new(1, 11, 0), layout)
-            .zookeeper(ZK.parse().unwrap())
+            .zookeeper(ZOOKEEPER_URL.parse().unwrap())
             .digest("mesos", Secret::from_env("ZK_PASSWORD"))
     }
 
@@ -287,7 +311,7 @@ mod passwords {
     }
 
     #[test]
-    fn variables_and_files_hide_mesos_passwords() {
+    fn mesos_password_in_variable_or_file_is_hidden() {
         for layout in [
             MesosLayout::environment_file,
             MesosLayout::default_files,
@@ -295,24 +319,33 @@ mod passwords {
             MesosLayout::mesosphere,
             MesosLayout::apache_rpm,
         ] {
-            assert_eq!(password_warnings(on_one_host(mesos(layout()).master())), [""; 0]);
-            assert_eq!(password_warnings(on_one_host(mesos(layout()).agent())), [""; 0]);
+            assert_eq!(
+                password_warnings(on_one_host(mesos_with_password(layout()).master())),
+                [""; 0]
+            );
+            assert_eq!(
+                password_warnings(on_one_host(mesos_with_password(layout()).agent())),
+                [""; 0]
+            );
         }
         let by_hand = by_hand()
-            .runs("mesos-master")
+            .running_service("mesos-master")
             .file("/etc/default/mesos", "MESOS_ZK=zk://u:p@10.0.0.1:2181/mesos\n")
             .file("/etc/default/mesos-master", "PORT=5050\n");
-        assert_eq!(password_warnings(one(by_hand)), [""; 0]);
+        assert_eq!(password_warnings(one_host_cluster(by_hand)), [""; 0]);
     }
 
-    fn marathon(version: Version, layout: MarathonLayout) -> ClusterBuilder {
-        let marathon = Marathon::new(version, layout, &mesos(MesosLayout::mesosphere()));
+    fn cluster_with_marathon(version: Version, layout: MarathonLayout) -> ClusterBuilder {
+        let marathon = Marathon::new(version, layout, &mesos_with_password(MesosLayout::mesosphere()));
         on_one_host(marathon.credentials(Secret::from_env("MARATHON")))
     }
 
     #[test]
     fn marathon_packages_up_to_1_3_expose_passwords() {
-        let messages = password_warnings(marathon(Version::new(1, 3, 0), MarathonLayout::mesosphere()));
+        let messages = password_warnings(cluster_with_marathon(
+            Version::new(1, 3, 0),
+            MarathonLayout::mesosphere(),
+        ));
         let expected = [
             "the command line of Marathon shows the ZooKeeper password (set by /etc/marathon/conf/master)",
             "the command line of Marathon shows the ZooKeeper password (set by /etc/marathon/conf/zk)",
@@ -321,13 +354,16 @@ mod passwords {
         assert_eq!(messages, expected);
         for version in [Version::new(1, 4, 13), Version::new(1, 5, 15)] {
             assert_eq!(
-                password_warnings(marathon(version, MarathonLayout::mesosphere())),
+                password_warnings(cluster_with_marathon(version, MarathonLayout::mesosphere())),
                 [""; 0],
                 "{version}"
             );
         }
         let archive = MarathonLayout::archive("/opt/marathon").source(Source::present());
-        assert_eq!(password_warnings(marathon(Version::new(1, 3, 0), archive)), [""; 0]);
+        assert_eq!(
+            password_warnings(cluster_with_marathon(Version::new(1, 3, 0), archive)),
+            [""; 0]
+        );
     }
 
     /// Chronos reads its flags only from the command line, so the lint must report its passwords in every layout.
@@ -335,7 +371,7 @@ mod passwords {
     fn chronos_exposes_passwords_on_command_line() {
         let with_layout =
             |mesos: &Mesos, layout| on_one_host(Chronos::new(Version::new(3, 0, 2), mesos).layout(layout));
-        let with_password = mesos(MesosLayout::mesosphere());
+        let with_password = mesos_with_password(MesosLayout::mesosphere());
         let message =
             |place: &str| format!("the command line of Chronos shows the ZooKeeper password (set by {place})");
         assert_eq!(
@@ -359,7 +395,7 @@ mod passwords {
             [message("/etc/chronos/conf/zk_auth")]
         );
         let without_password =
-            Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).zookeeper(ZK.parse().unwrap());
+            Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).zookeeper(ZOOKEEPER_URL.parse().unwrap());
         for layout in [ChronosLayout::mesosphere(), ChronosLayout::archive("/opt/chronos")] {
             assert_eq!(password_warnings(with_layout(&without_password, layout)), [""; 0]);
         }
@@ -377,10 +413,12 @@ mod passwords {
     fn old_marathon_exposes_zk_password_of_mesos() {
         let of = |version| {
             let zk = "zk://u:correct-horse@10.0.0.1:2181/mesos\n";
-            one(by_hand()
-                .pinned("marathon", version)
-                .runs("marathon")
-                .file("/etc/mesos/zk", zk))
+            one_host_cluster(
+                by_hand()
+                    .pinned_package("marathon", version)
+                    .running_service("marathon")
+                    .file("/etc/mesos/zk", zk),
+            )
         };
         let messages = password_warnings(of("1.3.13-1.0"));
         assert_eq!(
@@ -411,13 +449,21 @@ mod passwords {
         assert_eq!(password_warnings(valid.clone()), [""; 0]);
         let valid = valid.build().unwrap();
         for lint in [&lints::ZK_PATH_MISMATCH, &lints::MESOS_QUORUM] {
-            assert!(!finds(&valid, lint), "{}: {:#?}", lint.name, findings(&valid).found);
+            assert!(
+                !triggers_lint(&valid, lint),
+                "{}: {:#?}",
+                lint.name,
+                findings(&valid).found
+            );
         }
-        assert!(finds(
+        assert!(triggers_lint(
             &masters("/other", "2").build().unwrap(),
             &lints::ZK_PATH_MISMATCH
         ));
-        assert!(finds(&masters("/mesos", "1").build().unwrap(), &lints::MESOS_QUORUM));
+        assert!(triggers_lint(
+            &masters("/mesos", "1").build().unwrap(),
+            &lints::MESOS_QUORUM
+        ));
         let found = findings(&masters("/other", "1").build().unwrap()).found;
         assert!(!format!("{found:?}").contains("correct-horse"), "{found:#?}");
     }
@@ -425,15 +471,15 @@ mod passwords {
     /// Both masters read their ZooKeeper URL from `/etc/mesos/zk`, but the URLs differ, so the masters belong to
     /// different clusters.
     #[test]
-    fn masters_are_grouped_by_address_not_by_file() {
-        let other = ZK.replace("/mesos", "/staging");
+    fn masters_are_grouped_by_zookeeper_url() {
+        let other = ZOOKEEPER_URL.replace("/mesos", "/staging");
         let cluster = lab([
-            ("m1", master_with_zk_file(ZK, "1")),
+            ("m1", master_with_zk_file(ZOOKEEPER_URL, "1")),
             ("m2", master_with_zk_file(&other, "1")),
         ]);
         let cluster = cluster.build().unwrap();
         assert!(
-            !finds(&cluster, &lints::MESOS_QUORUM),
+            !triggers_lint(&cluster, &lints::MESOS_QUORUM),
             "{:#?}",
             findings(&cluster).found
         );
@@ -453,7 +499,7 @@ fn duplicate_address_is_reported_once() {
 }
 
 #[test]
-fn even_master_count_warning_names_source_line() {
+fn warning_about_two_masters_has_source_line() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
     let (masters, at) = (hosts("m[1-2]"), line!());
     let masters = masters

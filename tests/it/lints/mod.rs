@@ -39,7 +39,7 @@ fn with_imported_version(version: &str) -> Cluster {
     let mapping = inventory
         .attributes()
         .named("version", Key::<String>::new("imported_version"));
-    mapping.apply_to(one(by_hand()).build().unwrap()).unwrap()
+    mapping.apply_to(one_host_cluster(by_hand()).build().unwrap()).unwrap()
 }
 
 fn with_imported_hosts(text: &str) -> Cluster {
@@ -49,7 +49,7 @@ fn with_imported_hosts(text: &str) -> Cluster {
         .unwrap()
 }
 
-fn cases() -> Vec<BuiltCase> {
+fn build_all_cases() -> Vec<BuiltCase> {
     [
         agents::cases(),
         ensembles::cases(),
@@ -109,7 +109,7 @@ impl ByHand {
         self
     }
 
-    fn file_of_mode(mut self, path: &'static str, mode: &'static str, content: &str) -> Self {
+    fn file_with_mode(mut self, path: &'static str, mode: &'static str, content: &str) -> Self {
         self.files.push((path, content.to_owned(), Some(mode)));
         self
     }
@@ -119,17 +119,17 @@ impl ByHand {
         self
     }
 
-    fn pinned(mut self, name: &'static str, version: &'static str) -> Self {
+    fn pinned_package(mut self, name: &'static str, version: &'static str) -> Self {
         self.packages.push((name, Some(version)));
         self
     }
 
-    fn runs(mut self, service: &'static str) -> Self {
+    fn running_service(mut self, service: &'static str) -> Self {
         self.services.push((service, true));
         self
     }
 
-    fn stops(mut self, service: &'static str) -> Self {
+    fn stopped_service(mut self, service: &'static str) -> Self {
         self.services.push((service, false));
         self
     }
@@ -191,14 +191,14 @@ fn lab(hosts: impl IntoIterator<Item = (&'static str, ByHand)>) -> ClusterBuilde
 }
 
 /// Returns a cluster with one host.
-fn one(role: ByHand) -> ClusterBuilder {
+fn one_host_cluster(role: ByHand) -> ClusterBuilder {
     lab([("a", role)])
 }
 
 /// Returns a cluster with one host that has these files.
 fn with_files(files: impl IntoIterator<Item = (&'static str, &'static str)>) -> ClusterBuilder {
     let add = |role: ByHand, (path, content)| role.file(path, content);
-    one(files.into_iter().fold(by_hand(), add))
+    one_host_cluster(files.into_iter().fold(by_hand(), add))
 }
 
 fn findings(cluster: &Cluster) -> Findings {
@@ -206,19 +206,19 @@ fn findings(cluster: &Cluster) -> Findings {
     lint::check(cluster, &compiled)
 }
 
-fn finds(cluster: &Cluster, lint: &Lint) -> bool {
+fn triggers_lint(cluster: &Cluster, lint: &Lint) -> bool {
     findings(cluster).found.iter().any(|finding| finding.lint == lint)
 }
 
 #[test]
-fn lints_find_only_definitions_with_the_mistake() {
-    let cases = cases();
+fn each_lint_reports_only_its_bad_cluster() {
+    let cases = build_all_cases();
     let mut failures = Vec::new();
     for case in &cases {
-        if !finds(&case.bad, case.lint) {
+        if !triggers_lint(&case.bad, case.lint) {
             failures.push(format!("{} does not find the mistake", case.lint.name));
         }
-        if finds(&case.good, case.lint) {
+        if triggers_lint(&case.good, case.lint) {
             failures.push(format!(
                 "{} rejects the valid definition: {:#?}",
                 case.lint.name,
@@ -235,8 +235,8 @@ fn lints_find_only_definitions_with_the_mistake() {
 }
 
 #[test]
-fn every_lint_has_a_case_and_a_page() {
-    let cases = cases();
+fn every_lint_is_tested_and_documented() {
+    let cases = build_all_cases();
     for lint in lint::all() {
         assert!(cases.iter().any(|case| case.lint == lint), "{} has no case", lint.name);
         assert!(lint.page.len() > 80, "{} has no page", lint.name);
@@ -286,7 +286,7 @@ fn lint_allowed_on_one_host_still_checks_others() {
 
 #[test]
 fn roles_can_report_findings() {
-    static OLD: Lint = Lint {
+    static OLD_VERSION_LINT: Lint = Lint {
         name: "old",
         level: Level::Error,
         summary: "the version is unsupported",
@@ -295,16 +295,16 @@ fn roles_can_report_findings() {
 
     #[derive(Role, Clone)]
     #[role(name = "versioned")]
-    struct Versioned;
+    struct OutdatedRole;
 
-    impl Declares for Versioned {
+    impl Declares for OutdatedRole {
         fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-            cx.report(OLD.finding("0.19 is too old").hint("take 1.11"));
+            cx.report(OLD_VERSION_LINT.finding("0.19 is too old").hint("take 1.11"));
             Ok(())
         }
     }
 
-    let cluster = Cluster::new("lab").hosts(host("a").role(Versioned)).build().unwrap();
+    let cluster = Cluster::new("lab").hosts(host("a").role(OutdatedRole)).build().unwrap();
     let errors = findings(&cluster).errors();
     assert_eq!(errors.to_string(), "[old] a: 0.19 is too old\n  hint: take 1.11");
 }

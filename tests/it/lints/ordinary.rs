@@ -1,8 +1,8 @@
 //! Tests the lints for mistakes that surface only after `apply`: in a start script, on the Mesos master, or at the next
 //! deployment.
 
-use super::{ByHand, Case, by_hand, lab, one, with_files};
-use crate::compile::{Recipe, Test};
+use super::{ByHand, Case, by_hand, lab, one_host_cluster, with_files};
+use crate::compile::{Recipe, RecipeRole};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::marathon::MarathonApi;
@@ -29,7 +29,7 @@ impl Declares for TwoAgents {
     }
 }
 
-fn with_app(app: App) -> ClusterBuilder {
+fn cluster_with_app(app: App) -> ClusterBuilder {
     Cluster::new("lab").hosts(host("a").role(TwoAgents)).workload(app)
 }
 
@@ -43,7 +43,7 @@ fn app_on_fixed_port() -> App {
 
 fn marathon() -> ByHand {
     by_hand()
-        .pinned("marathon", "1.8.244-1.0")
+        .pinned_package("marathon", "1.8.244-1.0")
         .package("openjdk-8-jre-headless")
 }
 
@@ -67,15 +67,15 @@ fn behind_firewalld(resource: impl mesos_iac::Add + Clone + Send + Sync + 'stati
 fn behind_firewall(firewall: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> ClusterBuilder {
     let recipe = Recipe::new(firewall);
     let role = marathon().file("/etc/default/marathon", "LIBPROCESS_PORT=9000\n");
-    lab([("b", by_hand())]).hosts(host("a").role(role).role(Test { recipe }))
+    lab([("b", by_hand())]).hosts(host("a").role(role).role(RecipeRole { recipe }))
 }
 
 /// Returns a cluster of two hosts. The first host runs Marathon and has a file with this path and content.
-fn with_marathon(path: &'static str, content: &str) -> ClusterBuilder {
+fn cluster_with_marathon_and_file(path: &'static str, content: &str) -> ClusterBuilder {
     lab([("a", marathon().file(path, content)), ("b", by_hand())])
 }
 
-const RULES: &str = "*filter\n:INPUT DROP [0:0]\n-A INPUT -i lo -j ACCEPT\n-A INPUT -p tcp --dport 8080 -j ACCEPT\n\
+const IPTABLES_RULES: &str = "*filter\n:INPUT DROP [0:0]\n-A INPUT -i lo -j ACCEPT\n-A INPUT -p tcp --dport 8080 -j ACCEPT\n\
                      -A INPUT -p tcp --dport 5050 -j ACCEPT\nCOMMIT\n";
 
 pub(super) fn firewall_cases() -> Vec<Case> {
@@ -148,22 +148,26 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::JAVA_VERSION,
             bad: || {
-                one(by_hand()
-                    .pinned("marathon", "1.8.244-1.0")
-                    .package("default-jre-headless"))
+                one_host_cluster(
+                    by_hand()
+                        .pinned_package("marathon", "1.8.244-1.0")
+                        .package("default-jre-headless"),
+                )
             },
-            good: || one(marathon()),
+            good: || one_host_cluster(marathon()),
         },
         Case {
             lint: &lints::LOOPBACK_HOST_NAME,
-            bad: || with_marathon("/etc/hosts", "127.0.0.1 localhost\n127.0.1.1 a.lab a\n"),
-            good: || with_marathon("/etc/hosts", "127.0.0.1 localhost\n198.18.0.1 a.lab a\n127.0.1.1 a\n"),
+            bad: || cluster_with_marathon_and_file("/etc/hosts", "127.0.0.1 localhost\n127.0.1.1 a.lab a\n"),
+            good: || {
+                cluster_with_marathon_and_file("/etc/hosts", "127.0.0.1 localhost\n198.18.0.1 a.lab a\n127.0.1.1 a\n")
+            },
         },
         Case {
             lint: &lints::FIREWALL_BLOCKS,
-            bad: || with_marathon("/etc/iptables/rules.v4", RULES),
+            bad: || cluster_with_marathon_and_file("/etc/iptables/rules.v4", IPTABLES_RULES),
             good: || {
-                let rules = RULES.replace("COMMIT", "-A INPUT -p tcp --dport 9000 -j ACCEPT\nCOMMIT");
+                let rules = IPTABLES_RULES.replace("COMMIT", "-A INPUT -p tcp --dport 9000 -j ACCEPT\nCOMMIT");
                 let role = marathon().file("/etc/iptables/rules.v4", rules);
                 let role = role.file("/etc/default/marathon", "LIBPROCESS_PORT=9000\n");
                 lab([("a", role), ("b", by_hand())])
@@ -176,10 +180,10 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::NO_PORT_FOR_UPDATE,
-            bad: || with_app(app_on_fixed_port()),
+            bad: || cluster_with_app(app_on_fixed_port()),
             good: || {
                 let strategy = app_on_fixed_port().minimum_health_capacity(0.5);
-                with_app(strategy.maximum_over_capacity(0.0))
+                cluster_with_app(strategy.maximum_over_capacity(0.0))
             },
         },
     ]

@@ -1,6 +1,6 @@
 //! Tests the lints for differences between software releases, and for package repositories that were shut down.
 
-use super::{ByHand, Case, by_hand, findings, finds, one, with_files};
+use super::{ByHand, Case, by_hand, findings, one_host_cluster, triggers_lint, with_files};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::lints;
@@ -9,16 +9,16 @@ use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 
 fn agent(version: &'static str) -> ByHand {
     by_hand()
-        .pinned("mesos", version)
-        .runs("mesos-slave")
-        .stops("mesos-master")
+        .pinned_package("mesos", version)
+        .running_service("mesos-slave")
+        .stopped_service("mesos-master")
         .file("/etc/mesos/zk", "zk://10.0.0.1:2181/mesos\n")
 }
 
 /// Returns a role with a pinned Marathon package and a variable in `/etc/default/marathon`.
 fn marathon(version: &'static str) -> ByHand {
     by_hand()
-        .pinned("marathon", version)
+        .pinned_package("marathon", version)
         .package("default-jre-headless")
         .file("/etc/default/marathon", "MARATHON_HTTP_PORT=8081\n")
 }
@@ -41,52 +41,60 @@ pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
             lint: &lints::UNKNOWN_RELEASE,
-            bad: || one(agent("1.2.9-2.0.1")),
-            good: || one(agent("1.2.3-2.0.1")),
+            bad: || one_host_cluster(agent("1.2.9-2.0.1")),
+            good: || one_host_cluster(agent("1.2.3-2.0.1")),
         },
         Case {
             lint: &lints::UNKNOWN_RELEASE,
-            bad: || one(agent("0.18.0-1.0")),
-            good: || one(agent("0.19.0-1.0")),
+            bad: || one_host_cluster(agent("0.18.0-1.0")),
+            good: || one_host_cluster(agent("0.19.0-1.0")),
         },
         // Before Mesos 1.0, the TLS variables did not have the prefix `LIBPROCESS_`.
         Case {
             lint: &lints::TLS_VARIABLE,
-            bad: || one(agent("0.28.2-2.0.27").file("/etc/default/mesos", "LIBPROCESS_SSL_ENABLED=true\n")),
-            good: || one(agent("1.0.1-2.0.93").file("/etc/default/mesos", "LIBPROCESS_SSL_ENABLED=true\n")),
+            bad: || {
+                one_host_cluster(agent("0.28.2-2.0.27").file("/etc/default/mesos", "LIBPROCESS_SSL_ENABLED=true\n"))
+            },
+            good: || {
+                one_host_cluster(agent("1.0.1-2.0.93").file("/etc/default/mesos", "LIBPROCESS_SSL_ENABLED=true\n"))
+            },
         },
         Case {
             lint: &lints::TLS_VARIABLE,
             bad: || {
                 let unit = "[Service]\nEnvironment=LIBPROCESS_SSL_VERIFY_CERT=true\n";
-                one(agent("1.11.0-2.0.1").file("/etc/systemd/system/mesos-slave.service.d/tls.conf", unit))
+                one_host_cluster(agent("1.11.0-2.0.1").file("/etc/systemd/system/mesos-slave.service.d/tls.conf", unit))
             },
             good: || {
                 let unit = "[Service]\nEnvironment=LIBPROCESS_SSL_VERIFY_SERVER_CERT=true\n";
-                one(agent("1.11.0-2.0.1").file("/etc/systemd/system/mesos-slave.service.d/tls.conf", unit))
+                one_host_cluster(agent("1.11.0-2.0.1").file("/etc/systemd/system/mesos-slave.service.d/tls.conf", unit))
             },
         },
         Case {
             lint: &lints::DEPRECATED_FLAG,
-            bad: || one(agent("1.11.0-2.0.1").file("/etc/mesos-slave/isolation", "process\n")),
-            good: || one(agent("1.11.0-2.0.1").file("/etc/mesos-slave/isolation", "posix/cpu,posix/mem\n")),
+            bad: || one_host_cluster(agent("1.11.0-2.0.1").file("/etc/mesos-slave/isolation", "process\n")),
+            good: || {
+                one_host_cluster(agent("1.11.0-2.0.1").file("/etc/mesos-slave/isolation", "posix/cpu,posix/mem\n"))
+            },
         },
         Case {
             lint: &lints::FLAG_VALUE_FORM,
-            bad: || one(agent("1.1.0-2.0.1").file("/etc/mesos-slave/containerizers", "external,mesos\n")),
-            good: || one(agent("0.20.1-1.0").file("/etc/mesos-slave/containerizers", "external,mesos\n")),
+            bad: || one_host_cluster(agent("1.1.0-2.0.1").file("/etc/mesos-slave/containerizers", "external,mesos\n")),
+            good: || one_host_cluster(agent("0.20.1-1.0").file("/etc/mesos-slave/containerizers", "external,mesos\n")),
         },
         Case {
             lint: &lints::MARATHON_VARIABLES_UNREAD,
-            bad: || one(marathon("0.8.1-1.0")),
-            good: || one(marathon("0.8.2-1.0")),
+            bad: || one_host_cluster(marathon("0.8.1-1.0")),
+            good: || one_host_cluster(marathon("0.8.2-1.0")),
         },
         Case {
             lint: &lints::MARATHON_VARIABLES_UNREAD,
-            bad: || one(marathon("0.8.1-1.0")),
+            bad: || one_host_cluster(marathon("0.8.1-1.0")),
             good: || {
                 let unit = "[Service]\nEnvironmentFile=/etc/default/marathon\n";
-                one(marathon("0.8.1-1.0").file("/etc/systemd/system/marathon.service.d/variables.conf", unit))
+                one_host_cluster(
+                    marathon("0.8.1-1.0").file("/etc/systemd/system/marathon.service.d/variables.conf", unit),
+                )
             },
         },
         Case {
@@ -178,11 +186,14 @@ fn unknown_release_of_a_role_is_reported() {
 fn isolator_abbreviation_is_invalid_in_a_list() {
     let cluster = |value: &str| {
         let agent = agent("0.28.2-2.0.27").file("/etc/mesos-slave/isolation", format!("{value}\n"));
-        one(agent).build().unwrap()
+        one_host_cluster(agent).build().unwrap()
     };
-    assert!(finds(&cluster("process"), &lints::DEPRECATED_FLAG));
-    assert!(!finds(&cluster("process"), &lints::FLAG_VALUE_FORM));
-    assert!(finds(&cluster("process,cgroups/devices"), &lints::FLAG_VALUE_FORM));
+    assert!(triggers_lint(&cluster("process"), &lints::DEPRECATED_FLAG));
+    assert!(!triggers_lint(&cluster("process"), &lints::FLAG_VALUE_FORM));
+    assert!(triggers_lint(
+        &cluster("process,cgroups/devices"),
+        &lints::FLAG_VALUE_FORM
+    ));
     let errors = findings(&cluster("process,cgroups/devices")).errors().to_string();
     assert!(
         errors.contains("--isolation=posix/cpu,posix/mem,cgroups/devices"),
@@ -198,7 +209,7 @@ fn missing_java_is_reported_for_manual_setups() {
     for layout in [layout().java_is_present(), layout().java("openj9-8"), layout()] {
         let marathon = Marathon::new(Version::new(1, 4, 13), layout, &mesos);
         let cluster = Cluster::new("lab").hosts(host("m").addr("198.18.0.1").role(marathon));
-        assert!(!finds(&cluster.build().unwrap(), &lints::MISSING_JRE));
+        assert!(!triggers_lint(&cluster.build().unwrap(), &lints::MISSING_JRE));
     }
     let by_hand = by_hand()
         .package("marathon")

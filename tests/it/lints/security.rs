@@ -1,6 +1,6 @@
 //! Tests the lints for secrets, passwords, firewalls and Docker's API.
 
-use super::{Case, by_hand, one, with_files};
+use super::{Case, by_hand, one_host_cluster, with_files};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::lints;
@@ -74,12 +74,14 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::FIREWALL_OFF,
-            bad: || one(by_hand().command(&["/sbin/iptables", "-F"])),
+            bad: || one_host_cluster(by_hand().command(&["/sbin/iptables", "-F"])),
             good: || {
-                one(by_hand()
-                    .command(&["/sbin/iptables", "-F", "MESOS"])
-                    .stops("iptables")
-                    .runs("firewalld"))
+                one_host_cluster(
+                    by_hand()
+                        .command(&["/sbin/iptables", "-F", "MESOS"])
+                        .stopped_service("iptables")
+                        .running_service("firewalld"),
+                )
             },
         },
         // A script may flush all firewall rules if it then adds rules that filter packets. A NAT rule does not count.
@@ -124,5 +126,5 @@ pub(super) fn cases() -> Vec<Case> {
 
 /// Returns a cluster whose only host has a firewall script with these lines.
 fn cluster_with_firewall_script(lines: &str) -> ClusterBuilder {
-    one(by_hand().file_of_mode("/usr/local/sbin/rules", "0755", &format!("#!/bin/sh\n{lines}")))
+    one_host_cluster(by_hand().file_with_mode("/usr/local/sbin/rules", "0755", &format!("#!/bin/sh\n{lines}")))
 }

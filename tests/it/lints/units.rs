@@ -8,9 +8,9 @@ use std::time::Duration;
 /// Role that declares the systemd units for one test case. The field is the name of the case.
 #[derive(Role, Clone)]
 #[role(name = "units")]
-struct Units(&'static str);
+struct UnitsRole(&'static str);
 
-impl Declares for Units {
+impl Declares for UnitsRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let minute = Duration::from_secs(60);
         match self.0 {
@@ -62,7 +62,7 @@ impl Declares for Units {
 }
 
 fn cluster_for_case(case: &'static str) -> ClusterBuilder {
-    Cluster::new("lab").hosts(host("h").role(Units(case)))
+    Cluster::new("lab").hosts(host("h").role(UnitsRole(case)))
 }
 
 pub(super) fn cases() -> Vec<Case> {

@@ -271,7 +271,7 @@ fn agent_gets_a_new_id_with_consent() {
 }
 
 #[test]
-fn added_attribute_keeps_tasks_in_new_versions() {
+fn adding_attribute_keeps_tasks_since_mesos_1_5() {
     let version = Version::new(1, 11, 0);
     // Adding an attribute is allowed, because the role sets `--reconfiguration_policy=additive` in all Mesos versions
     // that support it.

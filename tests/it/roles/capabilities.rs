@@ -11,10 +11,10 @@ use std::path::Path;
 const ROW_COUNTS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 
 /// Numbers of the table rows whose features are not supported.
-const UNSUPPORTED: [&str; 0] = [];
+const UNSUPPORTED_ROWS: [&str; 0] = [];
 
 /// Numbers of the table rows whose features are only partly supported. Each of these rows must name the missing part.
-const PARTLY_SUPPORTED: [&str; 0] = [];
+const PARTLY_SUPPORTED_ROWS: [&str; 0] = [];
 
 /// Text that precedes an unsupported feature in a table cell.
 const UNSUPPORTED_PREFIX: &str = "not supported: ";
@@ -96,8 +96,8 @@ fn every_supported_feature_names_its_tests() {
         .flat_map(|(of, last)| (1..=*last).map(move |row| format!("{of}.{row}")))
         .collect();
     assert_eq!(seen, all);
-    assert_eq!(unsupported, UNSUPPORTED);
-    assert_eq!(partly, PARTLY_SUPPORTED);
+    assert_eq!(unsupported, UNSUPPORTED_ROWS);
+    assert_eq!(partly, PARTLY_SUPPORTED_ROWS);
     println!(
         "capabilities: {supported} of {} features are supported and tested, {} of them partly; {} are not supported",
         all.len(),

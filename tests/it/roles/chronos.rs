@@ -1,4 +1,4 @@
-use super::problems;
+use super::compile_errors;
 use crate::support::assert_snapshot;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
@@ -9,7 +9,7 @@ use mesos_iac::roles::mesos::{Init, Mesos, MesosLayout, Tls};
 use mesos_iac::testing::FakeHost;
 use std::fmt::Write as _;
 
-const V3: Version = Version::new(3, 0, 2);
+const CHRONOS_VERSION: Version = Version::new(3, 0, 2);
 
 fn mesos() -> Mesos {
     Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere())
@@ -29,7 +29,7 @@ fn single_host_cluster(role: impl Role) -> Cluster {
 }
 
 /// Returns the path, mode and content of each file on the cluster's first host, as one string.
-fn files(cluster: &Cluster) -> String {
+fn render_files(cluster: &Cluster) -> String {
     let compiled = cluster.compile().expect("the cluster compiles");
     let mut files: Vec<_> = compiled.hosts[0].catalog.all::<File>().collect();
     files.sort_by_key(|(path, _)| *path);
@@ -56,18 +56,18 @@ fn chronos_is_configured_in_each_layout() {
         ("archive", ChronosLayout::archive("/opt/chronos")),
         ("Upstart", ChronosLayout::mesosphere().init(Init::Upstart)),
     ] {
-        let role = Chronos::new(V3, &secret)
+        let role = Chronos::new(CHRONOS_VERSION, &secret)
             .layout(layout)
             .principal("chronos", Secret::from_env("CHRONOS"));
-        writeln!(output, "# {name}\n{}", files(&single_host_cluster(role))).unwrap();
+        writeln!(output, "# {name}\n{}", render_files(&single_host_cluster(role))).unwrap();
     }
     assert_snapshot("role_chronos", output);
 }
 
 #[test]
 fn archive_requires_systemd_and_java_is_optional() {
-    let chronos = |layout| Chronos::new(V3, &mesos()).layout(layout);
-    let errors = problems(
+    let chronos = |layout| Chronos::new(CHRONOS_VERSION, &mesos()).layout(layout);
+    let errors = compile_errors(
         &Cluster::new("lab").hosts(
             host("a")
                 .addr("198.18.0.1")
@@ -86,7 +86,8 @@ fn archive_requires_systemd_and_java_is_optional() {
     assert_eq!(packages, ["chronos"]);
 }
 
-/// Marathon and Chronos connect to Mesos through the Mesos library, which reads the TLS settings from environment variables.
+/// Marathon and Chronos connect to Mesos through the Mesos library, which reads the TLS settings from environment
+/// variables.
 #[test]
 fn frameworks_use_tls_if_mesos_does() {
     let (old, new) = (Version::new(1, 4, 14), Version::new(1, 5, 15));
@@ -99,14 +100,14 @@ fn frameworks_use_tls_if_mesos_does() {
             MarathonLayout::mesosphere().init(Init::Upstart),
             mesos,
         )),
-        4 => single_host_cluster(Chronos::new(V3, mesos)),
-        _ => single_host_cluster(Chronos::new(V3, mesos).layout(ChronosLayout::archive("/opt/chronos"))),
+        4 => single_host_cluster(Chronos::new(CHRONOS_VERSION, mesos)),
+        _ => single_host_cluster(Chronos::new(CHRONOS_VERSION, mesos).layout(ChronosLayout::archive("/opt/chronos"))),
     };
     for index in 0..6 {
         let plain = framework(&mesos(), index);
-        assert!(!files(&plain).contains("SSL"), "{index}");
+        assert!(!render_files(&plain).contains("SSL"), "{index}");
         let with_tls = framework(&mesos().tls(tls()), index);
-        let output = files(&with_tls);
+        let output = render_files(&with_tls);
         for line in [
             "LIBPROCESS_SSL_CERT_FILE=/etc/mesos/tls/cert.pem\n",
             "LIBPROCESS_SSL_ENABLED=true\n",
@@ -127,7 +128,13 @@ fn frameworks_use_tls_if_mesos_does() {
     let old_mesos = Mesos::new(Version::new(0, 22, 1), MesosLayout::mesosphere())
         .zookeeper("zk://198.18.0.9:2181/mesos".parse().unwrap())
         .tls(tls());
-    let errors = problems(&Cluster::new("lab").hosts(host("a").addr("198.18.0.1").role(Chronos::new(V3, &old_mesos))));
+    let errors = compile_errors(
+        &Cluster::new("lab").hosts(
+            host("a")
+                .addr("198.18.0.1")
+                .role(Chronos::new(CHRONOS_VERSION, &old_mesos)),
+        ),
+    );
     assert!(errors.contains("unsupported TLS in Mesos 0.22.1"), "{errors}");
 }
 
@@ -137,10 +144,10 @@ fn frameworks_use_tls_if_mesos_does() {
 fn tls_is_rejected_if_scripts_ignore_variables() {
     let (with_tls, plain) = (mesos().tls(tls()), mesos());
     let by_script = |mesos| {
-        let role = Chronos::new(V3, mesos).layout(ChronosLayout::mesosphere().init(Init::SysV));
+        let role = Chronos::new(CHRONOS_VERSION, mesos).layout(ChronosLayout::mesosphere().init(Init::SysV));
         Cluster::new("lab").hosts(host("a").addr("198.18.0.1").role(role))
     };
-    let errors = problems(&by_script(&with_tls));
+    let errors = compile_errors(&by_script(&with_tls));
     for part in [
         "for Chronos 3.0.2",
         "Mesos::tls",
@@ -158,7 +165,7 @@ fn tls_is_rejected_if_scripts_ignore_variables() {
                 .role(Marathon::new(version, layout, &with_tls)),
         )
     };
-    let errors = problems(&marathon(Version::new(0, 8, 1)));
+    let errors = compile_errors(&marathon(Version::new(0, 8, 1)));
     assert!(errors.contains("for Marathon 0.8.1"), "{errors}");
     marathon(Version::new(0, 8, 2)).build().unwrap().compile().unwrap();
 }
@@ -168,10 +175,10 @@ fn tls_is_rejected_if_scripts_ignore_variables() {
 #[test]
 fn values_that_look_like_flags_are_rejected() {
     for value in ["", "-x"] {
-        let role = Chronos::new(V3, &mesos())
+        let role = Chronos::new(CHRONOS_VERSION, &mesos())
             .layout(ChronosLayout::archive("/opt/chronos"))
             .flag(chronos::HTTP_REALM, value);
-        let errors = problems(&Cluster::new("lab").hosts(host("a").addr("198.18.0.1").role(role)));
+        let errors = compile_errors(&Cluster::new("lab").hosts(host("a").addr("198.18.0.1").role(role)));
         assert!(
             errors.contains("`--http_realm` of chronos") && errors.contains("does not start with `-`"),
             "{errors}"

@@ -1,4 +1,4 @@
-use super::{problems, text};
+use super::{compile_errors, managed_file_text};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::{Source, Version};
@@ -28,7 +28,7 @@ fn old_engine_gets_options_on_its_command_line() {
         .unwrap();
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("docker");
-    std::fs::write(&file, text(&cluster, "a", "/etc/default/docker")).unwrap();
+    std::fs::write(&file, managed_file_text(&cluster, "a", "/etc/default/docker")).unwrap();
     let shell = Command::new("sh")
         .args(["-euc", ". \"$0\"; printf '%s\\n' $DOCKER_OPTS"])
         .arg(&file)
@@ -56,12 +56,13 @@ fn old_engine_gets_options_on_its_command_line() {
 fn options_with_spaces_require_docker_1_12() {
     let labelled =
         |version| single_host_cluster(docker_with_options(version).option("labels", vec!["rack=the first \"one\""]));
-    let errors = problems(&labelled(Version::new(1, 11, 2)));
+    let errors = compile_errors(&labelled(Version::new(1, 11, 2)));
     assert!(errors.contains("invalid options for Docker 1.11.2: "), "{errors}");
     assert!(errors.contains("`labels`: invalid character ' ' in"), "{errors}");
     assert!(errors.contains("/etc/default/docker"), "{errors}");
     let new = labelled(Version::new(1, 12, 0)).build().unwrap();
-    let json: serde_json::Value = serde_json::from_str(&text(&new, "a", "/etc/docker/daemon.json")).unwrap();
+    let json: serde_json::Value =
+        serde_json::from_str(&managed_file_text(&new, "a", "/etc/docker/daemon.json")).unwrap();
     assert_eq!(json["labels"][0], "rack=the first \"one\"");
     assert_eq!(json["insecure-registries"][1], "198.18.0.0/15");
 }

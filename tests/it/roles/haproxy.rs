@@ -90,7 +90,7 @@ fn marathon_credentials_are_in_private_files() {
 fn conflicting_credentials_are_rejected() {
     let cluster = Cluster::new("x")
         .hosts(marathon_host("10.0.0.1", "ONE"))
-        .hosts(host("other").role(OtherCredentials))
+        .hosts(host("other").role(ConflictingCredentialsRole))
         .hosts(host("proxy").role(HaProxy::new()));
     let text = cluster.build().unwrap().compile().unwrap_err().to_string();
     assert!(
@@ -125,9 +125,9 @@ fn marathon_host_without_ip_address_is_rejected() {
 /// Role that exposes the Marathon API of the host `m1` a second time, with conflicting credentials.
 #[derive(Role, Clone)]
 #[role(name = "other-credentials")]
-struct OtherCredentials;
+struct ConflictingCredentialsRole;
 
-impl Declares for OtherCredentials {
+impl Declares for ConflictingCredentialsRole {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         let api = MarathonApi::at(([10, 0, 0, 1], 8080).into(), Version::new(1, 5, 15));
         cx.expose(api.credentials(Secret::from_env("OTHER")));
@@ -147,7 +147,7 @@ fn missing_marathon_address_hides_other_errors() {
         .zookeeper("zk://10.0.0.9:2181/mesos".parse().unwrap());
     let marathon = Marathon::new(Version::new(1, 5, 15), MarathonLayout::mesosphere(), &mesos);
     let proxy = || Cluster::new("x").hosts(host("proxy").role(HaProxy::new()));
-    let errors = super::problems(&proxy().hosts(host("m").role(marathon)).workload(app("/web")));
+    let errors = super::compile_errors(&proxy().hosts(host("m").role(marathon)).workload(app("/web")));
     let lines: Vec<&str> = errors.lines().filter(|line| line.starts_with('[')).collect();
     assert!(
         lines.iter().all(|line| line.contains("missing host address")),
@@ -155,7 +155,7 @@ fn missing_marathon_address_hides_other_errors() {
     );
     // If no host runs Marathon, the missing Marathon is the root cause, not a follow-up error. HAProxy and the app must
     // then each report it.
-    let errors = super::problems(&proxy().workload(app("/web")));
+    let errors = super::compile_errors(&proxy().workload(app("/web")));
     assert!(errors.contains("unknown address of Marathon"), "{errors}");
     assert!(errors.contains("no host provides the API of Marathon"), "{errors}");
 }

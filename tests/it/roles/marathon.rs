@@ -6,8 +6,8 @@ use mesos_iac::roles::mesos::{Init, Mesos, MesosLayout};
 use mesos_iac::{File, SecretForm, SecretText};
 use std::collections::BTreeMap;
 
-const OLD: Version = Version::new(1, 4, 14);
-const NEW: Version = Version::new(1, 5, 15);
+const OLD_MARATHON: Version = Version::new(1, 4, 14);
+const NEW_MARATHON: Version = Version::new(1, 5, 15);
 
 /// Returns a cluster whose Marathon authenticates to the Mesos masters.
 fn cluster_with_principal(version: Version, layout: MarathonLayout) -> Result<Cluster> {
@@ -22,11 +22,15 @@ fn cluster_with_principal(version: Version, layout: MarathonLayout) -> Result<Cl
 #[test]
 fn only_marathon_can_read_its_secret() {
     for (version, layout, owner) in [
-        (OLD, MarathonLayout::mesosphere(), "root"),
-        (NEW, MarathonLayout::mesosphere(), "marathon"),
-        (NEW, MarathonLayout::mesosphere().init(Init::Upstart), "marathon"),
-        (NEW, MarathonLayout::archive("/opt/marathon"), "root"),
-        (OLD, MarathonLayout::archive("/opt/marathon"), "root"),
+        (OLD_MARATHON, MarathonLayout::mesosphere(), "root"),
+        (NEW_MARATHON, MarathonLayout::mesosphere(), "marathon"),
+        (
+            NEW_MARATHON,
+            MarathonLayout::mesosphere().init(Init::Upstart),
+            "marathon",
+        ),
+        (NEW_MARATHON, MarathonLayout::archive("/opt/marathon"), "root"),
+        (OLD_MARATHON, MarathonLayout::archive("/opt/marathon"), "root"),
     ] {
         let compiled = cluster_with_principal(version, layout).unwrap().compile().unwrap();
         let host = compiled.host("m").unwrap();
@@ -43,9 +47,9 @@ fn only_marathon_can_read_its_secret() {
 fn api_credentials_require_name_and_password() {
     let login = Secret::from_env("LOGIN");
     for (version, layout) in [
-        (OLD, MarathonLayout::mesosphere()),
-        (NEW, MarathonLayout::mesosphere()),
-        (NEW, MarathonLayout::archive("/opt/marathon")),
+        (OLD_MARATHON, MarathonLayout::mesosphere()),
+        (NEW_MARATHON, MarathonLayout::mesosphere()),
+        (NEW_MARATHON, MarathonLayout::archive("/opt/marathon")),
     ] {
         let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere())
             .zookeeper("zk://198.18.0.9:2181/mesos".parse().unwrap());
@@ -65,7 +69,7 @@ fn api_credentials_require_name_and_password() {
 /// Marathon's package creates the user who owns the secret file, so the package must be installed first.
 #[test]
 fn package_is_installed_before_secret_is_written() {
-    let compiled = cluster_with_principal(NEW, MarathonLayout::mesosphere())
+    let compiled = cluster_with_principal(NEW_MARATHON, MarathonLayout::mesosphere())
         .unwrap()
         .compile()
         .unwrap();

@@ -1,4 +1,4 @@
-use super::{problems, text};
+use super::{compile_errors, managed_file_text};
 use mesos_iac::ResourceId;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::chronos::Chronos;
@@ -17,7 +17,7 @@ const V1_11: Version = Version::new(1, 11, 0);
 
 #[derive(Attributes)]
 #[attributes(prefix = "site")]
-struct Site {
+struct SiteAttributes {
     /// Rack of the host.
     #[attr(default = "r1".to_owned())]
     rack: String,
@@ -30,8 +30,8 @@ struct Site {
 fn cluster(mesos: &Mesos) -> ClusterBuilder {
     let agent = mesos
         .agent()
-        .attribute("rack", Site::RACK)
-        .attribute("flash", Site::FLASH);
+        .attribute("rack", SiteAttributes::RACK)
+        .attribute("flash", SiteAttributes::FLASH);
     Cluster::new("lab")
         .appliance(
             appliance("master")
@@ -49,7 +49,7 @@ fn cluster(mesos: &Mesos) -> ClusterBuilder {
 }
 
 /// Returns the path and content of each managed file on `host`, as one string. Omits ZooKeeper's files.
-fn files(cluster: &Cluster, host: &str) -> String {
+fn render_files(cluster: &Cluster, host: &str) -> String {
     let compiled = cluster.compile().expect("the cluster compiles");
     let host = compiled.host(host).expect("the host exists");
     let mut files: Vec<_> = host
@@ -70,8 +70,8 @@ fn files(cluster: &Cluster, host: &str) -> String {
 #[test]
 fn mesosphere_layout_writes_a_file_per_flag() {
     let cluster = cluster(&Mesos::new(V0_22, MesosLayout::mesosphere())).build().unwrap();
-    crate::support::assert_snapshot("role_mesos_mesosphere_master", files(&cluster, "m1"));
-    crate::support::assert_snapshot("role_mesos_mesosphere_agent", files(&cluster, "a1"));
+    crate::support::assert_snapshot("role_mesos_mesosphere_master", render_files(&cluster, "m1"));
+    crate::support::assert_snapshot("role_mesos_mesosphere_agent", render_files(&cluster, "a1"));
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn each_layout_writes_flags_to_its_files() {
         ("sysv", MesosLayout::mesosphere().init(Init::SysV)),
     ] {
         let cluster = cluster(&Mesos::new(V1_11, layout)).build().unwrap();
-        let text = format!("{}\n{}", files(&cluster, "m1"), files(&cluster, "a1"));
+        let text = format!("{}\n{}", render_files(&cluster, "m1"), render_files(&cluster, "a1"));
         crate::support::assert_snapshot(&format!("role_mesos_{name}"), text);
     }
 }
@@ -96,7 +96,7 @@ fn program_paths_depend_on_the_version() {
     let upstart = |version| {
         let layout = MesosLayout::mesosphere().init(Init::Upstart);
         let cluster = cluster(&Mesos::new(version, layout)).build().unwrap();
-        text(&cluster, "m1", "/etc/init/mesos-master.conf")
+        managed_file_text(&cluster, "m1", "/etc/init/mesos-master.conf")
     };
     assert!(upstart(Version::new(0, 21, 1)).contains("exec /usr/local/bin/mesos-init-wrapper master"));
     assert!(upstart(Version::new(0, 22, 0)).contains("exec /usr/bin/mesos-init-wrapper master"));
@@ -129,7 +129,7 @@ fn host_with_one_role_disables_the_other_daemon() {
     // `start on` and `respawn`.
     let upstart = Mesos::new(V0_22, MesosLayout::mesosphere().init(Init::Upstart));
     let cluster = cluster(&upstart).build().unwrap();
-    let job = |host: &str, daemon: &str| text(&cluster, host, &format!("/etc/init/{daemon}.conf"));
+    let job = |host: &str, daemon: &str| managed_file_text(&cluster, host, &format!("/etc/init/{daemon}.conf"));
     let starts =
         |host: &str, daemon: &str| job(host, daemon).contains("start on stopped rc RUNLEVEL=[2345]\nrespawn\n");
     for (host, own, other) in [
@@ -192,7 +192,7 @@ fn quorum_is_a_majority_of_the_masters() {
             )
             .build()
             .unwrap();
-        text(&cluster, "m1", "/etc/mesos-master/quorum")
+        managed_file_text(&cluster, "m1", "/etc/mesos-master/quorum")
     };
     assert_eq!([1, 2, 3, 4, 5].map(quorum), ["1\n", "2\n", "2\n", "3\n", "3\n"]);
 }
@@ -210,7 +210,7 @@ fn unsafe_change_of_master_count_is_rejected() {
         )
     };
     assert!(changing(5).build().unwrap().compile().is_ok());
-    let errors = problems(&changing(1));
+    let errors = compile_errors(&changing(1));
     assert!(errors.contains("cannot grow from 1 to 3 masters"), "{errors}");
     assert!(errors.contains("replicated_log"), "{errors}");
 }
@@ -229,7 +229,7 @@ fn flags_of_newer_versions_are_rejected() {
                     .attribute("rack", "12"),
             ),
     );
-    let errors = problems(&cluster);
+    let errors = compile_errors(&cluster);
     assert!(errors.contains("rack"), "{errors}");
 
     let master = old.master().flag(master::MAX_AGENT_PING_TIMEOUTS, 20_u32);
@@ -240,7 +240,7 @@ fn flags_of_newer_versions_are_rejected() {
             .role(ZooKeeper::new())
             .role(master),
     );
-    let errors = problems(&cluster);
+    let errors = compile_errors(&cluster);
     assert!(
         errors.contains("max_slave_ping_timeouts") || errors.contains("max_agent_ping_timeouts"),
         "{errors}"
@@ -250,7 +250,7 @@ fn flags_of_newer_versions_are_rejected() {
 #[test]
 fn missing_zookeeper_is_reported() {
     let mesos = Mesos::new(V1_11, MesosLayout::mesosphere());
-    let errors = problems(&Cluster::new("lab").hosts(host("a").addr("198.18.0.1").role(mesos.agent())));
+    let errors = compile_errors(&Cluster::new("lab").hosts(host("a").addr("198.18.0.1").role(mesos.agent())));
     assert!(errors.contains("no host has the role ZooKeeper"), "{errors}");
 }
 
@@ -264,16 +264,19 @@ fn disks_are_written_as_json_flag() {
             .unwrap()
     };
     let plain = with(Resources::from([AgentResource::cpus(4.0), AgentResource::mem(8192)]));
-    assert_eq!(text(&plain, "a", "/etc/mesos-slave/resources/mem"), "8192\n");
+    assert_eq!(
+        managed_file_text(&plain, "a", "/etc/mesos-slave/resources/mem"),
+        "8192\n"
+    );
     // A disk with a path must be written as JSON to the single file `resources`, because the per-resource files cannot
     // express the path.
     let ssd = AgentResource::disk(100_000).source(DiskSource::Mount("/mnt/ssd".into()));
     let resources = Resources::from([AgentResource::mem(8192), ssd]);
     let disks = with(resources.clone());
-    let flag = text(&disks, "a", "/etc/mesos-slave/resources");
+    let flag = managed_file_text(&disks, "a", "/etc/mesos-slave/resources");
     assert!(flag.contains(r#"{"root":"/mnt/ssd"}"#), "{flag}");
     assert_eq!(flag.trim().parse::<Resources>().unwrap(), resources);
-    let files = files(&disks, "a");
+    let files = render_files(&disks, "a");
     assert!(!files.contains("/etc/mesos-slave/resources/"), "{files}");
 }
 
@@ -293,13 +296,13 @@ fn zookeeper_password_is_only_in_private_files() {
     assert_eq!(zk.attributes().mode, Some(Mode::SECRET));
     // `mesos-init-wrapper` copies the variables in `/etc/default` to the command line. To keep the password off the
     // command line, they must point to the file `/etc/mesos/zk` instead of containing the ZooKeeper URL.
-    let variables = text(&with_digest, "m1", "/etc/default/mesos-master");
+    let variables = managed_file_text(&with_digest, "m1", "/etc/default/mesos-master");
     assert!(variables.contains("ZK=file:///etc/mesos/zk\n"), "{variables}");
-    let variables = text(&with_digest, "a1", "/etc/default/mesos-slave");
+    let variables = managed_file_text(&with_digest, "a1", "/etc/default/mesos-slave");
     assert_eq!(variables, "MASTER=file:///etc/mesos/zk\n");
     let on_command_line =
         Mesos::new(V1_11, MesosLayout::command_line()).digest("mesos", Secret::from_env("ZK_PASSWORD"));
-    let errors = problems(&cluster(&on_command_line));
+    let errors = compile_errors(&cluster(&on_command_line));
     assert!(errors.contains("command line"), "{errors}");
 }
 
@@ -310,8 +313,8 @@ fn wrapper_settings_follow_the_flags_of_the_role() {
     let logs = with(mesos.master().cluster("lab").flag(master::LOG_DIR, "/srv/log"))
         .build()
         .unwrap();
-    assert!(text(&logs, "m", "/etc/default/mesos").starts_with("LOGS=/srv/log\n"));
-    let errors = problems(&with(mesos.master().cluster("lab").flag(master::PORT, 5060_u16)));
+    assert!(managed_file_text(&logs, "m", "/etc/default/mesos").starts_with("LOGS=/srv/log\n"));
+    let errors = compile_errors(&with(mesos.master().cluster("lab").flag(master::PORT, 5060_u16)));
     assert!(
         errors.contains("it differs from the role's port 5050") && errors.contains("`.port(…)`"),
         "{errors}"
@@ -322,7 +325,7 @@ fn wrapper_settings_follow_the_flags_of_the_role() {
 fn bad_marathon_or_haproxy_settings_are_rejected() {
     let mesos = Mesos::new(V1_11, MesosLayout::mesosphere()).zookeeper("zk://198.18.0.9:2181/mesos".parse().unwrap());
     let marathon = |layout| Marathon::new(Version::new(1, 5, 15), layout, &mesos);
-    let with = |host: Hosts| problems(&Cluster::new("lab").hosts(host.addr("198.18.0.1")));
+    let with = |host: Hosts| compile_errors(&Cluster::new("lab").hosts(host.addr("198.18.0.1")));
     let archive = || MarathonLayout::archive("/opt/marathon");
     for (role, reason) in [
         (
@@ -355,7 +358,7 @@ fn bad_marathon_or_haproxy_settings_are_rejected() {
 #[test]
 fn zero_or_conflicting_ports_are_rejected() {
     let mesos = Mesos::new(V1_11, MesosLayout::mesosphere()).zookeeper("zk://198.18.0.9:2181/mesos".parse().unwrap());
-    let with = |host: Hosts| problems(&Cluster::new("lab").hosts(host.addr("198.18.0.1")));
+    let with = |host: Hosts| compile_errors(&Cluster::new("lab").hosts(host.addr("198.18.0.1")));
     let marathon = Marathon::new(Version::new(1, 5, 15), MarathonLayout::mesosphere(), &mesos);
     let chronos = Chronos::new(Version::new(3, 0, 2), &mesos);
     for (name, errors) in [
@@ -388,10 +391,13 @@ fn paths_with_shell_characters_are_rejected() {
         "/`id`",
     ] {
         let logs = Mesos::new(V1_11, MesosLayout::mesosphere()).log_dir(path);
-        assert!(problems(&cluster(&logs)).contains("invalid log directory"), "{path:?}");
+        assert!(
+            compile_errors(&cluster(&logs)).contains("invalid log directory"),
+            "{path:?}"
+        );
         let prefix = Mesos::new(V1_11, MesosLayout::mesosphere().prefix(path).init(Init::SysV));
         assert!(
-            problems(&cluster(&prefix)).contains("invalid prefix of Mesos"),
+            compile_errors(&cluster(&prefix)).contains("invalid prefix of Mesos"),
             "{path:?}"
         );
     }
@@ -400,7 +406,7 @@ fn paths_with_shell_characters_are_rejected() {
 #[test]
 fn limit_of_zero_open_files_is_rejected() {
     let mesos = Mesos::new(V1_11, MesosLayout::mesosphere()).open_files(0);
-    let errors = problems(&cluster(&mesos));
+    let errors = compile_errors(&cluster(&mesos));
     assert!(errors.contains("invalid limit of 0 open files"), "{errors}");
 }
 
@@ -408,7 +414,7 @@ fn limit_of_zero_open_files_is_rejected() {
 fn layouts_without_wrapper_require_systemd() {
     for init in [Init::Upstart, Init::SysV] {
         for layout in [MesosLayout::environment_file(), MesosLayout::command_line()] {
-            let errors = problems(&cluster(&Mesos::new(V1_11, layout.init(init))));
+            let errors = compile_errors(&cluster(&Mesos::new(V1_11, layout.init(init))));
             assert!(errors.contains("this layout requires systemd"), "{errors}");
         }
     }
@@ -416,7 +422,7 @@ fn layouts_without_wrapper_require_systemd() {
 
 /// Adding Chronos to one host must not change the resources of any other role or host.
 #[test]
-fn service_is_added_to_a_running_cluster() {
+fn adding_chronos_changes_no_other_resources() {
     let mesos = Mesos::new(V1_11, MesosLayout::mesosphere());
     let before = cluster(&mesos);
     let after = before
@@ -496,7 +502,7 @@ fn package_uses_declared_repository_and_version() {
 }
 
 #[test]
-fn control_host_lists_only_its_own_cluster() {
+fn control_host_knows_only_its_own_cluster() {
     let lists = |version| {
         let mesos = Mesos::new(version, MesosLayout::mesosphere());
         let other = mesos.clone().path("/other");
@@ -505,7 +511,7 @@ fn control_host_lists_only_its_own_cluster() {
             .hosts(host("frontend").addr("198.18.0.40").role(mesos.control()))
             .build()
             .unwrap();
-        files(&cluster, "frontend")
+        render_files(&cluster, "frontend")
     };
     let masters = "198.18.0.1\n198.18.0.2\n198.18.0.3\n";
     let agents = "198.18.0.11\n198.18.0.12\n";
@@ -523,7 +529,7 @@ fn control_host_lists_only_its_own_cluster() {
 /// The authors of a published Photon OS cluster found that Docker 1.8.1 fails with Mesos 0.22.1 and works with Mesos
 /// 0.23.0.
 #[test]
-fn incompatible_docker_version_is_found() {
+fn incompatible_docker_version_is_reported() {
     let photon = |mesos: Version| {
         let mesos =
             Mesos::new(mesos, MesosLayout::command_line()).zookeeper("zk://198.18.0.9:2181/mesos".parse().unwrap());

@@ -16,7 +16,7 @@ use mesos_iac::File;
 use mesos_iac::prelude::*;
 
 /// Returns the text of a managed file.
-fn text(cluster: &Cluster, host: &str, path: &str) -> String {
+fn managed_file_text(cluster: &Cluster, host: &str, path: &str) -> String {
     let compiled = cluster.compile().expect("the cluster compiles");
     let host = compiled.host(host).expect("the host exists");
     let file = host.catalog.get::<File>(path).expect("the file is managed");
@@ -24,7 +24,7 @@ fn text(cluster: &Cluster, host: &str, path: &str) -> String {
 }
 
 /// Returns the errors of an invalid cluster.
-fn problems(cluster: &ClusterBuilder) -> String {
+fn compile_errors(cluster: &ClusterBuilder) -> String {
     let cluster = cluster.clone().build().expect("the definition is buildable");
     cluster.compile().expect_err("the cluster is invalid").to_string()
 }

@@ -1,6 +1,6 @@
 //! Tests the roles on distributions that use RPM packages.
 
-use super::{problems, text};
+use super::{compile_errors, managed_file_text};
 use crate::examples::{photon_agents, stacki_mesos};
 use crate::support::{Lab, assert_snapshot};
 use mesos_iac::lint;
@@ -82,7 +82,7 @@ fn examples_have_variants_with_rpm_packages() {
 }
 
 #[test]
-fn sources_and_pins_depend_on_the_family() {
+fn package_and_version_depend_on_os_family() {
     let mirror = yum_repository("mesos").base_url("file:///srv/mesos").unsigned();
     let rpms = Source::packages(["clusterd"])
         .version("1.11.0-1.el9")
@@ -98,7 +98,7 @@ fn sources_and_pins_depend_on_the_family() {
         assert_eq!(catalog.get::<Package>(name).unwrap().version(), Some(version));
         assert_eq!(catalog.has::<YumRepository>("mesos"), name == "clusterd");
     }
-    assert!(problems(&cluster_on_os(Os::any("other"), master)).contains("[unknown-family]"));
+    assert!(compile_errors(&cluster_on_os(Os::any("other"), master)).contains("[unknown-family]"));
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn java_package_depends_on_the_distribution() {
             "{java}"
         );
     }
-    assert!(problems(&cluster_on_os(Os::alma("10"), marathon(layout))).contains("almalinux 10 has no Java 8"));
+    assert!(compile_errors(&cluster_on_os(Os::alma("10"), marathon(layout))).contains("almalinux 10 has no Java 8"));
     let own_java = catalog(cluster_on_os(Os::fedora("42"), ZooKeeper::new().java_is_present()));
     assert_eq!(own_java.all::<Package>().count(), 1);
 }
@@ -134,24 +134,24 @@ fn old_docker_on_red_hat_uses_sysconfig_file() {
     let docker = Docker::new(Version::new(1, 8, 2), Source::packages(["docker"])).option("debug", true);
     let cluster = cluster_on_os(Os::centos("7"), docker.clone()).build().unwrap();
     assert_eq!(
-        text(&cluster, "a", "/etc/sysconfig/docker"),
+        managed_file_text(&cluster, "a", "/etc/sysconfig/docker"),
         "OPTIONS=\"--debug=true --selinux-enabled=true\"\n"
     );
-    assert!(problems(&cluster_on_os(Os::photon("1"), docker)).contains("unsupported options for Docker 1.8.2"));
+    assert!(compile_errors(&cluster_on_os(Os::photon("1"), docker)).contains("unsupported options for Docker 1.8.2"));
 }
 
 #[test]
 fn haproxy_on_centos_7_needs_a_newer_package() {
-    assert!(problems(&cluster_on_os(Os::centos("7"), haproxy())).contains("unsupported HAProxy 1.5 of centos 7"));
+    assert!(compile_errors(&cluster_on_os(Os::centos("7"), haproxy())).contains("unsupported HAProxy 1.5 of centos 7"));
     let cluster = cluster_on_os(Os::centos("7"), haproxy().source(Source::packages(["haproxy22"])))
         .build()
         .unwrap();
-    let unit = text(&cluster, "a", "/etc/systemd/system/mesos-iac-haproxy-bridge.service");
+    let unit = managed_file_text(&cluster, "a", "/etc/systemd/system/mesos-iac-haproxy-bridge.service");
     assert!(unit.contains("ReadWriteDirectories=/etc/haproxy/marathon"), "{unit}");
 }
 
 #[test]
 fn system_v_script_is_rejected_on_rpm_hosts() {
     let master = mesos(MesosLayout::mesosphere().init(Init::SysV)).master();
-    assert!(problems(&cluster_on_os(Os::centos("7"), master)).contains("start-stop-daemon"));
+    assert!(compile_errors(&cluster_on_os(Os::centos("7"), master)).contains("start-stop-daemon"));
 }

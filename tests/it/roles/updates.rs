@@ -1,6 +1,6 @@
 //! Tests rolling updates of the roles on fake hosts. Real daemons and failed drains are tested in `tests/testbed`.
 
-use super::problems;
+use super::compile_errors;
 use base64::Engine as _;
 use mesos_iac::converge::Event;
 use mesos_iac::prelude::*;
@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// Returns a cluster with agents, masters and ZooKeeper servers, declared in the reverse of their update order.
 /// Changing the number `edition` changes the configuration of every role.
-fn definition(edition: u32, agent: fn(MesosAgent) -> MesosAgent) -> ClusterBuilder {
+fn cluster_definition(edition: u32, agent: fn(MesosAgent) -> MesosAgent) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).open_files(20_000 + edition);
     let group = |name: &str, network: u8, count: u8| {
         hosts(&format!("{name}[1-{count}]")).addrs((1..=count).map(|number| format!("10.0.{network}.{number}")))
@@ -36,14 +36,14 @@ fn definition(edition: u32, agent: fn(MesosAgent) -> MesosAgent) -> ClusterBuild
 /// definition is at `edition` 2.
 fn outdated_cluster() -> FakeCluster {
     let cluster = |edition| {
-        definition(edition, |agent| agent.max_unavailable(MaxUnavailable::Percent(50)))
+        cluster_definition(edition, |agent| agent.max_unavailable(MaxUnavailable::Percent(50)))
             .build()
             .unwrap()
     };
     let mut fake = FakeCluster::new(&cluster(1)).unwrap();
     let installation = fake.apply();
     assert_eq!(
-        (installation.failures(), batches(&installation)),
+        (installation.failures(), format_batches(&installation)),
         (vec![], String::new())
     );
     fake.redefine(&cluster(2)).unwrap();
@@ -51,7 +51,7 @@ fn outdated_cluster() -> FakeCluster {
 }
 
 /// Returns the updated hosts in order, each as `HOST:BATCH`.
-fn batches(run: &FakeRun) -> String {
+fn format_batches(run: &FakeRun) -> String {
     let turns = run.events().iter().filter_map(|(host, event)| match event {
         Event::TurnStarted(turn) => Some(format!("{host}:{}", turn.batch)),
         _ => None,
@@ -60,24 +60,27 @@ fn batches(run: &FakeRun) -> String {
 }
 
 #[test]
-fn agents_update_after_zookeeper_and_masters() {
+fn agents_are_updated_last() {
     let run = outdated_cluster().apply();
     assert_eq!(run.failures(), [""; 0]);
-    assert_eq!(batches(&run), "z1:1 z2:2 z3:3 m1:1 m2:2 m3:3 a1:1 a2:1 a3:2 a4:2");
+    assert_eq!(
+        format_batches(&run),
+        "z1:1 z2:2 z3:3 m1:1 m2:2 m3:3 a1:1 a2:1 a3:2 a4:2"
+    );
 }
 
 #[test]
 fn risk_to_quorum_stops_updates_of_later_roles() {
     for (lost, expected) in [("z3", ""), ("m3", "z1:1 z2:2 z3:3")] {
         let run = outdated_cluster().disconnect(lost).allow_down(1).apply();
-        assert_eq!(batches(&run), expected);
+        assert_eq!(format_batches(&run), expected);
     }
 }
 
 #[test]
 fn invalid_update_settings_are_rejected() {
     let assert_rejected = |agent: fn(MesosAgent) -> MesosAgent, text: &str| {
-        let problems = problems(&definition(1, agent));
+        let problems = compile_errors(&cluster_definition(1, agent));
         assert!(problems.contains(text), "{problems}");
     };
     assert_rejected(
@@ -129,7 +132,7 @@ fn assert_warned(agent: MesosAgent, master: MesosMaster, texts: [&str; 2]) {
 }
 
 #[test]
-fn check_warns_if_drain_requires_missing_login() {
+fn check_warns_if_login_for_drain_is_missing() {
     for (version, flag) in [
         (Version::new(1, 11, 0), "authenticate_http_readonly"),
         (Version::new(1, 11, 0), "authenticate_http_readwrite"),
@@ -227,7 +230,7 @@ fn chronos_leader_is_updated_last() {
     assert_eq!(fake.apply().failures(), [""; 0]);
     fake.redefine(&cluster("new")).unwrap();
     let run = fake.prepare("*", FakeSystem::with_real_http).apply();
-    assert_eq!((run.failures(), &*batches(&run)), (vec![], "c2:1 c3:2 c1:3"));
+    assert_eq!((run.failures(), &*format_batches(&run)), (vec![], "c2:1 c3:2 c1:3"));
 }
 
 /// Mesos master whose health check times out after 1 ms, so that tests of failures finish quickly.
@@ -294,7 +297,7 @@ fn master_outside_the_quorum_fails_health_check() {
         assert_eq!(fake.apply().failures(), [""; 0]);
         fake.redefine(&cluster(30_000)).unwrap();
         let run = fake.prepare("*", FakeSystem::with_real_http).apply();
-        (batches(&run), run.failures().concat())
+        (format_batches(&run), run.failures().concat())
     };
     assert_eq!(update(HEALTHY), ("m1:1 m3:2 m2:3".to_owned(), String::new()));
     for (first, reason) in [
@@ -313,20 +316,20 @@ fn master_outside_the_quorum_fails_health_check() {
 
 /// Applies `editions[0]` to fake hosts, and then `editions[1]`. Returns a `HOST:BATCH` entry for each host that the
 /// second run updated, in update order.
-fn batches_of_update(editions: [Hosts; 2]) -> String {
+fn update_and_format_batches(editions: [Hosts; 2]) -> String {
     let [old, new] = editions.map(|hosts| Cluster::new("updates").hosts(hosts).build().unwrap());
     let mut fake = FakeCluster::new(&old).unwrap();
     assert_eq!(fake.apply().failures(), [""; 0]);
     let run = fake.redefine(&new).unwrap().apply();
     assert_eq!(run.failures(), [""; 0]);
-    batches(&run)
+    format_batches(&run)
 }
 
 #[test]
 fn haproxy_updates_one_host_at_a_time() {
     let proxies = |marathon| hosts("p[1-3]").role(HaProxy::new().marathons([marathon]));
     let editions = ["10.0.0.1:8080", "10.0.0.2:8080"].map(proxies);
-    assert_eq!(batches_of_update(editions), "p1:1 p2:2 p3:3");
+    assert_eq!(update_and_format_batches(editions), "p1:1 p2:2 p3:3");
 }
 
 #[test]
@@ -334,7 +337,7 @@ fn docker_updates_a_tenth_of_its_hosts_at_a_time() {
     let docker = Docker::new(Version::new(20, 10, 24), Source::packages(["docker.io"]));
     let editions = ["10.0.0.1", "10.0.0.2"].map(|dns| hosts("d[10-29]").role(docker.clone().option("dns", vec![dns])));
     let expected: Vec<String> = (10..30).map(|host| format!("d{host}:{}", host / 2 - 4)).collect();
-    assert_eq!(batches_of_update(editions), expected.join(" "));
+    assert_eq!(update_and_format_batches(editions), expected.join(" "));
 }
 
 /// Starts a fake server that acts as both a Mesos agent and its master. The server rejects requests that lack the
@@ -365,7 +368,7 @@ fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
 }
 
 #[test]
-fn health_checks_and_drains_send_the_login() {
+fn login_is_sent_for_health_check_and_drain() {
     let (port, log) = serve_mesos("hunter2");
     let cluster = |open_files| {
         let mesos = mesos_with_external_masters().http_login(login()).open_files(open_files);
@@ -382,7 +385,7 @@ fn health_checks_and_drains_send_the_login() {
         system.with_real_http().with_secret(secret.source().clone(), "hunter2")
     });
     let run = fake.apply();
-    assert_eq!((run.failures(), &*batches(&run)), (vec![], "a:1"));
+    assert_eq!((run.failures(), &*format_batches(&run)), (vec![], "a:1"));
     assert_eq!(*log.lock().unwrap(), ["DRAIN_AGENT", "REACTIVATE_AGENT"]);
     assert!(!format!("{run:?}").contains("hunter2"));
 }
@@ -409,7 +412,7 @@ fn update_fails_if_earlier_drain_cannot_be_ended() {
 }
 
 #[test]
-fn new_unit_setting_restarts_packaged_agent() {
+fn agent_restarts_after_its_unit_changes() {
     for layout in [
         MesosLayout::mesosphere(),
         MesosLayout::apache_rpm(),

@@ -1,4 +1,4 @@
-use super::{problems, text};
+use super::{compile_errors, managed_file_text};
 use crate::support::assert_snapshot;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::chronos::Chronos;
@@ -19,10 +19,13 @@ fn three_servers(role: ZooKeeper) -> ClusterBuilder {
 #[test]
 fn ensemble_consists_of_all_hosts_with_the_role() {
     let cluster = three_servers(ZooKeeper::new()).build().unwrap();
-    assert_snapshot("role_zookeeper", text(&cluster, "zk-2", "/etc/zookeeper/conf/zoo.cfg"));
-    assert_eq!(text(&cluster, "zk-2", "/etc/zookeeper/conf/myid"), "20\n");
+    assert_snapshot(
+        "role_zookeeper",
+        managed_file_text(&cluster, "zk-2", "/etc/zookeeper/conf/zoo.cfg"),
+    );
+    assert_eq!(managed_file_text(&cluster, "zk-2", "/etc/zookeeper/conf/myid"), "20\n");
     assert_eq!(
-        text(&cluster, "zk-1", "/etc/default/zookeeper"),
+        managed_file_text(&cluster, "zk-1", "/etc/default/zookeeper"),
         "JAVA_OPTS=\"-Xms512m -Xmx512m\"\n"
     );
 }
@@ -49,11 +52,11 @@ fn all_settings_are_written_to_their_files() {
         .unwrap();
     assert_snapshot(
         "role_zookeeper_all_settings",
-        text(&cluster, "zk-3", "/etc/zookeeper/conf/zoo.cfg"),
+        managed_file_text(&cluster, "zk-3", "/etc/zookeeper/conf/zoo.cfg"),
     );
-    assert_eq!(text(&cluster, "zk-3", "/srv/zookeeper/myid"), "3\n");
+    assert_eq!(managed_file_text(&cluster, "zk-3", "/srv/zookeeper/myid"), "3\n");
     assert_eq!(
-        text(&cluster, "zk-3", "/etc/zookeeper/conf/java.env"),
+        managed_file_text(&cluster, "zk-3", "/etc/zookeeper/conf/java.env"),
         "JVMFLAGS=\"-Xms512m -Xmx512m\"\n"
     );
 }
@@ -74,7 +77,7 @@ fn values_that_would_break_zoo_cfg_are_rejected() {
         ZooKeeper::new().heap_megabytes(0),
     ] {
         assert!(
-            problems(&three_servers(role.clone())).contains("role zookeeper: invalid "),
+            compile_errors(&three_servers(role.clone())).contains("role zookeeper: invalid "),
             "{role:?}"
         );
     }
@@ -96,7 +99,7 @@ fn standalone_server_has_no_server_lines() {
         .hosts(host("zk").addr("198.18.0.1").set(ZooKeeperHost::ID, 1))
         .build()
         .unwrap();
-    assert!(!text(&cluster, "zk", "/etc/zookeeper/conf/zoo.cfg").contains("server."));
+    assert!(!managed_file_text(&cluster, "zk", "/etc/zookeeper/conf/zoo.cfg").contains("server."));
     assert_eq!(cluster.compile().unwrap().hosts[0].catalog.all::<Package>().count(), 0);
 }
 
@@ -118,7 +121,7 @@ fn each_ensemble_lists_only_its_own_servers() {
         .build()
         .unwrap();
     let servers = |host: &str| {
-        let text = text(&cluster, host, "/etc/zookeeper/conf/zoo.cfg");
+        let text = managed_file_text(&cluster, host, "/etc/zookeeper/conf/zoo.cfg");
         text.lines()
             .filter(|line| line.starts_with("server."))
             .map(ToOwned::to_owned)
@@ -137,20 +140,24 @@ fn each_ensemble_lists_only_its_own_servers() {
 #[test]
 fn invalid_and_duplicate_ids_are_rejected() {
     let twice = three_servers(ZooKeeper::new()).hosts_matching("zk-2", |host| host.set(ZooKeeperHost::ID, 1));
-    let errors = problems(&twice);
+    let errors = compile_errors(&twice);
     assert!(errors.contains("duplicate ZooKeeper ID 1 of zk-1 and zk-2"), "{errors}");
 
     let zero = three_servers(ZooKeeper::new()).hosts_matching("zk-2", |host| host.set(ZooKeeperHost::ID, 0));
     assert!(
-        problems(&zero).contains("invalid ZooKeeper ID 0 of zk-2"),
+        compile_errors(&zero).contains("invalid ZooKeeper ID 0 of zk-2"),
         "{}",
-        problems(&zero)
+        compile_errors(&zero)
     );
 
     let unset = Cluster::new("lab")
         .role(ZooKeeper::new())
         .hosts(host("zk").addr("198.18.0.1"));
-    assert!(problems(&unset).contains("zookeeper.id"), "{}", problems(&unset));
+    assert!(
+        compile_errors(&unset).contains("zookeeper.id"),
+        "{}",
+        compile_errors(&unset)
+    );
 }
 
 #[test]
@@ -186,7 +193,7 @@ fn invalid_settings_are_rejected() {
             "in zoo.cfg: expected no commas",
         ),
     ] {
-        let errors = problems(&three_servers(role));
+        let errors = compile_errors(&three_servers(role));
         assert!(errors.contains(reason), "{errors}");
     }
     let distributed = || ZooKeeper::new().setting("standaloneEnabled", "false");
@@ -197,16 +204,16 @@ fn invalid_settings_are_rejected() {
             .role(distributed()),
     );
     assert!(
-        problems(&single).contains("a single ZooKeeper server cannot start with it"),
+        compile_errors(&single).contains("a single ZooKeeper server cannot start with it"),
         "{}",
-        problems(&single)
+        compile_errors(&single)
     );
     assert!(three_servers(distributed()).build().unwrap().compile().is_ok());
     let observers = three_servers(ZooKeeper::new()).set(ZooKeeperHost::OBSERVER, true);
     assert!(
-        problems(&observers).contains("all servers are observers"),
+        compile_errors(&observers).contains("all servers are observers"),
         "{}",
-        problems(&observers)
+        compile_errors(&observers)
     );
 }
 
@@ -234,7 +241,7 @@ fn missing_ids_hide_errors_that_follow_from_them() {
     let cluster = Cluster::new("lab")
         .hosts(masters.role(ZooKeeper::new()).role(mesos.master()).role(marathon))
         .hosts(host("a").addr("198.18.0.11").role(mesos.agent()));
-    let errors = problems(&cluster);
+    let errors = compile_errors(&cluster);
     let lines: Vec<&str> = errors.lines().filter(|line| line.starts_with('[')).collect();
     assert_eq!(lines.len(), 3, "{errors}");
     assert!(
@@ -246,7 +253,7 @@ fn missing_ids_hide_errors_that_follow_from_them() {
     // If no host runs ZooKeeper, the missing ZooKeeper is the root cause, not a follow-up error. The Mesos agent must
     // then report it.
     let without_zookeeper = Cluster::new("lab").hosts(host("a").addr("198.18.0.11").role(mesos.agent()));
-    assert!(problems(&without_zookeeper).contains("no host has the role ZooKeeper"));
+    assert!(compile_errors(&without_zookeeper).contains("no host has the role ZooKeeper"));
 }
 
 /// The misspelled ensemble name is unrelated to the missing host address, so both errors must be reported.
@@ -258,7 +265,7 @@ fn other_errors_do_not_hide_misspelled_ensemble() {
     let masters = || hosts("m[1-3]").addrs(["198.18.0.1", "198.18.0.2", "198.18.0.3"]);
     let numbered = masters().set_each(ZooKeeperHost::ID, [1, 2, 3]);
     let agent = host("a").addr("198.18.0.11").role(misspelled.agent());
-    let errors = problems(
+    let errors = compile_errors(
         &Cluster::new("lab")
             .hosts(numbered.role(ZooKeeper::new()))
             .hosts(host("c").role(chronos))
@@ -267,7 +274,7 @@ fn other_errors_do_not_hide_misspelled_ensemble() {
     assert!(errors.contains("missing host address"), "{errors}");
     assert!(errors.contains("ensemble `retial`"), "{errors}");
     // The misspelled name must also be reported if the servers of an unrelated ensemble lack their IDs.
-    let errors = problems(&Cluster::new("lab").hosts(masters().role(ZooKeeper::new())).hosts(agent));
+    let errors = compile_errors(&Cluster::new("lab").hosts(masters().role(ZooKeeper::new())).hosts(agent));
     assert!(
         errors.contains("missing value for attribute `zookeeper.id`"),
         "{errors}"

@@ -1,4 +1,4 @@
-use super::{apply, assert_contains, file_text, hosts_with_input, unknown_reason, write};
+use super::{apply, assert_contains, file_text, hosts_with_input, unknown_reason, write_file};
 use mesos_iac::agent::{Mode as RunMode, RunOptions};
 use mesos_iac::fleet::{FleetEvent, HostResult, Stop, run_sandboxes};
 use mesos_iac::prelude::*;
@@ -88,14 +88,14 @@ fn secret_reaches_other_host_but_is_never_shown() {
     assert_eq!(file_text(&fakes, "a", "/from-b").unwrap(), "hunter2");
     let entry = fakes.host("a").system().entry(&AbsPath::new("/from-b").unwrap());
     assert_eq!(entry.unwrap().unwrap().mode, Some(Mode::SECRET));
-    write(&mut fakes, "a", "/own", "a copy of hunter2");
+    write_file(&mut fakes, "a", "/own", "a copy of hunter2");
     let shown = format!("{first:?} {:?}", fakes.plan());
     assert_contains(&shown, "a copy of «b: /in»");
     assert!(!shown.contains("hunter2"), "{shown}");
 }
 
 #[test]
-fn plan_names_values_that_are_known_after_apply() {
+fn plan_explains_why_a_value_is_unknown() {
     let mut fakes = hosts_with_input(&consumer_and_provider(false), "token");
     let run = fakes.plan();
     assert_eq!(
@@ -111,7 +111,7 @@ fn plan_names_values_that_are_known_after_apply() {
 }
 
 #[test]
-fn failure_skips_only_resources_that_need_value() {
+fn only_users_of_a_failed_value_are_skipped() {
     let mut fakes = hosts_with_input(&consumer_and_provider(false), "token");
     let run = fakes.prepare("b", |system| system.failing_at(1)).apply();
     assert_eq!(run.changes(), ["a: file[/own]"]);
@@ -137,7 +137,7 @@ fn hosts_can_pass_values_back_and_forth() {
 }
 
 #[test]
-fn check_reports_the_shortest_cycle() {
+fn shortest_dependency_cycle_is_reported() {
     let problems = cluster_of_peers([peer(&["b"], None), peer(&["c"], None), peer(&["a", "b"], None)])
         .compile()
         .unwrap_err();

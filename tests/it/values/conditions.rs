@@ -1,4 +1,4 @@
-use super::{apply, assert_contains, cluster, file_text, hosts_with_input, unknown_reason, write};
+use super::{apply, assert_contains, cluster, file_text, hosts_with_input, unknown_reason, write_file};
 use crate::support::assert_snapshot;
 use mesos_iac::ObservedCondition;
 use mesos_iac::prelude::*;
@@ -71,13 +71,13 @@ fn check_rejects_overlapping_branches() {
 }
 
 #[test]
-fn snapshot_lists_all_branches() {
+fn snapshot_contains_all_branches() {
     let cluster = cluster_with_branches(|n| vec![n.is_less_than(4), n.is_one_of([4, 6]), n.is_at_least(8)]);
     assert_snapshot("value_branches", snapshot_text(&cluster.compile().unwrap().hosts[0]));
 }
 
 #[test]
-fn check_rejects_a_constant_of_another_type() {
+fn comparison_with_wrong_type_is_rejected() {
     let problems = cluster_with_branches(|n| vec![n.is("eight")]).compile().unwrap_err();
     assert_contains(problems, "cannot compare value[/in] with \"eight\"");
 }
@@ -97,7 +97,7 @@ fn inactive_block_is_neither_applied_nor_pruned() {
     let mut fakes = hosts_with_input(&cluster, "kvm");
     assert_eq!(apply(&mut fakes).len(), 4);
     for path in ["/in", "/shared", "/guest", "/last"] {
-        write(&mut fakes, "web", path, "none");
+        write_file(&mut fakes, "web", path, "none");
     }
     let run = fakes.plan();
     let plan = run.plan("web").unwrap();
@@ -120,7 +120,7 @@ fn inactive_block_needs_no_values_or_packages() {
     let mut fakes = hosts_with_input(&cluster, "");
     assert_eq!(fakes.plan().plan("web").unwrap().transactions, []);
     assert_eq!(apply(&mut fakes), [""; 0]);
-    write(&mut fakes, "web", "/gpu", "new");
+    write_file(&mut fakes, "web", "/gpu", "new");
     assert_eq!(fakes.plan().plan("web").unwrap().transactions.len(), 1);
     assert_eq!(apply(&mut fakes), ["web: package[driver]"]);
 }

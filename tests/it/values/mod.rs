@@ -11,12 +11,12 @@ use mesos_iac::prelude::*;
 use mesos_iac::testing::{FakeCluster, FakeRun};
 use std::sync::Arc;
 
-type Declaration = dyn Fn(&mut Cx<'_>) -> Result<()> + Send + Sync;
+type DeclareFn = dyn Fn(&mut Cx<'_>) -> Result<()> + Send + Sync;
 
 #[derive(Clone)]
-struct SharedDeclaration(Arc<Declaration>);
+struct SharedDeclareFn(Arc<DeclareFn>);
 
-impl PartialEq for SharedDeclaration {
+impl PartialEq for SharedDeclareFn {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
@@ -25,7 +25,7 @@ impl PartialEq for SharedDeclaration {
 #[derive(Role, Clone)]
 #[role(name = "observer")]
 struct Observer {
-    body: SharedDeclaration,
+    body: SharedDeclareFn,
 }
 
 impl Declares for Observer {
@@ -36,7 +36,7 @@ impl Declares for Observer {
 
 /// Returns a cluster with the single host `web`, whose resources come from `declare`.
 fn cluster(declare: impl Fn(&mut Cx<'_>) -> Result<()> + Send + Sync + 'static) -> Cluster {
-    let body = SharedDeclaration(Arc::new(declare));
+    let body = SharedDeclareFn(Arc::new(declare));
     Cluster::new("values")
         .hosts(host("web").role(Observer { body }))
         .build()
@@ -46,11 +46,11 @@ fn cluster(declare: impl Fn(&mut Cx<'_>) -> Result<()> + Send + Sync + 'static) 
 /// Returns fake hosts on which the file `/in` has this content.
 fn hosts_with_input(cluster: &Cluster, content: impl AsRef<[u8]>) -> FakeCluster {
     let mut fakes = FakeCluster::new(cluster).unwrap();
-    write(&mut fakes, "*", "/in", content);
+    write_file(&mut fakes, "*", "/in", content);
     fakes
 }
 
-fn write(fakes: &mut FakeCluster, hosts: &str, path: &str, content: impl AsRef<[u8]>) {
+fn write_file(fakes: &mut FakeCluster, hosts: &str, path: &str, content: impl AsRef<[u8]>) {
     fakes.prepare(hosts, |system| system.with_file(&AbsPath::new(path).unwrap(), &content));
 }
 

@@ -15,7 +15,7 @@ fn cluster_using_value(usage: ValueUsage) -> Cluster {
 /// SHA-256 digest of an empty file.
 const EMPTY_FILE_DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
-fn declare_options(cx: &mut Cx<'_>, value: &str) {
+fn declare_resources_with_option_value(cx: &mut Cx<'_>, value: &str) {
     cx.add(package("shop").version(format!("1.{value}-1")));
     cx.add(apt_pin("other").package("other").version(value).priority(900));
     cx.add(sysctl("vm.min_free_kbytes").value(value));
@@ -45,13 +45,13 @@ fn declare_options(cx: &mut Cx<'_>, value: &str) {
 fn observed_options_act_like_constants() {
     let observed = cluster(|cx| {
         let number = cx.observe(content_of("/in").parse())?;
-        declare_options(cx, &number.to_string());
+        declare_resources_with_option_value(cx, &number.to_string());
         cx.add(group("shop").observed_gid(&number));
         cx.add(user("shop").group("shop").observed_uid(&number));
         Ok(())
     });
     let constant = cluster(|cx| {
-        declare_options(cx, "4711");
+        declare_resources_with_option_value(cx, "4711");
         cx.add(group("shop").gid(4711));
         cx.add(user("shop").group("shop").uid(4711));
         Ok(())
@@ -119,7 +119,7 @@ fn run_rejects_value_that_is_invalid_for_option() {
 fn check_rejects_misused_values() {
     #[derive(Template)]
     #[template(source = "{{ value|upper }}")]
-    struct Upper {
+    struct UppercaseTemplate {
         value: Observed,
     }
     let cases: [(ValueUsage, &str); 6] = [
@@ -136,7 +136,7 @@ fn check_rejects_misused_values() {
             "do not transform",
         ),
         (
-            |cx, value| _ = cx.add(file("/out").content(Upper { value: value.clone() })),
+            |cx, value| _ = cx.add(file("/out").content(UppercaseTemplate { value: value.clone() })),
             "test it with `cx.when_observed`",
         ),
         (|cx, _| drop(cx.observe(content_of("/in").secret())), "`.named(…)`"),

@@ -1,11 +1,11 @@
-use super::{apply, assert_contains, cluster, file_text, hosts_with_input, unknown_reason, write};
+use super::{apply, assert_contains, cluster, file_text, hosts_with_input, unknown_reason, write_file};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
 use mesos_iac::system::local::LocalSystem;
 use mesos_iac::{Ledger, Observation, ObservedType};
 use std::time::Duration;
 
-fn cluster_that_copies<T: ObservedType + Clone + 'static>(observation: Observation<T>) -> Cluster {
+fn cluster_writing_value_to_file<T: ObservedType + Clone + 'static>(observation: Observation<T>) -> Cluster {
     cluster(move |cx| {
         let value = cx.observe(observation.clone())?;
         cx.add(file("/out").content(value));
@@ -15,15 +15,15 @@ fn cluster_that_copies<T: ObservedType + Clone + 'static>(observation: Observati
 }
 
 #[test]
-fn template_value_is_shown_and_read_in_each_run() {
+fn template_gets_fresh_value_in_each_run() {
     #[derive(Template)]
     #[template(source = "workers {{ cores }};")]
-    struct Workers {
+    struct WorkersTemplate {
         cores: Observed<u16>,
     }
     let cluster = cluster(|cx| {
         let cores = cx.observe(output_of(["nproc"]).parse())?;
-        cx.add(file("/out").content(Workers { cores }));
+        cx.add(file("/out").content(WorkersTemplate { cores }));
         Ok(())
     });
     let mut fakes = hosts_with_input(&cluster, "");
@@ -43,29 +43,37 @@ fn template_value_is_shown_and_read_in_each_run() {
 fn observed_text_is_trimmed_and_parsed() {
     let input = || content_of("/in");
     for (cluster, content, expected) in [
-        (cluster_that_copies(input()), "\u{feff}a b\r\n", "a b"),
-        (cluster_that_copies(input()), " a\n\n", " a\n"),
-        (cluster_that_copies(input()), "", ""),
-        (cluster_that_copies(input().secret()), "token\n", "token"),
+        (cluster_writing_value_to_file(input()), "\u{feff}a b\r\n", "a b"),
+        (cluster_writing_value_to_file(input()), " a\n\n", " a\n"),
+        (cluster_writing_value_to_file(input()), "", ""),
+        (cluster_writing_value_to_file(input().secret()), "token\n", "token"),
         (
-            cluster_that_copies(input().trim().secret()),
+            cluster_writing_value_to_file(input().trim().secret()),
             "\u{feff}\t to ken \r\n\n",
             "to ken",
         ),
         (
-            cluster_that_copies(input().verbatim()),
+            cluster_writing_value_to_file(input().verbatim()),
             "\u{feff}a\r\n",
             "\u{feff}a\r\n",
         ),
-        (cluster_that_copies(input().parse::<u8>()), "\u{feff} 007 \r\n\n", "7"),
         (
-            cluster_that_copies(input().parse::<std::net::IpAddr>()),
+            cluster_writing_value_to_file(input().parse::<u8>()),
+            "\u{feff} 007 \r\n\n",
+            "7",
+        ),
+        (
+            cluster_writing_value_to_file(input().parse::<std::net::IpAddr>()),
             "0::0:1\n",
             "::1",
         ),
-        (cluster_that_copies(content_of("/missing").or("none")), "", "none"),
-        (cluster_that_copies(existence_of("/in")), "", "true"),
-        (cluster_that_copies(existence_of("/missing/too")), "", "false"),
+        (
+            cluster_writing_value_to_file(content_of("/missing").or("none")),
+            "",
+            "none",
+        ),
+        (cluster_writing_value_to_file(existence_of("/in")), "", "true"),
+        (cluster_writing_value_to_file(existence_of("/missing/too")), "", "false"),
     ] {
         let mut fakes = hosts_with_input(&cluster, content);
         apply(&mut fakes);
@@ -93,30 +101,34 @@ fn invalid_value_skips_only_dependent_resources() {
     let huge = vec![b'x'; 1024 * 1024 + 1];
     for (cluster, content, error) in [
         (
-            cluster_that_copies(input().parse::<u8>()),
+            cluster_writing_value_to_file(input().parse::<u8>()),
             &b"256"[..],
             "invalid value \"256\": expected an integer from 0 to 255",
         ),
         (
-            cluster_that_copies(input().parse::<f64>()),
+            cluster_writing_value_to_file(input().parse::<f64>()),
             b"NaN",
             "expected a finite number",
         ),
         (
-            cluster_that_copies(input().parse::<u8>().secret()),
+            cluster_writing_value_to_file(input().parse::<u8>().secret()),
             b"hunter2",
             "invalid value (secret)",
         ),
-        (cluster_that_copies(input().secret()), b"\n", "the secret is empty"),
         (
-            cluster_that_copies(input().secret()),
+            cluster_writing_value_to_file(input().secret()),
+            b"\n",
+            "the secret is empty",
+        ),
+        (
+            cluster_writing_value_to_file(input().secret()),
             b"\xef\xbb\xbf\r\n",
             "the secret is empty",
         ),
-        (cluster_that_copies(input()), b"\xff", "add `.verbatim()`"),
-        (cluster_that_copies(input()), &huge, "exceeds the limit"),
+        (cluster_writing_value_to_file(input()), b"\xff", "add `.verbatim()`"),
+        (cluster_writing_value_to_file(input()), &huge, "exceeds the limit"),
         (
-            cluster_that_copies(content_of("/inn")),
+            cluster_writing_value_to_file(content_of("/inn")),
             b"",
             "cannot observe /inn: the file does not exist",
         ),
@@ -178,11 +190,11 @@ fn cluster_with_daemon() -> Cluster {
 }
 
 #[test]
-fn value_is_observed_after_dependency_restarts() {
+fn value_is_observed_after_restart_of_dependency() {
     let mut fakes = hosts_with_input(&cluster_with_daemon(), "1");
     apply(&mut fakes);
-    write(&mut fakes, "web", "/config", "old");
-    write(&mut fakes, "web", "/in", "2");
+    write_file(&mut fakes, "web", "/config", "old");
+    write_file(&mut fakes, "web", "/in", "2");
     let planned = fakes.plan();
     assert_eq!(
         unknown_reason(&planned, "web", "value[/in]"),
@@ -204,8 +216,8 @@ fn value_is_observed_after_dependency_restarts() {
 fn failed_restart_defers_the_observation() {
     let mut fakes = hosts_with_input(&cluster_with_daemon(), "1");
     apply(&mut fakes);
-    write(&mut fakes, "web", "/config", "old");
-    write(&mut fakes, "web", "/in", "2");
+    write_file(&mut fakes, "web", "/config", "old");
+    write_file(&mut fakes, "web", "/in", "2");
     let run = fakes.prepare("web", |system| system.failing_at(2)).apply();
     assert_eq!(run.changes(), ["web: file[/config]"]);
     assert_eq!(run.summary("web").unwrap().refreshes_failed, 1);
@@ -239,15 +251,18 @@ fn observation_waits_until_program_is_installed() {
 #[test]
 fn check_rejects_invalid_observations() {
     for (cluster, error) in [
-        (cluster_that_copies(content_of("relative")), "relative"),
-        (cluster_that_copies(output_of([""; 0])), "empty command"),
-        (cluster_that_copies(content_of("/in").named(" ")), "its name is empty"),
+        (cluster_writing_value_to_file(content_of("relative")), "relative"),
+        (cluster_writing_value_to_file(output_of([""; 0])), "empty command"),
         (
-            cluster_that_copies(content_of("/in").user("postgres")),
+            cluster_writing_value_to_file(content_of("/in").named(" ")),
+            "its name is empty",
+        ),
+        (
+            cluster_writing_value_to_file(content_of("/in").user("postgres")),
             "applies only to `output_of`",
         ),
         (
-            cluster_that_copies(content_of("/in").parse::<u8>().or("many")),
+            cluster_writing_value_to_file(content_of("/in").parse::<u8>().or("many")),
             "invalid `.or(…)`",
         ),
     ] {

@@ -24,7 +24,7 @@ struct Kills {
 }
 
 /// Number of files that the service reads.
-const FILES: usize = 10;
+const FILE_COUNT: usize = 10;
 
 /// Unit file of a service that copies its input files to `/run`, so that tests can check what the service has read.
 const UNIT: &str = "[Unit]
@@ -49,7 +49,7 @@ impl Declares for Victim {
         cx.add(if edition % 2 == 1 { marathon } else { marathon.absent() });
         cx.add(directory("/etc/kills"));
         let mut read = vec![cx.add(file("/etc/systemd/system/kills.service").content(UNIT))];
-        for number in 0..FILES {
+        for number in 0..FILE_COUNT {
             let text = format!("file {number}, edition {edition}\n").repeat(50);
             read.push(cx.add(file(format!("/etc/kills/{number}.conf")).content(text)));
         }

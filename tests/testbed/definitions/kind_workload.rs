@@ -12,7 +12,7 @@
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
 
-const RESOURCES: usize = 1000;
+const RESOURCE_COUNT: usize = 1000;
 
 /// A series of similar resources: their count, and a function that declares one of them, given its index.
 type Series = (usize, fn(&mut Cx<'_>, usize));
@@ -105,9 +105,9 @@ const POSTGRES: &[Series] = series! {
     5: |n| postgres_database(format!("db{n}")).owner(format!("user{}", n * 5)).encoding("UTF8");
     25: |n| postgres_user(format!("user{n}")).password(&Secret::from_env("BENCH_PASSWORD"));
     10: |n| postgres_extension(["pg_trgm", "hstore"][n % 2], format!("db{}", n / 2));
-    20: |n| postgres_reader(n).grant(["CONNECT"]);
-    20: |n| postgres_reader(n).on_schema("public").grant(["USAGE"]);
-    20: |n| postgres_reader(n).on_future_tables("public", format!("user{}", n / 4 * 5)).grant(["SELECT"]);
+    20: |n| postgres_reader_privileges(n).grant(["CONNECT"]);
+    20: |n| postgres_reader_privileges(n).on_schema("public").grant(["USAGE"]);
+    20: |n| postgres_reader_privileges(n).on_future_tables("public", format!("user{}", n / 4 * 5)).grant(["SELECT"]);
 };
 
 const MYSQL: &[Series] = series! {
@@ -155,7 +155,7 @@ fn public_key(index: usize) -> String {
     format!("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ7{index:04} key-{index}")
 }
 
-fn postgres_reader(index: usize) -> mesos_iac::PostgresPrivilegesBuilder {
+fn postgres_reader_privileges(index: usize) -> mesos_iac::PostgresPrivilegesBuilder {
     let database = index / 4;
     postgres_privileges(format!("user{}", database * 5 + 1 + index % 4), format!("db{database}"))
 }
@@ -163,11 +163,11 @@ fn postgres_reader(index: usize) -> mesos_iac::PostgresPrivilegesBuilder {
 /// Role that declares the resources of the workload `name`.
 #[derive(Role, Clone)]
 #[role(name = "workload")]
-struct Selected {
+struct SelectedWorkload {
     name: String,
 }
 
-impl Declares for Selected {
+impl Declares for SelectedWorkload {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let groups: Vec<Group> = match MIX.iter().chain([&FIREWALLD]).find(|group| group.0 == self.name) {
             Some(group) => vec![*group],
@@ -184,7 +184,7 @@ impl Declares for Selected {
                 declared += count;
             }
         }
-        for index in declared..RESOURCES {
+        for index in declared..RESOURCE_COUNT {
             let lines: Vec<String> = (0..20).map(|line| format!("setting_{line} = {index}\n")).collect();
             let path = format!("/etc/bench/file-{index}");
             cx.add(file(path).content(lines.concat()).mode("0644"));
@@ -195,7 +195,7 @@ impl Declares for Selected {
 
 fn cluster() -> Result<Cluster> {
     let [name, group] = ["BENCH_HOST", "BENCH_GROUP"].map(|name| std::env::var(name).unwrap_or_default());
-    let machine = host(&name).os(Os::any("debian")).role(Selected { name: group });
+    let machine = host(&name).os(Os::any("debian")).role(SelectedWorkload { name: group });
     Cluster::new("kind-workload").hosts(machine).build()
 }
 

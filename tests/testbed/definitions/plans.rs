@@ -44,7 +44,7 @@ impl Dice {
 }
 
 /// Returns the unit file of a service that can be reloaded.
-fn unit(name: &str, edition: u64) -> String {
+fn unit_file_text(name: &str, edition: u64) -> String {
     format!(
         "[Unit]\nDescription={name}, edition {edition}\nStartLimitIntervalSec=0\n\n[Service]\nExecStart=/bin/sleep infinity\n\
          ExecReload=/bin/true\n\n[Install]\nWantedBy=multi-user.target\n"
@@ -85,7 +85,7 @@ fn declare_fixed_catalog(cx: &mut Cx<'_>) -> Result<()> {
             .group("plain"),
     );
     let other = cx.add(file("/etc/plain/other.conf").content("always the same\n"));
-    let unit = cx.add(file("/etc/systemd/system/plain.service").content(unit("plain", 1)));
+    let unit = cx.add(file("/etc/systemd/system/plain.service").content(unit_file_text("plain", 1)));
     cx.add(service("plain").enabled().running().restart_on([conf, other, unit]));
     Ok(())
 }
@@ -99,7 +99,8 @@ fn declare_random_catalog(cx: &mut Cx<'_>, dice: &mut Dice) {
     let owners = declare_random_accounts(cx, dice);
     let files = declare_random_files(cx, dice, &owners);
     for name in ["planned-a", "planned-b"] {
-        let unit = cx.add(file(format!("/etc/systemd/system/{name}.service")).content(unit(name, dice.roll(2))));
+        let unit =
+            cx.add(file(format!("/etc/systemd/system/{name}.service")).content(unit_file_text(name, dice.roll(2))));
         let declared = service(name);
         let declared = match dice.roll(4) {
             0 => declared.stopped(),

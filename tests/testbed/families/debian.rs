@@ -23,11 +23,11 @@ pub(crate) const TESTS: &[Test] = &[
     ),
     (
         "ambiguous_virtual_package_names_providers",
-        apt_packages::ambiguous_package_error_lists_providers,
+        apt_packages::ambiguous_package_error_shows_providers,
     ),
     (
         "missing_version_names_available_ones",
-        apt_packages::version_error_lists_available_versions,
+        apt_packages::version_error_shows_available_versions,
     ),
     (
         "held_package_names_way_out",
@@ -132,7 +132,7 @@ fn start_daemon(host: &Host<'_>, name: &str) -> String {
 
 /// Script that makes unattended-upgrades upgrade the package `patched`. The package's `postinst` script waits until
 /// `/run/continue` exists, and then restarts `patched.service`.
-const UNATTENDED_UPGRADE: &str = r#"set -e
+const START_UNATTENDED_UPGRADE: &str = r#"set -e
 apt-get -qq --no-install-recommends install unattended-upgrades
 mkdir -p /srv/updates/tree/DEBIAN
 cd /srv/updates
@@ -156,7 +156,7 @@ systemd-run --unit upgrade unattended-upgrade --verbose"#;
 fn unattended_upgrade_is_not_disturbed(host: &Host<'_>) {
     let process = start_daemon(host, "patched");
     let before = host.sh(&process);
-    host.sh(UNATTENDED_UPGRADE);
+    host.sh(START_UNATTENDED_UPGRADE);
     wait_for(host, "test -e /run/upgrading");
     host.program("hello").run(&["plan", "--detailed-exitcode"], 2);
     let run = host.program("hello").start(&["apply", "--detailed-exitcode"]);
@@ -185,7 +185,7 @@ fn needrestart_restarts_nothing(host: &Host<'_>) {
 }
 
 /// Switches SSH to socket activation: `ssh.socket` starts one `sshd` for all connections, as on Ubuntu 24.04.
-fn activate_socket(host: &Host<'_>) {
+fn enable_socket_activation(host: &Host<'_>) {
     host.sh("systemctl is-active ssh.socket || { systemctl disable --now ssh.service && systemctl enable --now ssh.socket; }");
 }
 
@@ -194,20 +194,20 @@ fn port_check_script(port: u16) -> String {
 }
 
 fn ssh_socket_restarts_while_sshd_runs(host: &Host<'_>) {
-    activate_socket(host);
+    enable_socket_activation(host);
     host.program("second_port").run(&["apply", "--confirm", "60s"], 0);
     host.sh(&port_check_script(2200));
     host.assert_converged("second_port");
 }
 
 fn socket_activated_sshd_survives_reload(host: &Host<'_>) {
-    activate_socket(host);
+    enable_socket_activation(host);
     assert_eq!(host.apply("reload").refreshed_resources(host.name).len(), 1);
     assert!(!host.succeeds("journalctl --unit ssh.service | grep fatal"));
 }
 
 fn lockout_by_ssh_socket_is_reverted(host: &Host<'_>) {
-    activate_socket(host);
+    enable_socket_activation(host);
     assert_reverted(host, "moved_socket", 2201);
 }
 
@@ -231,7 +231,7 @@ printf '[Socket]\nListenStream=\nListenStream=%s\n' "$port" >"$1/ssh.socket.d/zz
 "#;
 
 fn lockout_by_generator_is_reverted_at_boot(host: &Host<'_>) {
-    activate_socket(host);
+    enable_socket_activation(host);
     host.sh("mkdir -p /etc/systemd/system-generators");
     host.bed.write_file(
         host.name,
@@ -242,8 +242,8 @@ fn lockout_by_generator_is_reverted_at_boot(host: &Host<'_>) {
     let run = host.program("moved_sshd").start(&["apply", "--confirm", "10m"]);
     wait_for(host, &port_check_script(2202));
     drop(run);
-    host.bed.testbed(&["poweroff", host.name]);
-    host.bed.testbed(&["start", host.name]);
+    host.bed.run_subcommand(&["poweroff", host.name]);
+    host.bed.run_subcommand(&["start", host.name]);
     host.program("nothing")
         .run(&["apply"], 0)
         .assert_output_contains("was reverted");

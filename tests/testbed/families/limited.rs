@@ -25,7 +25,7 @@ fn inject_errors(host: &Host<'_>, options: &str) {
 }
 
 /// Shadows `program` with a wrapper that rejects `option`, as an old version would.
-fn fake_old_tool(host: &Host<'_>, program: &str, option: &str) {
+fn install_fake_old_tool(host: &Host<'_>, program: &str, option: &str) {
     let script = format!(
         r#"#!/bin/sh
 case "$*" in
@@ -51,8 +51,8 @@ fn run_works_with_fake_old_kernel_and_tools(host: &Host<'_>) {
             "--seccomp-bpf -e trace={MISSING},fstatfs -e inject={MISSING}:error=ENOSYS -e inject=fstatfs:error=EBADF"
         ),
     );
-    fake_old_tool(host, "setpriv", "--init-groups");
-    fake_old_tool(host, "systemd-run", "--collect");
+    install_fake_old_tool(host, "setpriv", "--init-groups");
+    install_fake_old_tool(host, "systemd-run", "--collect");
     host.sh("usermod --append --groups adm nosudo");
     host.program("mixed").run(&["apply", "--confirm", "60s"], 0);
     assert_eq!(host.sh("cat /home/nosudo/output"), "input\nfile\nnosudo adm\n");

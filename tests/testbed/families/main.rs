@@ -74,8 +74,8 @@ const AREAS: &[Area] = &[
     Area::new("roles", &["roles:rocky9"], roles::TESTS),
     Area::new("suse-roles", &["suse-roles:opensuse15"], roles::TESTS).on_request(),
     Area::new("photon-roles", &["photon-roles:photon5"], roles::TESTS).on_request(),
-    Area::new("stacki-example", &["backend-0-0:centos7"], roles::STACKI).on_request(),
-    Area::new("photon-example", &["photon-1:photon5"], roles::PHOTON).on_request(),
+    Area::new("stacki-example", &["backend-0-0:centos7"], roles::STACKI_TESTS).on_request(),
+    Area::new("photon-example", &["photon-1:photon5"], roles::PHOTON_TESTS).on_request(),
     Area::new(
         "server-roles",
         &["server-debian", "server-rocky:rocky9"],

@@ -36,14 +36,14 @@ const OLD: &str = "2.4.57-5";
 const NEW: &str = "2.4.57-8";
 
 /// A directory of packages on this machine.
-struct Packages<'h> {
+struct PackageDirectory<'h> {
     host: &'h Host<'h>,
     path: PathBuf,
 }
 
-impl<'h> Packages<'h> {
+impl<'h> PackageDirectory<'h> {
     /// Copies the rpm files that match `pattern` from a test host to an empty directory on this machine.
-    fn copy(host: &'h Host<'h>, name: &str, pattern: &str) -> Self {
+    fn copy_from_host(host: &'h Host<'h>, name: &str, pattern: &str) -> Self {
         let path = host.bed.path(&format!("{}-{name}", host.name));
         fs::remove_dir_all(&path).ok();
         fs::create_dir(&path).unwrap();
@@ -62,7 +62,7 @@ impl<'h> Packages<'h> {
     /// Creates a directory with a package and its dependency, both in rpm and deb format. Then runs `mirror lock` on
     /// the directory.
     fn create_with_lock_file(host: &'h Host<'h>, name: &str, version: &str) -> Self {
-        let packages = Self::copy(host, name, &format!("httpd-like-*{version}*"));
+        let packages = Self::copy_from_host(host, name, &format!("httpd-like-*{version}*"));
         let depends = format!("Depends: httpd-like-filesystem (= {version})\n");
         deb::build(&packages.path, "httpd-like", version, &depends, "xz");
         deb::build(&packages.path, "httpd-like-filesystem", version, "", "none");
@@ -85,7 +85,7 @@ impl<'h> Packages<'h> {
     fn program(&self, case: &str) -> Program<'h> {
         self.host
             .program_for_all(case)
-            .variable("TESTBED_PACKAGES", self.path.to_str().unwrap())
+            .with_env_var("TESTBED_PACKAGES", self.path.to_str().unwrap())
     }
 }
 
@@ -105,9 +105,9 @@ fn resource_outcomes(report: &Report, host: &Host<'_>) -> String {
 }
 
 fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
-    let hosts = first.all();
+    let hosts = first.all_in_area();
     let (server, clients) = hosts.split_last().unwrap();
-    let program = Packages::create_with_lock_file(first, "served", OLD).program("served");
+    let program = PackageDirectory::create_with_lock_file(first, "served", OLD).program("served");
     program.run(&["plan", "--detailed-exitcode"], 2);
     // The mirror server is declared last. Even with `--parallel 1`, `apply` must configure it before its clients.
     program.run(&["apply", "--parallel", "1"], 0);
@@ -122,7 +122,7 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     // Make `apply` fail on the mirror server by adding a non-empty subdirectory to the package pool. `apply` refuses to
     // delete that subdirectory.
     server.sh(&format!("mkdir {POOL}/own && touch {POOL}/own/file"));
-    let report = program.report(&["apply", "--fail-fast"], 4);
+    let report = program.run_and_parse_report(&["apply", "--fail-fast"], 4);
     for client in clients {
         assert_eq!(resource_outcomes(&report, client), "", "{}", client.name);
     }
@@ -130,7 +130,7 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
 
     // Publish the new version on the mirror, so that the test can corrupt it below. dnf must then fail instead of using
     // the intact copy from another repository.
-    let program = Packages::create_with_lock_file(first, "served", NEW).program("other-port");
+    let program = PackageDirectory::create_with_lock_file(first, "served", NEW).program("other-port");
     program.clone().limit(&[server.name]).run(&["apply"], 0);
     assert!(!inodes().contains(OLD));
     // Overwrite one byte of each package, so that the digest changes but the package stays installable. Byte 24 is part
@@ -139,7 +139,7 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
         "for f in {POOL}/httpd-like_*; do printf 0 | dd of=$f bs=1 seek=24 conv=notrunc; done"
     ));
     let names: Vec<&str> = clients.iter().map(|host| host.name).collect();
-    let report = program.clone().limit(&names).report(&["apply"], 4);
+    let report = program.clone().limit(&names).run_and_parse_report(&["apply"], 4);
     for client in clients {
         let text = resource_outcomes(&report, client).to_lowercase();
         let (_, failure) = text.split_once("\"failed\"").expect(client.name);
@@ -158,7 +158,7 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     }
     assert_installed(clients, OLD);
 
-    let report = program.report(&["apply"], 0);
+    let report = program.run_and_parse_report(&["apply"], 0);
     assert_eq!(resource_outcomes(&report, server).matches("uploaded").count(), 2);
     assert_installed(&hosts, NEW);
 }
@@ -173,9 +173,9 @@ fn assert_serves_only_packages(server: &Host<'_>) {
 }
 
 fn local_mirror_needs_no_server(first: &Host<'_>) {
-    let hosts = first.all();
+    let hosts = first.all_in_area();
     for version in [OLD, NEW] {
-        let program = Packages::create_with_lock_file(first, "local", version).program("local");
+        let program = PackageDirectory::create_with_lock_file(first, "local", version).program("local");
         let plan = first.bed.path("mirror-plan.json");
         program.run(&["plan", "-o", plan.to_str().unwrap()], 0);
         program.run(&["apply", plan.to_str().unwrap()], 0);
@@ -187,7 +187,7 @@ fn local_mirror_needs_no_server(first: &Host<'_>) {
                 .all(|host| host.sh(&format!("ls -A {POOL} | wc -l")) == "2\n")
         );
     }
-    Packages::create_with_lock_file(first, "unused", NEW)
+    PackageDirectory::create_with_lock_file(first, "unused", NEW)
         .program("nothing")
         .run(&["apply", "--prune"], 0);
     assert!(
@@ -198,7 +198,7 @@ fn local_mirror_needs_no_server(first: &Host<'_>) {
 }
 
 fn built_repository_works_on_any_web_server(first: &Host<'_>) {
-    let packages = Packages::create_with_lock_file(first, "built", OLD);
+    let packages = PackageDirectory::create_with_lock_file(first, "built", OLD);
     let output = packages.path.with_extension("www");
     packages.run_mirror_command(&["build", "-o", output.to_str().unwrap()], 0);
     let archive = Command::new("tar")
@@ -217,11 +217,11 @@ fn built_repository_works_on_any_web_server(first: &Host<'_>) {
     packages
         .program(&format!("http://{}:8000/", first.bed.address(first.name)))
         .run(&["apply"], 0);
-    assert_installed(&first.all(), OLD);
+    assert_installed(&first.all_in_area(), OLD);
 }
 
 fn damaged_directory_stops_lock_and_apply(first: &Host<'_>) {
-    let packages = Packages::create_with_lock_file(first, "damaged", OLD);
+    let packages = PackageDirectory::create_with_lock_file(first, "damaged", OLD);
     let mut files = fs::read_dir(&packages.path).unwrap().map(|entry| entry.unwrap().path());
     let file = files.find(|file| file.extension().unwrap() == "rpm").unwrap();
     let mut bytes = fs::read(&file).unwrap();
@@ -245,7 +245,7 @@ fn damaged_directory_stops_lock_and_apply(first: &Host<'_>) {
 }
 
 fn rpm_index_matches_createrepo(first: &Host<'_>) {
-    const COMPARE: &str = r#"python3 - <<'END'
+    const COMPARE_INDEXES: &str = r#"python3 - <<'END'
 import glob, gzip, xml.etree.ElementTree as xml
 
 def read(file):
@@ -262,7 +262,7 @@ locked = {fact[0] for fact in actual}
 expected = {fact for fact in read(gzip.open(glob.glob("/srv/rpm/repodata/*primary.xml.gz")[0])) if fact[0] in locked}
 print(len(locked) > 30, actual ^ expected)
 END"#;
-    let packages = Packages::copy(first, "all", "$(ls *.rpm | grep -v ^big)");
+    let packages = PackageDirectory::copy_from_host(first, "all", "$(ls *.rpm | grep -v ^big)");
     let output = packages.path.with_extension("built");
     packages.run_mirror_command(&["lock"], 0);
     packages.run_mirror_command(&["build", "-o", output.to_str().unwrap()], 0);
@@ -272,5 +272,5 @@ END"#;
         "644",
         &fs::read(output.join("repodata/primary.xml")).unwrap(),
     );
-    assert_eq!(first.sh(COMPARE), "True set()\n");
+    assert_eq!(first.sh(COMPARE_INDEXES), "True set()\n");
 }

@@ -10,7 +10,7 @@ pub(crate) const TESTS: &[Test] = &[(
 
 /// Script that creates an apt repository with two versions of `apache2-like`, the Debian equivalent of the rpm package
 /// `httpd-like`.
-const DEBIAN_PACKAGES: &str = r#"set -e
+const CREATE_APT_REPOSITORY: &str = r#"set -e
 command -v dpkg-deb || exit 0
 mkdir -p /srv/own /tmp/tree/DEBIAN /tmp/tree/etc/apache2-like /tmp/tree/usr/lib/systemd/system
 cd /tmp/tree
@@ -34,12 +34,18 @@ const COUNT_STARTS: &str = r#"for unit in apache2-like httpd-like; do
 done"#;
 
 fn upgrade_keeps_edits_and_restarts_once(first: &Host<'_>) {
-    let on_all = |script: &str| first.all().iter().map(|host| host.sh(script)).collect::<Vec<_>>();
+    let on_all = |script: &str| {
+        first
+            .all_in_area()
+            .iter()
+            .map(|host| host.sh(script))
+            .collect::<Vec<_>>()
+    };
     let converge = |case| {
         first.program_for_all(case).run(&["apply", "--detailed-exitcode"], 2);
         first.program_for_all(case).run(&["apply", "--detailed-exitcode"], 0);
     };
-    on_all(DEBIAN_PACKAGES);
+    on_all(CREATE_APT_REPOSITORY);
     on_all(COUNT_STARTS);
     converge("web-1");
     assert_eq!(on_all("wc -l </run/starts"), ["1\n"; 4]);

@@ -7,8 +7,8 @@ use std::process::Command;
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[("all_roles_converge_and_upgrade", all_roles_converge_and_upgrade)];
-pub(crate) const STACKI: &[Test] = &[("master_converges", stacki_master_converges)];
-pub(crate) const PHOTON: &[Test] = &[("agent_converges", photon_agent_converges)];
+pub(crate) const STACKI_TESTS: &[Test] = &[("master_converges", stacki_master_converges)];
+pub(crate) const PHOTON_TESTS: &[Test] = &[("agent_converges", photon_agent_converges)];
 
 fn build_fixtures(host: &Host<'_>, arguments: &str) {
     let directory = repository().join("tests/testbed");
@@ -39,14 +39,25 @@ fn wait_for_daemon(host: &Host<'_>, name: &str) {
 
 fn all_roles_converge_and_upgrade(host: &Host<'_>) {
     build_fixtures(host, "/srv/fixtures 1.11.0 24.0.7");
-    assert!(host.program("1").report(&["plan"], 0).planned_resources().len() > 5);
+    assert!(
+        host.program("1")
+            .run_and_parse_report(&["plan"], 0)
+            .planned_resources()
+            .len()
+            > 5
+    );
     host.apply("1");
     for name in ["mesos-master", "mesos-slave", "marathon", "chronos"] {
         wait_for_daemon(host, name);
     }
     wait_for(host, "grep -qx 1 /var/lib/zookeeper/started-with-id");
     host.sh("systemctl is-active docker && grep journald /etc/docker/daemon.json");
-    assert_eq!(host.program("1").report(&["plan"], 0).number("unknown"), 0);
+    assert_eq!(
+        host.program("1")
+            .run_and_parse_report(&["plan"], 0)
+            .summary_number("unknown"),
+        0
+    );
 
     // The Marathon bridge writes configuration files to this directory, so HAProxy must load them.
     host.sh(r"printf 'frontend extra\n bind 127.0.0.1:9100\n monitor-uri /\n' >/etc/haproxy/marathon/extra.cfg");

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 impl<'b> Host<'b> {
     pub(crate) fn program_with_resources(&self, resources: &str) -> Program<'b> {
-        let program = self.program("listed").variable("TESTBED_RESOURCES", resources);
+        let program = self.program("listed").with_env_var("TESTBED_RESOURCES", resources);
         match resources.contains("repository") {
-            true => program.variable("TESTBED_KEY", &self.sh("cat /srv/declared-key")),
+            true => program.with_env_var("TESTBED_KEY", &self.sh("cat /srv/declared-key")),
             false => program,
         }
     }
@@ -33,7 +33,7 @@ impl<'b> Host<'b> {
             applied: report("apply"),
             again: report("plan"),
         };
-        comparison.check(totals);
+        comparison.assert_run_matches_plan(totals);
         let plan = plan_of(&comparison.planned, self.name);
         let is_unknown_package = |resource: &serde_json::Value| {
             resource["id"]["kind"] == "core.package" && resource["planned"].get("Unknown").is_some()
@@ -86,7 +86,7 @@ impl<'b> Host<'b> {
     }
 
     /// Returns the installed versions of a package, separated by spaces and without their rpm release numbers.
-    pub(crate) fn version(&self, name: &str) -> String {
+    pub(crate) fn installed_versions(&self, name: &str) -> String {
         self.sh(&format!(
             "if rpm -q --quiet {name}; then rpm -q --qf '%{{VERSION}} ' {name}; fi"
         ))

@@ -51,8 +51,8 @@ pub(crate) const TESTS: &[Test] = &[
         repository_is_read_and_its_key_imported,
     ),
     (
-        "broken_repository_is_reverted_and_named",
-        broken_repository_is_reverted_and_named,
+        "broken_repository_is_reverted_and_reported",
+        broken_repository_is_reverted_and_reported,
     ),
     (
         "wrong_or_missing_signature_is_rejected",
@@ -86,10 +86,21 @@ fn install_pins_versions_and_starts_nothing(host: &Host<'_>) {
     host.converge(&format!(
         "httpd-like=2.4.57-5{dist} epoch-like=1:2.0 tilde-like=1.0~rc1 Upper_Case-like.noarch"
     ));
-    assert_eq!(host.version("httpd-like epoch-like tilde-like"), "2.4.57 2.0 1.0~rc1");
-    assert_eq!(host.version("mod-like"), "", "a weak dependency was installed");
+    assert_eq!(
+        host.installed_versions("httpd-like epoch-like tilde-like"),
+        "2.4.57 2.0 1.0~rc1"
+    );
+    assert_eq!(
+        host.installed_versions("mod-like"),
+        "",
+        "a weak dependency was installed"
+    );
     assert!(!host.succeeds("systemctl is-active httpd-like"));
-    assert_eq!(host.converge("httpd-like=2.4.57 epoch-like=2.0").number("changed"), 0);
+    assert_eq!(
+        host.converge("httpd-like=2.4.57 epoch-like=2.0")
+            .summary_number("changed"),
+        0
+    );
     host.converge("httpd-like=2.4.62 tilde-like=1.0^git5 epoch-like=1.5");
     host.converge("httpd-like=2.4.57");
     assert_eq!(
@@ -108,29 +119,29 @@ fn record_tool_calls(host: &Host<'_>, action: impl FnOnce()) -> String {
 
 /// Applies a definition that pins every package to its installed version, so that the run changes nothing. Returns one
 /// line for each call of rpm, dnf or zypper during that run.
-fn calls_of_unchanged_run(host: &Host<'_>) -> String {
+fn record_tool_calls_of_unchanged_run(host: &Host<'_>) -> String {
     host.reset_packages_to("");
     let all = host.sh("rpm -qa --qf '%{NAME}=%{EVR}\\n' | grep -v gpg-pubkey");
     assert!(all.lines().count() > 100);
     record_tool_calls(host, || {
         assert_eq!(
             host.program_with_resources(&all)
-                .report(&["apply"], 0)
-                .number("changed"),
+                .run_and_parse_report(&["apply"], 0)
+                .summary_number("changed"),
             0
         );
     })
 }
 
 fn unchanged_run_starts_no_package_tool(host: &Host<'_>) {
-    assert_eq!(calls_of_unchanged_run(host), "");
+    assert_eq!(record_tool_calls_of_unchanged_run(host), "");
 }
 
 /// Checks that the agent calls `rpm` if the agent cannot read the package database directly. A placeholder file fakes a
 /// Berkeley DB database, because Debian's rpm cannot write the Berkeley DB and ndb formats.
 fn other_database_format_is_read_with_rpm(host: &Host<'_>) {
     host.sh("mkdir /srv/rpmdb; mv /var/lib/rpm/* /srv/rpmdb; echo '%_dbpath /srv/rpmdb' >/etc/rpm/macros.zz; echo x >/var/lib/rpm/Packages");
-    assert_eq!(calls_of_unchanged_run(host), "rpm\n");
+    assert_eq!(record_tool_calls_of_unchanged_run(host), "rpm\n");
 }
 
 fn unknown_package_or_version_is_explained(host: &Host<'_>) {
@@ -146,7 +157,7 @@ fn unknown_package_or_version_is_explained(host: &Host<'_>) {
     host.program_with_resources("nowhere mod-like")
         .run(&["apply"], 4)
         .assert_output_contains("no such package or version");
-    assert_eq!(host.version("mod-like"), "1.0");
+    assert_eq!(host.installed_versions("mod-like"), "1.0");
 }
 
 /// Script that puts version 2 of `locked-like` into a module stream that is not enabled.
@@ -196,13 +207,13 @@ fn conflicts_are_explained(host: &Host<'_>) {
 fn provider_satisfies_capability_or_old_name(host: &Host<'_>) {
     host.reset_packages_to("");
     host.converge("/usr/sbin/sendmail-like");
-    assert_eq!(host.converge("MTA server(smtp)").number("changed"), 0);
+    assert_eq!(host.converge("MTA server(smtp)").summary_number("changed"), 0);
     host.reset_packages_to("");
     host.converge("server(smtp) old-name");
     host.sh("rpm -q --whatprovides MTA old-name");
     // Skip this check for zypper. If a repository still has `old-name`, zypper installs that package instead of its
     // replacement `new-name`.
-    assert!(host.uses_zypper() || host.version("new-name") == "2.0");
+    assert!(host.uses_zypper() || host.installed_versions("new-name") == "2.0");
 }
 
 fn unrequested_downgrade_or_removal_is_rejected(host: &Host<'_>) {
@@ -218,7 +229,7 @@ fn unrequested_downgrade_or_removal_is_rejected(host: &Host<'_>) {
 fn installed_package_is_not_upgraded(host: &Host<'_>) {
     host.reset_packages_to("locked-like-1.0");
     host.converge("locked-like mod-like");
-    assert_eq!(host.version("locked-like"), "1.0");
+    assert_eq!(host.installed_versions("locked-like"), "1.0");
 }
 
 fn removal_keeps_other_packages(host: &Host<'_>) {
@@ -226,15 +237,15 @@ fn removal_keeps_other_packages(host: &Host<'_>) {
     host.converge("user-of-library");
     host.assert_rejected("library-like=absent", &["would remove user-of-library"]);
     host.converge("user-of-library=absent");
-    assert_eq!(host.version("library-like"), "1.0");
+    assert_eq!(host.installed_versions("library-like"), "1.0");
 }
 
 fn declared_dependency_is_marked_as_manual(host: &Host<'_>) {
     host.reset_packages_to("");
     host.converge("user-of-library");
-    assert_eq!(host.converge("library-like").number("changed"), 1);
+    assert_eq!(host.converge("library-like").summary_number("changed"), 1);
     host.sh("zypper -n remove --clean-deps user-of-library || dnf -y remove user-of-library");
-    assert_eq!(host.version("library-like"), "1.0");
+    assert_eq!(host.installed_versions("library-like"), "1.0");
 }
 
 fn edited_configuration_is_kept(host: &Host<'_>) {
@@ -295,7 +306,7 @@ fn failed_scripts_are_reported(host: &Host<'_>) {
         .run(&["apply"], 0)
         .assert_output_contains("script")
         .assert_output_contains("exit status 3");
-    assert_eq!(host.converge("bad-post").number("changed"), 0);
+    assert_eq!(host.converge("bad-post").summary_number("changed"), 0);
 }
 
 fn full_disk_is_explained(host: &Host<'_>) {
@@ -323,7 +334,7 @@ fn apply_waits_for_other_package_tools(host: &Host<'_>) {
             host.sh("test ! -e /usr/share/locked-like && kill $(pgrep -fx 'sleep 999')");
             running.wait().expect(0);
         });
-        assert_eq!(host.version("locked-like"), "2.0");
+        assert_eq!(host.installed_versions("locked-like"), "2.0");
     }
 }
 
@@ -338,7 +349,10 @@ fn saved_plan_installs_the_planned_versions(host: &Host<'_>) {
         .assert_output_contains("1.0^git5-1")
         .assert_output_contains("httpd-like-filesystem 2.4.57-8");
     program.run(&["apply", plan.to_str().unwrap()], 0);
-    assert_eq!(host.version("tilde-like epoch-like httpd-like"), "1.0^git5 1.5 2.4.57");
+    assert_eq!(
+        host.installed_versions("tilde-like epoch-like httpd-like"),
+        "1.0^git5 1.5 2.4.57"
+    );
 }
 
 /// Builds an empty package, and writes it to `/tmp/RPMS/noarch`.
@@ -379,7 +393,7 @@ fn repository_is_read_and_its_key_imported(host: &Host<'_>) {
     publish_signed_package(host, "first-like", "vendor");
     host.converge(&format!("first-like {TEST_REPOSITORY}"));
     remove_vendor_key(host);
-    assert_eq!(host.converge(TEST_REPOSITORY).number("changed"), 1);
+    assert_eq!(host.converge(TEST_REPOSITORY).summary_number("changed"), 1);
     assert_ne!(host.sh(PRINT_VENDOR_KEY), "");
     let other = format!("$(dirname {})/other.repo", host.sh("find /etc -name own.repo").trim());
     host.sh(&format!(
@@ -391,7 +405,7 @@ fn repository_is_read_and_its_key_imported(host: &Host<'_>) {
     assert_eq!(host.sh("find /etc -name own.repo -o -name RPM-GPG-KEY-own"), "");
 }
 
-fn broken_repository_is_reverted_and_named(host: &Host<'_>) {
+fn broken_repository_is_reverted_and_reported(host: &Host<'_>) {
     publish_signed_package(host, "second-like", "vendor");
     remove_vendor_key(host);
     host.assert_command_fails(
@@ -440,7 +454,7 @@ fn stale_metadata_is_downloaded_again(host: &Host<'_>) {
     host.converge(TEST_REPOSITORY);
     publish_signed_package(host, "late-like", "vendor");
     host.program_with_resources("late-like").run(&["apply"], 0);
-    assert_eq!(host.version("late-like"), "1");
+    assert_eq!(host.installed_versions("late-like"), "1");
     host.converge(REMOVE_TEST_REPOSITORY);
 }
 

@@ -19,9 +19,9 @@ pub(crate) const TESTS: &[Test] = &[
 ];
 
 /// Number of random catalogs to apply with each package manager.
-const CATALOGS: usize = 10;
+const CATALOG_COUNT: usize = 10;
 /// Number of runs to kill.
-const KILLS: usize = 25;
+const KILL_COUNT: usize = 25;
 
 /// Resources to choose from. A random catalog contains one entry from each row.
 const ALTERNATIVES: [&[&str]; 7] = [
@@ -56,7 +56,7 @@ const ALTERNATIVES: [&[&str]; 7] = [
 ];
 
 /// Commands that simulate manual changes to a host. One of them runs before each plan.
-const DRIFTS: [&str; 5] = [
+const DRIFT_COMMANDS: [&str; 5] = [
     "systemctl stop httpd-like",
     "rpm -e tilde-like",
     "rpm -U --nodeps /srv/rpm/locked-like-2*",
@@ -73,10 +73,10 @@ fn random(seed: impl Hash, limit: usize) -> usize {
 
 fn plan_matches_apply(host: &Host<'_>) {
     let mut totals = Totals::default();
-    for seed in (1..).take(rounds(CATALOGS)) {
+    for seed in (1..).take(rounds(CATALOG_COUNT)) {
         host.sh(&format!(
             "{}; systemctl reset-failed",
-            DRIFTS[random((host.name, seed), DRIFTS.len())]
+            DRIFT_COMMANDS[random((host.name, seed), DRIFT_COMMANDS.len())]
         ));
         let resources = ALTERNATIVES.map(|row| row[random((host.name, seed, row), row.len())]);
         host.compare_plan_with_apply(&resources.join(" "), seed, &mut totals);
@@ -99,7 +99,7 @@ const KILL_TOOL: &str = "kill -9 $(processes | sed 1d)";
 const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";
 
 /// Applies each of [`STEPS`] without interruption, and returns the state of the host after each step.
-fn expected_states(host: &Host<'_>) -> [String; 3] {
+fn record_expected_states(host: &Host<'_>) -> [String; 3] {
     host.reset_packages_to("");
     host.sh("rm -rf /var/lib/victim /etc/victim*; echo edited >/etc/victim.conf");
     STEPS.map(|resources| {
@@ -123,7 +123,7 @@ fn apply_and_kill(host: &Host<'_>, resources: &str, wait: &str, kill: &str) -> b
 }
 
 fn next_run_finishes_killed_transaction(host: &Host<'_>) {
-    let expected = expected_states(host);
+    let expected = record_expected_states(host);
     for (step, versions) in ["1.0", "1.0 2.0"].into_iter().enumerate() {
         host.sh("touch /run/victim-pause");
         assert!(apply_and_kill(
@@ -133,20 +133,20 @@ fn next_run_finishes_killed_transaction(host: &Host<'_>) {
             KILL_ALL
         ));
         host.sh("rm /run/victim-pause");
-        assert_eq!(host.version("victim"), versions);
+        assert_eq!(host.installed_versions("victim"), versions);
         let repository = host.sh("find /etc -name testbed.repo");
         host.sh(&format!("sed -i s/enabled=1/enabled=0/ {repository}"));
         host.assert_rejected(STEPS[step], &["cannot finish the interrupted transaction"]);
         host.sh(&format!("sed -i s/enabled=0/enabled=1/ {repository}"));
-        assert_eq!(host.converge(STEPS[step]).number("changed"), 1);
+        assert_eq!(host.converge(STEPS[step]).summary_number("changed"), 1);
         assert_eq!(host.sh(PRINT_STATE), expected[step]);
     }
 }
 
 fn next_run_recovers_from_random_kills(host: &Host<'_>) {
-    let expected = expected_states(host);
+    let expected = record_expected_states(host);
     let mut hits = 0;
-    for round in 0..4 * KILLS {
+    for round in 0..4 * KILL_COUNT {
         let step = round % STEPS.len();
         let delay = random((host.name, round), [250, 350, 100][step]);
         let kill = [KILL_ALL, KILL_ALL, KILL_TOOL, KILL_AGENT][round % 4];
@@ -159,7 +159,7 @@ fn next_run_recovers_from_random_kills(host: &Host<'_>) {
             "{}: `{kill}` after {delay} ms",
             STEPS[step]
         );
-        if hits == rounds(KILLS) {
+        if hits == rounds(KILL_COUNT) {
             println!(
                 "{}: {hits} kills during transactions in {} runs; all recovered",
                 host.name,

@@ -9,15 +9,21 @@ pub(crate) const TESTS: &[Test] = &[
         "nothing_is_labeled_while_disabled",
         nothing_is_labeled_if_selinux_is_disabled,
     ),
-    ("new_paths_get_labels_of_policy", new_paths_get_labels_of_policy),
+    (
+        "new_paths_are_labeled_according_to_policy",
+        new_paths_are_labeled_according_to_policy,
+    ),
     ("downloads_and_archives_are_labeled", downloads_and_archives_are_labeled),
     ("guard_gets_label_of_programs", revert_agent_is_labeled_as_a_program),
-    ("broken_policy_creates_nothing", broken_policy_creates_nothing),
+    (
+        "broken_policy_prevents_file_creation",
+        broken_policy_prevents_file_creation,
+    ),
     ("missing_matchpathcon_is_reported", missing_matchpathcon_is_reported),
 ];
 
 /// Script that installs the SELinux tools and file contexts, but no loadable policy. It also fakes `/sys/fs/selinux`.
-const PREPARE: &str = r"set -e
+const PREPARE_SELINUX: &str = r"set -e
 test ! -e /run/fake-fs || exit 0
 apt-get -qq --no-install-recommends install selinux-utils attr bzip2 curl
 dpkg-deb --extract /srv/apt/selinux-policy-default_*.deb /tmp/policy
@@ -33,14 +39,14 @@ mkdir -p /run/fake-fs/selinux /run/fake-fs/cgroup
 mount --rbind /sys/fs/cgroup /run/fake-fs/cgroup
 mount --rbind /run/fake-fs /sys/fs";
 
-fn fake_selinux(host: &Host<'_>) {
-    host.sh(PREPARE);
+fn simulate_enforcing_selinux(host: &Host<'_>) {
+    host.sh(PREPARE_SELINUX);
     host.sh("echo 1 >/run/fake-fs/selinux/enforce");
 }
 
 /// Asserts that the label of each path has the expected SELinux type. An empty type means that the path has no label.
 #[track_caller]
-fn assert_types(host: &Host<'_>, expected: &[(&str, &str)]) {
+fn assert_selinux_types(host: &Host<'_>, expected: &[(&str, &str)]) {
     for (path, expected) in expected {
         let label = host.sh(&format!(
             "getfattr --no-dereference --only-values --match security.selinux {path}"
@@ -50,17 +56,17 @@ fn assert_types(host: &Host<'_>, expected: &[(&str, &str)]) {
 }
 
 fn nothing_is_labeled_if_selinux_is_disabled(host: &Host<'_>) {
-    host.sh(PREPARE);
+    host.sh(PREPARE_SELINUX);
     host.apply("notice");
-    assert_types(host, &[("/etc/notice", "")]);
+    assert_selinux_types(host, &[("/etc/notice", "")]);
 }
 
-fn new_paths_get_labels_of_policy(host: &Host<'_>) {
-    fake_selinux(host);
+fn new_paths_are_labeled_according_to_policy(host: &Host<'_>) {
+    simulate_enforcing_selinux(host);
     host.sh("rm /etc/resolv.conf && ln -s /etc/ssh /srv/keys && ln -s old /usr/bin/moved");
     host.sh("setfattr -n security.selinux -v system_u:object_r:own_t:s0 /etc/motd");
     host.apply("paths");
-    assert_types(
+    assert_selinux_types(
         host,
         &[
             ("/etc/resolv.conf", "net_conf_t"),
@@ -95,12 +101,12 @@ systemd-run --quiet --service-type forking perl -MIO::Socket::INET -e '
 sha256sum /srv/app.tar"#;
 
 fn downloads_and_archives_are_labeled(host: &Host<'_>) {
-    fake_selinux(host);
+    simulate_enforcing_selinux(host);
     let digest = host.sh(SERVE_ARCHIVE);
     host.program("artifacts")
-        .variable("DIGEST", &digest[..64])
+        .with_env_var("DIGEST", &digest[..64])
         .run(&["apply"], 0);
-    assert_types(
+    assert_selinux_types(
         host,
         &[
             ("/var/lib/app.tar", "var_lib_t"),
@@ -120,14 +126,14 @@ fn downloads_and_archives_are_labeled(host: &Host<'_>) {
 }
 
 fn revert_agent_is_labeled_as_a_program(host: &Host<'_>) {
-    fake_selinux(host);
+    simulate_enforcing_selinux(host);
     host.sh("rm -f /etc/notice");
     host.program("notice").run(&["apply", "--confirm", "60s"], 0);
-    assert_types(host, &[("/var/lib/mesos-iac/agents/*", "bin_t")]);
+    assert_selinux_types(host, &[("/var/lib/mesos-iac/agents/*", "bin_t")]);
 }
 
-fn broken_policy_creates_nothing(host: &Host<'_>) {
-    fake_selinux(host);
+fn broken_policy_prevents_file_creation(host: &Host<'_>) {
+    simulate_enforcing_selinux(host);
     host.sh("rm -f /etc/notice && mv /etc/selinux/default /etc/selinux/moved");
     let ran = host.program("notice").start(&["apply"]).wait();
     host.sh("mv /etc/selinux/moved /etc/selinux/default");
@@ -136,10 +142,10 @@ fn broken_policy_creates_nothing(host: &Host<'_>) {
 }
 
 fn missing_matchpathcon_is_reported(host: &Host<'_>) {
-    fake_selinux(host);
+    simulate_enforcing_selinux(host);
     host.sh("rm -f /etc/notice /usr/sbin/matchpathcon");
     host.program("notice")
         .run(&["apply"], 0)
         .assert_output_contains("install libselinux-utils");
-    assert_types(host, &[("/etc/notice", "")]);
+    assert_selinux_types(host, &[("/etc/notice", "")]);
 }

@@ -32,8 +32,8 @@ const CHANGED_SETTINGS: [&str; 9] = [
 ];
 
 fn five_services_work(debian: &Host<'_>) {
-    let hosts = debian.all();
-    let program = prepare(debian, &hosts[1]);
+    let hosts = debian.all_in_area();
+    let program = prepare_hosts(debian, &hosts[1]);
     let plan = program.run(&["plan", "--detailed-exitcode"], 2);
     for resource in [
         "package[docker-ce]",
@@ -56,19 +56,19 @@ fn five_services_work(debian: &Host<'_>) {
     let keys = ["revoked_keys", "trusted_user_ca_keys"].map(|name| format!("ssh.{name}=[{key:?}]"));
     let changes = CHANGED_SETTINGS.into_iter().chain(keys.iter().map(String::as_str));
     let changed = program
-        .with(changes.flat_map(|setting| ["--set", setting]))
-        .variable("WEB_CONFIG", "http_server_config: {headers: {X-Frame-Options: deny}}");
+        .with_options(changes.flat_map(|setting| ["--set", setting]))
+        .with_env_var("WEB_CONFIG", "http_server_config: {headers: {X-Frame-Options: deny}}");
     for host in &hosts {
         host.sh("PATH=$PATH:/opt/debian/usr/bin; cd /srv
              openssl req -config /dev/null -x509 -newkey ed25519 -nodes -subj /CN=shop.example -keyout tls.key -out tls.crt");
     }
     converge(&changed);
-    hosts.iter().for_each(check_changes);
+    hosts.iter().for_each(check_changed_settings);
 }
 
 /// Prepares both hosts, and returns the example program. The program is configured with the host addresses and with the
 /// address of the mirror on the Rocky host.
-fn prepare<'b>(debian: &Host<'b>, rocky: &Host<'b>) -> Program<'b> {
+fn prepare_hosts<'b>(debian: &Host<'b>, rocky: &Host<'b>) -> Program<'b> {
     let bed = debian.bed;
     let mut inputs = Vec::new();
     for (host, name) in [(debian, "debian"), (rocky, "rocky")] {
@@ -85,10 +85,10 @@ fn prepare<'b>(debian: &Host<'b>, rocky: &Host<'b>) -> Program<'b> {
         format!("node_exporter.mirror={mirror}/exporter"),
         format!("node_exporter.sha256={}", digest("exporter/*/*")),
     ];
-    Program::new(bed, &crate::areas::program("server_roles").unwrap())
-        .with(["--inputs", &bed.write("server_roles.toml", inputs.concat())])
-        .with(settings.iter().flat_map(|setting| ["--set", setting]))
-        .variable("DATABASE_PASSWORD", PASSWORD)
+    Program::new(bed, &crate::areas::build_stripped_program("server_roles").unwrap())
+        .with_options(["--inputs", &bed.write("server_roles.toml", inputs.concat())])
+        .with_options(settings.iter().flat_map(|setting| ["--set", setting]))
+        .with_env_var("DATABASE_PASSWORD", PASSWORD)
 }
 
 /// Applies the definition, and asserts that the next run changes nothing.
@@ -100,10 +100,10 @@ fn converge(program: &Program<'_>) {
 }
 
 /// Logs in to the host as `user` with the `ssh` program, and runs a command.
-fn ssh(host: &Host<'_>, user: &str, command: &str) -> Output {
+fn run_over_ssh(host: &Host<'_>, user: &str, command: &str) -> Output {
     let bed = host.bed;
     let known_hosts = format!("-oUserKnownHostsFile={}", bed.known_hosts().display());
-    let mut ssh = bed.controller(Path::new("ssh"));
+    let mut ssh = bed.controller_command(Path::new("ssh"));
     ssh.args(["-F/dev/null", "-oBatchMode=yes", &known_hosts, "-i", bed.key()]);
     ssh.args(["-l", user, bed.address(host.name), command]);
     ssh.output().unwrap()
@@ -111,14 +111,14 @@ fn ssh(host: &Host<'_>, user: &str, command: &str) -> Output {
 
 #[track_caller]
 fn run_as_deploy_user(host: &Host<'_>, command: &str) -> String {
-    let output = ssh(host, "deploy", command);
+    let output = run_over_ssh(host, "deploy", command);
     assert!(output.status.success(), "{}: {output:?}", host.name);
     String::from_utf8(output.stdout).unwrap()
 }
 
 #[track_caller]
 fn assert_cannot_log_in(host: &Host<'_>, user: &str) {
-    let stderr = String::from_utf8(ssh(host, user, "true").stderr).unwrap();
+    let stderr = String::from_utf8(run_over_ssh(host, user, "true").stderr).unwrap();
     assert!(stderr.contains("Permission denied (publickey)."), "{stderr}");
 }
 
@@ -179,7 +179,7 @@ fn check_ssh(host: &Host<'_>) {
         &["hashknownhosts yes", ciphers],
     );
     assert_cannot_log_in(host, "root");
-    assert!(ssh(host, "nosudo", "true").status.success());
+    assert!(run_over_ssh(host, "nosudo", "true").status.success());
 }
 
 fn check_exporter(host: &Host<'_>) {
@@ -191,7 +191,7 @@ fn check_exporter(host: &Host<'_>) {
     host.sh("pgrep -u node_exporter -x node_exporter");
 }
 
-fn check_changes(host: &Host<'_>) {
+fn check_changed_settings(host: &Host<'_>) {
     check_postgresql(host, 5433);
     let curl = "curl -fsS --cacert /srv/tls.crt --resolve shop.example:443:127.0.0.1 https://shop.example";
     eventually("the proxy", Duration::from_secs(30), || {
@@ -201,7 +201,7 @@ fn check_changes(host: &Host<'_>) {
     let metrics = host.sh(&format!("{curl}/metrics --include"));
     assert_has_lines(&metrics, &["X-Frame-Options: deny"]);
     assert!(metrics.contains("backups_total 3") && !metrics.contains("node_load1"));
-    assert!(String::from_utf8_lossy(&ssh(host, "deploy", "true").stderr).contains("Authorized use only"));
+    assert!(String::from_utf8_lossy(&run_over_ssh(host, "deploy", "true").stderr).contains("Authorized use only"));
     assert_cannot_log_in(host, "nosudo");
     let expected = [
         "chrootdirectory %h",

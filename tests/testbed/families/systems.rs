@@ -15,13 +15,16 @@ pub(crate) const TESTS: &[Test] = &[
 ];
 
 fn declared_systems_converge_in_one_run(first: &Host<'_>) {
-    let report = first.program_for_all("notice").report(&["apply"], 0);
-    assert_eq!(report.number("changed"), 2);
-    first.all().iter().for_each(|host| host.assert_converged("notice"));
+    let report = first.program_for_all("notice").run_and_parse_report(&["apply"], 0);
+    assert_eq!(report.summary_number("changed"), 2);
+    first
+        .all_in_area()
+        .iter()
+        .for_each(|host| host.assert_converged("notice"));
 }
 
 fn each_system_has_only_its_package_manager(first: &Host<'_>) {
-    for (host, tool) in first.all().iter().zip(["dnf", "zypper"]) {
+    for (host, tool) in first.all_in_area().iter().zip(["dnf", "zypper"]) {
         let found = host.sh("for tool in apt-get dpkg dnf zypper; do command -v $tool || true; done");
         assert_eq!(found, format!("/usr/bin/{tool}\n"));
         host.sh(&format!("{tool} install -y mod-like && rpm -q mod-like"));

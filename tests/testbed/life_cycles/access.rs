@@ -10,7 +10,7 @@ pub(crate) const AREAS: &[Area] = &[
     Area::new(
         "access-rpm",
         &["access-2:rocky9"],
-        &[("lookups_match_the_tools", lookups_match_the_tools)],
+        &[("lookups_match_system_tools", lookups_match_system_tools)],
     )
     .on_request(),
     // This area runs only on request, because installing both database servers takes too long for CI.
@@ -77,11 +77,11 @@ const TESTS: &[Test] = &[
         }
         .verify(host);
     }),
-    ("lookups_match_the_tools", lookups_match_the_tools),
-    ("certificates_follow_keys_names_and_time", tls),
+    ("lookups_match_system_tools", lookups_match_system_tools),
+    ("certificates_follow_keys_names_and_time", tls_life_cycle),
 ];
 
-fn lookups_match_the_tools(host: &Host<'_>) {
+fn lookups_match_system_tools(host: &Host<'_>) {
     host.apply("lookups");
     let expected = host.sh(
         r"echo $(id -u deploy) $(id -g deploy) ~deploy $(getent group observed | cut -d : -f 3) \
@@ -91,7 +91,7 @@ fn lookups_match_the_tools(host: &Host<'_>) {
     assert_eq!(host.sh("awk 1 /srv/values/* | xargs"), expected);
 }
 
-fn tls(host: &Host<'_>) {
+fn tls_life_cycle(host: &Host<'_>) {
     host.sh("mkdir /srv/tls; command -v openssl || apt-get install -qy openssl");
     let is_applied = "set -e; cd /srv/tls; verify() { openssl verify -x509_strict -purpose sslserver -CAfile ca.crt \"$@\"; }
         verify -verify_hostname a.web.example.org -verify_ip fd00::9 web.crt; verify -verify_hostname granted remote.crt

@@ -11,10 +11,13 @@ pub(crate) const AREAS: &[Area] = &[
 ];
 
 const TESTS: &[Test] = &[
-    ("existing_user_access_life_cycle", existing_user_access_life_cycle),
     (
-        "new_user_with_password_and_keys_life_cycle",
-        new_user_with_password_and_keys_life_cycle,
+        "life_cycle_of_access_for_existing_user",
+        life_cycle_of_access_for_existing_user,
+    ),
+    (
+        "life_cycle_of_new_user_with_credentials",
+        life_cycle_of_new_user_with_credentials,
     ),
     (
         "symlink_owned_by_user_is_not_followed",
@@ -24,7 +27,7 @@ const TESTS: &[Test] = &[
     ("removed_login_key_is_restored", removed_login_key_is_restored),
 ];
 
-fn existing_user_access_life_cycle(host: &Host<'_>) {
+fn life_cycle_of_access_for_existing_user(host: &Host<'_>) {
     host.sh("groupadd legacy && useradd -m -G users,legacy anna");
     LifeCycle {
         case: "access",
@@ -45,7 +48,7 @@ fn existing_user_access_life_cycle(host: &Host<'_>) {
     .verify(host);
 }
 
-fn new_user_with_password_and_keys_life_cycle(host: &Host<'_>) {
+fn life_cycle_of_new_user_with_credentials(host: &Host<'_>) {
     host.sh("useradd carl && echo carl:example | chpasswd");
     LifeCycle {
         case: "new-user",

@@ -35,10 +35,22 @@ pub(crate) const AREAS: &[Area] = &[
                 sidecar_rejoins_namespace_of_its_parent,
             ),
             ("pruning_keeps_a_network_in_use", pruning_keeps_a_network_in_use),
-            ("waits_until_healthy", waits_until_healthy),
-            ("pending_restart_ends_a_stuck_start", pending_restart_ends_a_stuck_start),
-            ("running_one_shot_is_not_killed", running_one_shot_is_not_killed),
-            ("one_shot_runs_until_it_succeeds", one_shot_runs_until_it_succeeds),
+            (
+                "apply_waits_until_container_is_healthy",
+                apply_waits_until_container_is_healthy,
+            ),
+            (
+                "pending_restart_recovers_stuck_container",
+                pending_restart_recovers_stuck_container,
+            ),
+            (
+                "running_one_shot_container_is_not_killed",
+                running_one_shot_container_is_not_killed,
+            ),
+            (
+                "one_shot_container_reruns_until_it_succeeds",
+                one_shot_container_reruns_until_it_succeeds,
+            ),
         ],
     ),
     Area::new(
@@ -49,9 +61,9 @@ pub(crate) const AREAS: &[Area] = &[
     .on_request(),
 ];
 
-const INSTALL: &str = "apt-get install -y -qq --no-install-recommends busybox-static crun";
+const INSTALL_PACKAGES: &str = "apt-get install -y -qq --no-install-recommends busybox-static crun";
 
-const DOCKER_CONFIG: &str = r#"mkdir -p /etc/docker
+const CONFIGURE_DOCKER: &str = r#"mkdir -p /etc/docker
 echo '{"storage-driver": "vfs", "ip-forward": false, "iptables": false, "default-runtime": "lab",
     "runtimes": {"lab": {"path": "/usr/local/bin/runtime"}}}' >/etc/docker/daemon.json
 cat >/usr/local/bin/runtime <<'END'
@@ -64,15 +76,15 @@ exec crun --cgroup-manager=disabled "$@"
 END
 chmod +x /usr/local/bin/runtime"#;
 
-const PODMAN_CONFIG: &str = r#"cd /etc/containers
+const CONFIGURE_PODMAN: &str = r#"cd /etc/containers
 printf '[storage]\ndriver="vfs"\nrunroot="/run/containers/storage"\ngraphroot="/var/lib/containers/storage"\n' >storage.conf
 printf '[containers]\ncgroups="disabled"\nkeyring=false\ndefault_sysctls=[]\ndefault_ulimits=[]\n' >containers.conf
 printf '[engine]\nruntime="crun"\ncgroup_manager="cgroupfs"\n' >>containers.conf"#;
 
 fn install_docker(host: &Host<'_>, more: &str) {
-    host.sh(DOCKER_CONFIG);
+    host.sh(CONFIGURE_DOCKER);
     host.sh(&format!(
-        "dpkg -s docker.io {more} || {INSTALL} docker.io {more} && systemctl start docker"
+        "dpkg -s docker.io {more} || {INSTALL_PACKAGES} docker.io {more} && systemctl start docker"
     ));
 }
 
@@ -155,11 +167,16 @@ fn verify_recreation(host: &Host<'_>, engine: &str, port: u16) {
     assert_ne!(id(), first);
 
     for token in ["first-t0ken", "second-t0ken"] {
-        let program = host.program(&case("secret")).variable("TOKEN", token);
+        let program = host.program(&case("secret")).with_env_var("TOKEN", token);
         let ran = program.run(&["apply", "--detailed-exitcode"], 2);
         assert!(!format!("{}{}", ran.stdout, ran.stderr).contains("t0ken"));
         assert_eq!(log(), format!("stop\nstart two {token}\n"));
-        assert!(program.report(&["plan"], 0).planned_resources().is_empty());
+        assert!(
+            program
+                .run_and_parse_report(&["plan"], 0)
+                .planned_resources()
+                .is_empty()
+        );
     }
     host.sh(&format!(
         "! grep -r t0ken /var/lib/mesos-iac && ! {engine} inspect -f '{{{{.Config.Labels}}}}' web | grep t0ken"
@@ -198,14 +215,14 @@ fn interrupted_replacement_is_cleaned_up(host: &Host<'_>) {
 }
 
 /// Installs Docker, loads the test image, and creates an empty `/srv/state` for the test containers to mount.
-fn prepare_state_directory(host: &Host<'_>) {
+fn prepare_image_and_state_directory(host: &Host<'_>) {
     install_docker(host, "");
     build_image(host, "docker");
     host.sh("docker load -i /srv/web.tar && rm -rf /srv/state && mkdir /srv/state");
 }
 
 fn options_reach_the_container(host: &Host<'_>) {
-    prepare_state_directory(host);
+    prepare_image_and_state_directory(host);
     host.apply("docker-options");
     let script = "ulimit -Sn; ulimit -Hn; cat /proc/1/comm /proc/self/status /proc/mounts";
     let inside = host.sh(&format!("docker exec tool sh -c '{script}'"));
@@ -237,7 +254,7 @@ fn options_reach_the_container(host: &Host<'_>) {
 }
 
 fn sidecar_rejoins_namespace_of_its_parent(host: &Host<'_>) {
-    prepare_state_directory(host);
+    prepare_image_and_state_directory(host);
     host.apply("docker-sidecar");
     host.sh("docker inspect sidecar | grep 'MaximumRetryCount.: 3' && docker rm -f main");
     host.apply("docker-sidecar");
@@ -260,22 +277,22 @@ fn sidecar_rejoins_namespace_of_its_parent(host: &Host<'_>) {
 }
 
 fn pruning_keeps_a_network_in_use(host: &Host<'_>) {
-    prepare_state_directory(host);
+    prepare_image_and_state_directory(host);
     host.apply("docker-with-network");
     let pruned = host.program("docker-without-network").run(&["apply", "--prune"], 0);
     pruned.assert_output_contains("container[user] still uses it");
     host.sh("docker rm user && docker network rm used");
 }
 
-fn pending_restart_ends_a_stuck_start(host: &Host<'_>) {
-    prepare_state_directory(host);
+fn pending_restart_recovers_stuck_container(host: &Host<'_>) {
+    prepare_image_and_state_directory(host);
     host.assert_apply_fails("docker-stuck", "is not healthy after 1s");
     host.apply("docker-unstuck");
     host.sh("test -e /srv/state/ready && docker rm -f reader");
 }
 
-fn running_one_shot_is_not_killed(host: &Host<'_>) {
-    prepare_state_directory(host);
+fn running_one_shot_container_is_not_killed(host: &Host<'_>) {
+    prepare_image_and_state_directory(host);
     host.assert_apply_fails("docker-slow-job", "is still running after 1s");
     host.assert_apply_fails("docker-impatient-job", "is still running after 1s");
     host.sh("touch /srv/state/go");
@@ -284,8 +301,8 @@ fn running_one_shot_is_not_killed(host: &Host<'_>) {
     host.sh("docker rm migrate");
 }
 
-fn waits_until_healthy(host: &Host<'_>) {
-    prepare_state_directory(host);
+fn apply_waits_until_container_is_healthy(host: &Host<'_>) {
+    prepare_image_and_state_directory(host);
     let has_health = |status| format!("docker inspect -f '{{{{.State.Health.Status}}}}' probe | grep -x {status}");
     host.apply("docker-healthy");
     host.sh(&has_health("healthy"));
@@ -307,8 +324,8 @@ fn waits_until_healthy(host: &Host<'_>) {
     host.sh("docker rm -f probe");
 }
 
-fn one_shot_runs_until_it_succeeds(host: &Host<'_>) {
-    prepare_state_directory(host);
+fn one_shot_container_reruns_until_it_succeeds(host: &Host<'_>) {
+    prepare_image_and_state_directory(host);
     host.sh("echo 3 >/srv/state/status");
     host.assert_apply_fails("docker-one-shot", "exited with status 3: expected status 0");
     host.sh("echo 0 >/srv/state/status");
@@ -330,7 +347,7 @@ fn only_symlinks_owned_by_root_are_followed(host: &Host<'_>) {
 
 /// Script that writes a registry server for one image, and defines the shell function `publish TEXT`, which replaces
 /// that image. The registry requires the login `robot:s3cr3t-t0ken`.
-const REGISTRY: &str = r#"set -e; mkdir -p /srv/registry; cd /srv/registry
+const REGISTRY_SCRIPT: &str = r#"set -e; mkdir -p /srv/registry; cd /srv/registry
 publish() {
     echo $1 >stamp; tar -cf layer stamp; gzip -kf layer
     blob() { sum=sha256:$(sha256sum <$1 | cut -c-64); cp $1 $sum; echo '"size":'$(wc -c <$1)',"digest":"'$sum'"'; }
@@ -363,18 +380,29 @@ END
 fn image_is_pulled_with_registry_login(host: &Host<'_>) {
     install_docker(host, "");
     host.sh(&format!(
-        "{REGISTRY}publish one; systemd-run -q perl /srv/registry/server.pl"
+        "{REGISTRY_SCRIPT}publish one; systemd-run -q perl /srv/registry/server.pl"
     ));
     host.program("pull")
-        .variable("TOKEN", "wrong-t0ken")
+        .with_env_var("TOKEN", "wrong-t0ken")
         .run(&["apply"], 4)
         .assert_output_contains("failed in docker");
-    let program = host.program("pull").variable("TOKEN", "s3cr3t-t0ken");
+    let program = host.program("pull").with_env_var("TOKEN", "s3cr3t-t0ken");
     for text in ["two", "three"] {
-        host.sh(&format!("{REGISTRY}publish {text}"));
-        assert_eq!(program.report(&["apply"], 0).changed_resources(host.name).len(), 1);
+        host.sh(&format!("{REGISTRY_SCRIPT}publish {text}"));
+        assert_eq!(
+            program
+                .run_and_parse_report(&["apply"], 0)
+                .changed_resources(host.name)
+                .len(),
+            1
+        );
         host.sh("docker inspect 127.0.0.1:5000/web | grep $(sha256sum </srv/registry/config | cut -c-64)");
-        assert!(program.report(&["plan"], 0).planned_resources().is_empty());
+        assert!(
+            program
+                .run_and_parse_report(&["plan"], 0)
+                .planned_resources()
+                .is_empty()
+        );
     }
 }
 
@@ -400,7 +428,7 @@ fn compose_life_cycle(host: &Host<'_>) {
 }
 
 fn podman_life_cycle(host: &Host<'_>) {
-    host.sh(&format!("{INSTALL} podman iptables && {PODMAN_CONFIG}"));
+    host.sh(&format!("{INSTALL_PACKAGES} podman iptables && {CONFIGURE_PODMAN}"));
     verify_life_cycle(host, "podman", 8000);
     verify_recreation(host, "podman", 8000);
 }

@@ -15,33 +15,39 @@ pub(crate) const AREAS: &[Area] = &[Area::new(
         ),
         ("mariadb_life_cycle", mariadb_life_cycle),
         ("mariadb_keeps_data_and_logins", mariadb_keeps_data_and_logins),
-        ("port_and_option_file_select_login", port_and_option_file_select_login),
+        (
+            "login_uses_given_port_and_option_file",
+            login_uses_given_port_and_option_file,
+        ),
     ],
 )];
 
 const PASSWORD: &str = "hunter2 'ä\\$";
 
 /// Shell prelude that sets `$P` to the password, and defines functions that run SQL as the administrator.
-const SHELL: &str = r#"set -e; cd /; P="hunter2 'ä\\\$"
+const SHELL_PRELUDE: &str = r#"set -e; cd /; P="hunter2 'ä\\\$"
 pg() { runuser -u postgres -- psql -XqAt -v ON_ERROR_STOP=1 -d "${2:-postgres}" -c "$1"; }
 my() { mariadb -NBe "$1"; }
 "#;
 
-fn script(body: &str) -> String {
-    format!("{SHELL}{body}")
+fn with_prelude(body: &str) -> String {
+    format!("{SHELL_PRELUDE}{body}")
 }
 
 /// Installs both database servers and an initial database in one run, unless an earlier test has done so. The servers
 /// log all statements.
 fn ensure_servers_are_installed<'b>(host: &Host<'b>) -> Host<'b> {
     if !host.succeeds("command -v psql") {
-        let planned = host.program("servers").report(&["plan"], 0).planned_resources();
+        let planned = host
+            .program("servers")
+            .run_and_parse_report(&["plan"], 0)
+            .planned_resources();
         assert_eq!(planned.len(), 6, "{planned:?}");
         host.apply("servers");
         let forget = "forget package[postgresql] package[mariadb-server] service[postgresql] service[mariadb] \
                       postgres-database[first] mysql-database[first]";
         host.program("empty").run(&forget.split(' ').collect::<Vec<_>>(), 0);
-        host.sh(&script(
+        host.sh(&with_prelude(
             r#"pg "ALTER SYSTEM SET log_statement = 'all'"; pg 'SELECT pg_reload_conf()' first
             my "USE first; SET GLOBAL general_log_file = 'all.log', GLOBAL general_log = 1""#,
         ));
@@ -62,7 +68,7 @@ fn postgres_life_cycle(host: &Host<'_>) {
     let host = ensure_servers_are_installed(host);
     LifeCycle {
         case: "postgres",
-        is_applied: &script(
+        is_applied: &with_prelude(
             r#"PGPASSWORD=$P psql -Xw -h 127.0.0.1 -U shop shop -c 'TABLE pg_statistic LIMIT 0'
             pg "SELECT soundex('shop')" shop
             test "$(pg "SELECT rolcreatedb AND NOT rolsuper AND pg_has_role('shop', 'readers', 'member')
@@ -74,7 +80,7 @@ fn postgres_life_cycle(host: &Host<'_>) {
             test "$(pg 'SELECT defaclacl FROM pg_default_acl ORDER BY defaclobjtype' shop | xargs)" = '{readers=rwU/shop} {readers=r/shop}'
             test "$(pg "SELECT count(*) FROM pg_database WHERE datname = pg_get_userbyid(datdba) AND oid > 16383")" = 2"#,
         ),
-        drift: &script(
+        drift: &with_prelude(
             r#"pg "ALTER ROLE shop PASSWORD 'other' NOCREATEDB SUPERUSER; REVOKE readers FROM shop; GRANT pg_monitor TO shop;
                 ALTER DATABASE shop OWNER TO postgres; GRANT CONNECT ON DATABASE shop TO PUBLIC;
                 REVOKE GRANT OPTION FOR CONNECT ON DATABASE shop FROM readers;
@@ -82,7 +88,7 @@ fn postgres_life_cycle(host: &Host<'_>) {
                 DROP EXTENSION fuzzystrmatch;
                 ALTER DEFAULT PRIVILEGES FOR ROLE shop IN SCHEMA public GRANT DELETE ON TABLES TO readers WITH GRANT OPTION" shop"#,
         ),
-        pruning: Pruning::Undoes(&script(
+        pruning: Pruning::Undoes(&with_prelude(
             r#"test -z "$(pg "SELECT rolname FROM pg_roles WHERE oid > 16383 AND rolname <> 'old'")"
             test -z "$(pg "SELECT datname FROM pg_database WHERE oid > 16383 AND datname <> 'first'")""#,
         )),
@@ -94,32 +100,32 @@ fn postgres_life_cycle(host: &Host<'_>) {
 fn postgres_keeps_data_and_md5_passwords(host: &Host<'_>) {
     let host = ensure_servers_are_installed(host);
     host.apply("postgres-data");
-    host.sh(&script(
+    host.sh(&with_prelude(
         r#"pg "CREATE TABLE orders (); CREATE USER old; ALTER DATABASE data OWNER TO old" data
         pg "ALTER USER old PASSWORD 'md5$(printf %s "${P}old" | md5sum | cut -c-32)'""#,
     ));
     let pruned = host.program("empty").run(&["apply", "--prune"], 4);
     pruned.assert_output_contains("cannot prune the database `data`: it is not empty");
-    host.sh(&script("pg 'TABLE orders' data"));
+    host.sh(&with_prelude("pg 'TABLE orders' data"));
 
     // Create a user whose name contains a line break and tabs. When a resource parses the list of all users, it must
     // not mistake the text after the line break for another user.
-    host.sh(&script(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
+    host.sh(&with_prelude(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.assert_converged("postgres-password");
-    host.sh(&script(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
+    host.sh(&with_prelude(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.with_variable("DATABASE_PASSWORD", "changed")
         .apply("postgres-password");
     host.sh("PGPASSWORD=changed psql -Xw -h 127.0.0.1 -U old data -c ''");
 
     host.apply("postgres-absent");
-    assert!(!host.succeeds(&script("pg 'SET ROLE old'")));
+    assert!(!host.succeeds(&with_prelude("pg 'SET ROLE old'")));
 }
 
 fn mariadb_life_cycle(host: &Host<'_>) {
     let host = ensure_servers_are_installed(host);
     LifeCycle {
         case: "mysql",
-        is_applied: &script(
+        is_applied: &with_prelude(
             r#"shop() { MYSQL_PWD=$P mariadb --default-character-set=utf8mb4 -u shop -NBe "$1"; }
             shop 'CREATE TABLE shop_db.t (a int); DROP TABLE shop_db.t; SELECT 1 FROM mysql.db'
             if shop 'CREATE DATABASE shopXdb' || shop 'SHOW GRANTS' | grep -E 'RELOAD|GRANT OPTION'; then exit 1; fi
@@ -128,13 +134,13 @@ fn mariadb_life_cycle(host: &Host<'_>) {
             runuser -u deploy -- mariadb -NBe 'SHOW GRANTS' | grep 'GRANT ALL PRIVILEGES ON \*.\* .* WITH GRANT OPTION'
             my "SELECT 'odd' FROM mysql.db WHERE Db = User AND Host = '10.%' AND Grant_priv = 'Y'" | grep odd"#,
         ),
-        drift: &script(
+        drift: &with_prelude(
             r#"my "ALTER USER shop@localhost IDENTIFIED BY 'other' WITH MAX_USER_CONNECTIONS 0;
                 GRANT RELOAD ON *.* TO shop@localhost WITH GRANT OPTION; REVOKE SELECT ON mysql.db FROM shop@localhost;
                 REVOKE SHUTDOWN ON *.* FROM deploy@localhost; ALTER USER deploy@localhost IDENTIFIED BY 'other';
                 ALTER DATABASE shop_db CHARACTER SET latin1""#,
         ),
-        pruning: Pruning::Undoes(&script(
+        pruning: Pruning::Undoes(&with_prelude(
             r#"test -z "$(my "SELECT User FROM mysql.user WHERE User IN ('shop', 'deploy') OR Host = '10.%'")"
             test -z "$(my 'SHOW DATABASES' | grep -E "shop|O'd")""#,
         )),
@@ -146,17 +152,17 @@ fn mariadb_life_cycle(host: &Host<'_>) {
 fn mariadb_keeps_data_and_logins(host: &Host<'_>) {
     let host = ensure_servers_are_installed(host);
     host.apply("mysql-data");
-    host.sh(&script(
+    host.sh(&with_prelude(
         r#"my "CREATE TABLE data.orders (a int); CREATE USER ''@localhost, old@localhost;
             GRANT SELECT ON old_db.* TO old@localhost""#,
     ));
     let pruned = host.program("empty").run(&["apply", "--prune"], 4);
     pruned.assert_output_contains("cannot prune the database `data`: it is not empty");
-    host.sh(&script("my 'SELECT * FROM data.orders'"));
+    host.sh(&with_prelude("my 'SELECT * FROM data.orders'"));
 
     host.assert_apply_fails("mysql-no-root", "mesos-iac logs in with this account");
     host.apply("mysql-existing");
-    let grants = script(
+    let grants = with_prelude(
         r#"runuser -u deploy -- env MYSQL_PWD="$P" mariadb -u root -e 'SELECT 1'; my 'SHOW GRANTS FOR old@localhost'"#,
     );
     let granted = host.sh(&grants);
@@ -171,16 +177,16 @@ fn mariadb_keeps_data_and_logins(host: &Host<'_>) {
     );
 }
 
-fn port_and_option_file_select_login(host: &Host<'_>) {
+fn login_uses_given_port_and_option_file(host: &Host<'_>) {
     let host = ensure_servers_are_installed(host);
-    host.sh(&script(
+    host.sh(&with_prelude(
         r#"pg_createcluster --start --port 5433 "$(ls /etc/postgresql)" second
         my "CREATE USER admin@localhost IDENTIFIED BY 'admin'; GRANT ALL ON second.* TO admin@localhost"
         printf '[client]\nuser=admin\npassword=admin\n' >/root/admin.cnf"#,
     ));
     host.apply("other-logins");
-    host.sh(&script(
+    host.sh(&with_prelude(
         "pg 'SELECT 1' 'port=5433 dbname=second'; my 'USE second'; grep 'Connect.admin@localhost' /var/lib/mysql/all.log",
     ));
-    assert!(!host.succeeds(&script("pg 'SELECT 1' second")));
+    assert!(!host.succeeds(&with_prelude("pg 'SELECT 1' second")));
 }

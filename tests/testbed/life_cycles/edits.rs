@@ -118,7 +118,7 @@ const TESTS: &[Test] = &[
             r"cd /srv; printf '; caf\351\r\n[main]\r\nsize=1' >real.ini; ln -s real.ini foreign.ini
                   chown daemon:adm real.ini; chmod 640 real.ini",
         );
-        let program = host.program("foreign").variable("EDITS_PASSWORD", "correct-horse");
+        let program = host.program("foreign").with_env_var("EDITS_PASSWORD", "correct-horse");
         for command in ["plan", "apply"] {
             let ran = program.run(&[command, "--detailed-exitcode"], 2);
             assert!(!ran.stdout.contains("correct-horse"), "{}", ran.stdout);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 pub(crate) const AREAS: &[Area] = &[
     Area::new("firewalls-nftables", &["firewalls-1"], NFTABLES_TESTS),
-    Area::new("firewalls-ufw", &["firewalls-2"], UFW).on_request(),
+    Area::new("firewalls-ufw", &["firewalls-2"], UFW_TESTS).on_request(),
     Area::new("firewalls-firewalld", &["firewalls-3"], FIREWALLD_TESTS).on_request(),
 ];
 
@@ -20,7 +20,7 @@ const NFTABLES_TESTS: &[Test] = &[
     ),
 ];
 
-const UFW: &[Test] = &[
+const UFW_TESTS: &[Test] = &[
     ("life_cycle", ufw_life_cycle),
     ("lockouts_are_reverted", ufw_lockouts_are_reverted),
 ];
@@ -51,7 +51,7 @@ fn install(host: &Host<'_>, package: &str) {
 #[track_caller]
 pub(crate) fn assert_lockout_is_reverted(host: &Host<'_>, case: &str, state: &str) {
     let before = host.sh(state);
-    let program = host.program(case).with(["--connect-timeout", "2s"]);
+    let program = host.program(case).with_options(["--connect-timeout", "2s"]);
     let ran = program.run(&["apply", "--confirm", "6s"], 5);
     ran.assert_output_contains("cannot confirm the run");
     assert!(!ran.stdout.contains("cannot revert"), "{}", ran.stdout);
@@ -64,7 +64,7 @@ pub(crate) fn assert_lockout_is_reverted(host: &Host<'_>, case: &str, state: &st
         .assert_output_contains("so it was reverted");
 }
 
-const HAS_TABLE: &str = "nft list table inet host | grep 'tcp dport { 22, 443 } accept' &&
+const CHECK_TABLE_SCRIPT: &str = "nft list table inet host | grep 'tcp dport { 22, 443 } accept' &&
     ! nft list table inet host | grep 'dport 23'";
 
 fn nftables_life_cycle(host: &Host<'_>) {
@@ -72,7 +72,7 @@ fn nftables_life_cycle(host: &Host<'_>) {
     host.sh("nft add table ip other");
     LifeCycle {
         case: "nftables",
-        is_applied: HAS_TABLE,
+        is_applied: CHECK_TABLE_SCRIPT,
         drift: "nft add rule inet host input tcp dport 23 accept",
         pruning: Pruning::Undoes(
             "nft list table ip other && ! nft list table inet host && ! find /etc | grep inet-host",
@@ -89,10 +89,10 @@ fn nftables_table_survives_bad_runs_and_reboot(host: &Host<'_>) {
     assert_lockout_is_reverted(host, "nftables-lockout", state);
     for action in ["start", "restart", "reload"] {
         host.sh(&format!("systemctl {action} nftables"));
-        host.sh(HAS_TABLE);
+        host.sh(CHECK_TABLE_SCRIPT);
     }
-    host.bed.testbed(&["reboot", host.name]);
-    host.sh(HAS_TABLE);
+    host.bed.run_subcommand(&["reboot", host.name]);
+    host.sh(CHECK_TABLE_SCRIPT);
     host.assert_converged("nftables");
 }
 
@@ -135,7 +135,7 @@ fn ufw_lockouts_are_reverted(host: &Host<'_>) {
 }
 
 /// Returns a script that verifies the declared rules. `command` is the firewalld client that the script uses.
-fn has_rules_script(command: &str) -> String {
+fn rules_present_script(command: &str) -> String {
     format!(
         "public=$({command} --zone public --list-all) && cluster=$({command} --zone cluster --list-all) &&
         echo $public | grep 'services: https ssh ports:.*8080.*8081.*203.0.113.7' &&
@@ -143,7 +143,7 @@ fn has_rules_script(command: &str) -> String {
     )
 }
 
-fn has_no_rules_script(command: &str) -> String {
+fn rules_absent_script(command: &str) -> String {
     format!(
         "{command} --list-all | xargs | grep 'services: ssh ports: protocols:.*rich rules:$' &&
         ! {command} --get-zones | grep cluster"
@@ -155,10 +155,10 @@ fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
     host.sh("systemctl stop firewalld");
     LifeCycle {
         case: "firewalld",
-        is_applied: &has_rules_script("firewall-offline-cmd"),
+        is_applied: &rules_present_script("firewall-offline-cmd"),
         drift: "firewall-offline-cmd --zone public --remove-port 8081/tcp &&
             firewall-offline-cmd --zone cluster --set-target ACCEPT",
-        pruning: Pruning::Undoes(&has_no_rules_script("firewall-offline-cmd")),
+        pruning: Pruning::Undoes(&rules_absent_script("firewall-offline-cmd")),
     }
     .verify(host);
 }
@@ -171,9 +171,9 @@ fn firewalld_life_cycle_while_running(host: &Host<'_>) {
     let both = |script: fn(&str) -> String| script("firewall-cmd") + " && " + &script("firewall-cmd --permanent");
     LifeCycle {
         case: "firewalld",
-        is_applied: &both(has_rules_script),
+        is_applied: &both(rules_present_script),
         drift: "firewall-cmd --remove-service https && firewall-cmd --permanent --remove-port 8081/tcp",
-        pruning: Pruning::Undoes(&both(has_no_rules_script)),
+        pruning: Pruning::Undoes(&both(rules_absent_script)),
     }
     .verify_except(host, &["firewalld-zone"]);
 }

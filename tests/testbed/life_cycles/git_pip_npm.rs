@@ -11,7 +11,10 @@ pub(crate) const AREAS: &[Area] = &[
         &[
             ("checkout_follows_branch", checkout_follows_branch),
             ("checkout_keeps_local_changes", checkout_keeps_local_changes),
-            ("checkout_logs_in_with_secrets", checkout_logs_in_with_secrets),
+            (
+                "checkout_authenticates_with_token_or_key",
+                checkout_authenticates_with_token_or_key,
+            ),
         ],
     ),
     Area::new(
@@ -31,7 +34,7 @@ pub(crate) const AREAS: &[Area] = &[
     .on_request(),
 ];
 
-const INSTALL: &str = "apt-get install -y -qq --no-install-recommends";
+const APT_INSTALL_COMMAND: &str = "apt-get install -y -qq --no-install-recommends";
 
 /// Runs a script as `nosudo`, the user who owns the Git repositories. The script can call `commit TEXT`, which writes
 /// TEXT to the file `version` and commits that file.
@@ -50,7 +53,7 @@ END"
 /// Creates the repository `shop` with the commits `one`, `two` and `three`. The commit `one` has the tag `v1`.
 fn create_origin(host: &Host<'_>) {
     host.sh(&format!(
-        "{INSTALL} git && rm -rf /srv/origin /srv/shop && install -d -o nosudo /srv/origin"
+        "{APT_INSTALL_COMMAND} git && rm -rf /srv/origin /srv/shop && install -d -o nosudo /srv/origin"
     ));
     run_as_owner(
         host,
@@ -75,12 +78,17 @@ fn checkout_follows_branch(host: &Host<'_>) {
     host.apply("tag");
     host.sh("grep -x one /srv/shop/version");
     let commit = run_as_owner(host, "git -C shop rev-parse HEAD~");
-    let program = host.program("commit").variable("COMMIT", commit.trim());
+    let program = host.program("commit").with_env_var("COMMIT", commit.trim());
     program.run(&["apply", "--detailed-exitcode"], 2);
     host.sh("grep -x two /srv/shop/version");
     host.assert_plan_fails("unknown-branch", "has no branch ain");
     host.sh("mv /srv/origin/shop /srv/origin/unreachable");
-    assert!(program.report(&["plan"], 0).planned_resources().is_empty());
+    assert!(
+        program
+            .run_and_parse_report(&["plan"], 0)
+            .planned_resources()
+            .is_empty()
+    );
 }
 
 fn checkout_keeps_local_changes(host: &Host<'_>) {
@@ -114,7 +122,7 @@ while (my $client = $server->accept) {
     else { print $client "HTTP/1.0 404 No\r\n\r\n" }
 }"#;
 
-fn checkout_logs_in_with_secrets(host: &Host<'_>) {
+fn checkout_authenticates_with_token_or_key(host: &Host<'_>) {
     create_origin(host);
     host.sh(&format!(
         "cat >/srv/server.pl <<'END'\n{HTTP_SERVER}\nEND\nsystemd-run -q perl /srv/server.pl"
@@ -124,18 +132,23 @@ fn checkout_logs_in_with_secrets(host: &Host<'_>) {
         "git -C shop update-server-info; git init -qb main parent; cd parent
          git -c protocol.file.allow=always submodule -q add ../shop; commit parent",
     );
-    let wrong = host.program("token").variable("TOKEN", "wrong-t0ken");
+    let wrong = host.program("token").with_env_var("TOKEN", "wrong-t0ken");
     wrong.run(&["apply"], 4).assert_output_contains("Authentication failed");
-    let program = host.program("token").variable("TOKEN", "s3cr3t-t0ken");
+    let program = host.program("token").with_env_var("TOKEN", "s3cr3t-t0ken");
     program.run(&["apply"], 0);
-    assert!(program.report(&["plan"], 0).planned_resources().is_empty());
+    assert!(
+        program
+            .run_and_parse_report(&["plan"], 0)
+            .planned_resources()
+            .is_empty()
+    );
     host.sh("grep -x three /srv/token/version && ! grep -r t0ken /srv/token /root /var/lib/mesos-iac");
 
     let key = host.sh(
         "cd /tmp && ssh-keygen -q -t ed25519 -N '' -f key && cat key.pub >>~nosudo/.ssh/authorized_keys \
          && echo \"127.0.0.1 $(cat /etc/ssh/ssh_host_ed25519_key.pub)\" >/srv/known_hosts && cat key && rm key",
     );
-    let program = host.program("key").variable("KEY", key.trim_end());
+    let program = host.program("key").with_env_var("KEY", key.trim_end());
     program.run(&["apply"], 0);
     host.sh("grep -x three /srv/key/shop/version");
     run_as_owner(
@@ -149,10 +162,15 @@ fn checkout_logs_in_with_secrets(host: &Host<'_>) {
     host.sh("echo three >/srv/key/shop/version");
     program.run(&["apply"], 0);
     host.sh("grep -x four /srv/key/shop/version");
-    assert!(program.report(&["plan"], 0).planned_resources().is_empty());
+    assert!(
+        program
+            .run_and_parse_report(&["plan"], 0)
+            .planned_resources()
+            .is_empty()
+    );
 }
 
-const BUILD_WHEELS: &str = r#"mkdir /srv/wheels && cd /srv/wheels && python3 - <<'END'
+const BUILD_WHEELS_SCRIPT: &str = r#"mkdir /srv/wheels && cd /srv/wheels && python3 - <<'END'
 import zipfile
 for version in "1.0", "2.0":
     with zipfile.ZipFile(f"demo_tool-{version}-py3-none-any.whl", "w") as wheel:
@@ -164,7 +182,7 @@ for version in "1.0", "2.0":
 END"#;
 
 fn pip_package_is_installed_into_virtualenv(host: &Host<'_>) {
-    host.sh(&format!("{INSTALL} python3-venv && {BUILD_WHEELS}"));
+    host.sh(&format!("{APT_INSTALL_COMMAND} python3-venv && {BUILD_WHEELS_SCRIPT}"));
     LifeCycle {
         case: "pip",
         is_applied: "/opt/app/bin/python -Bm demo | grep -x 1.0 && test -z \"$(find /opt/app ! -user nosudo)\"",
@@ -187,7 +205,7 @@ fn pip_package_is_installed_into_virtualenv(host: &Host<'_>) {
 }
 
 /// Script that builds two versions of an npm package, and sets up a registry that serves the second version.
-const BUILD_TARBALLS: &str = r#"set -e; mkdir /tmp/package; cd /tmp
+const NPM_REGISTRY_SETUP_SCRIPT: &str = r#"set -e; mkdir /tmp/package; cd /tmp
 for version in 1.0.0 2.0.0; do
     echo '{"name":"@lab/demo","version":"'$version'","bin":{"demo":"demo"}}' >package/package.json
     printf '#!/bin/sh\necho %s\n' $version >package/demo
@@ -203,8 +221,8 @@ END
 systemd-run -q node /srv/registry.js"#;
 
 fn npm_package_is_installed(host: &Host<'_>) {
-    host.sh(&format!("{INSTALL} npm"));
-    host.sh(BUILD_TARBALLS);
+    host.sh(&format!("{APT_INSTALL_COMMAND} npm"));
+    host.sh(NPM_REGISTRY_SETUP_SCRIPT);
     LifeCycle {
         case: "npm",
         is_applied: "demo | grep -x 1.0.0 && /srv/app/node_modules/.bin/demo | grep -x 2.0.0 \

@@ -16,15 +16,21 @@ pub(crate) const AREAS: &[Area] = &[Area::new(
             request_requires_the_declared_status,
         ),
         ("download_life_cycles", download_life_cycles),
-        ("request_verifies_both_certificates", request_verifies_both_certificates),
-        ("assertion_skips_dependents", assertion_skips_dependents),
-        ("fetch_copies_files_up_to_the_limit", fetch_copies_files_up_to_the_limit),
+        (
+            "request_uses_client_and_server_certificates",
+            request_uses_client_and_server_certificates,
+        ),
+        ("failed_assertion_skips_dependents", failed_assertion_skips_dependents),
+        (
+            "fetch_copies_files_within_size_limit",
+            fetch_copies_files_within_size_limit,
+        ),
     ],
 )];
 
 /// Perl script for an HTTP server that reads, writes and deletes the files in `/srv/www`. The path `/private` requires
 /// the login `anna:correct-horse` and the header `X-Tenant: shop`.
-const SERVER: &str = r#"
+const HTTP_SERVER_SCRIPT: &str = r#"
 use IO::Socket::INET;
 my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1:8080", Listen => 9, ReuseAddr => 1) or die;
 $SIG{PIPE} = "IGNORE";
@@ -48,7 +54,7 @@ while (my $client = $server->accept) {
 
 fn start_server(host: &Host<'_>) {
     host.bed
-        .write_file(host.name, "/srv/server.pl", "644", SERVER.as_bytes());
+        .write_file(host.name, "/srv/server.pl", "644", HTTP_SERVER_SCRIPT.as_bytes());
     host.sh("command -v curl || { apt-get update && apt-get install -y --no-install-recommends curl openssl; } 2>&1");
     host.sh("mkdir -p /srv/www && touch /srv/www/ready
          systemctl is-active www || systemd-run --unit www perl /srv/server.pl
@@ -105,7 +111,7 @@ fn download_life_cycles(host: &Host<'_>) {
     host.assert_converged("once");
 }
 
-fn request_verifies_both_certificates(host: &Host<'_>) {
+fn request_uses_client_and_server_certificates(host: &Host<'_>) {
     start_server(host);
     host.sh(
         "cd /srv && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes \
@@ -120,7 +126,7 @@ fn request_verifies_both_certificates(host: &Host<'_>) {
     host.assert_converged("tls-unchecked");
 }
 
-fn assertion_skips_dependents(host: &Host<'_>) {
+fn failed_assertion_skips_dependents(host: &Host<'_>) {
     host.sh("echo 1 >/srv/disks");
     host.assert_plan_fails("assertion", "add a disk (expected that");
     host.assert_apply_fails("assertion", "is at least 2");
@@ -128,7 +134,7 @@ fn assertion_skips_dependents(host: &Host<'_>) {
     host.apply("assertion");
 }
 
-fn fetch_copies_files_up_to_the_limit(host: &Host<'_>) {
+fn fetch_copies_files_within_size_limit(host: &Host<'_>) {
     let output = tempfile::tempdir().unwrap();
     let fetch = |path, status| {
         let words = ["fetch", path, "--output", output.path().to_str().unwrap()];

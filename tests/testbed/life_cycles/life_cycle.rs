@@ -68,7 +68,10 @@ impl LifeCycle<'_> {
     #[track_caller]
     fn plan_and_apply(&self, host: &Host<'_>) -> (BTreeSet<String>, BTreeSet<String>) {
         let case = self.case;
-        let planned = host.program(case).report(&["plan"], 0).planned_resources();
+        let planned = host
+            .program(case)
+            .run_and_parse_report(&["plan"], 0)
+            .planned_resources();
         assert!(!planned.is_empty(), "{case}: the plan is empty");
         assert!(
             !host.succeeds(self.is_applied),
@@ -85,7 +88,12 @@ impl LifeCycle<'_> {
 #[track_caller]
 pub(crate) fn assert_drift_is_repaired(host: &Host<'_>, case: &str, kind: &str, drift: &str) {
     host.sh(drift);
-    let planned = kinds_of(&host.program(case).report(&["plan"], 0).planned_resources());
+    let planned = kinds_of(
+        &host
+            .program(case)
+            .run_and_parse_report(&["plan"], 0)
+            .planned_resources(),
+    );
     assert!(planned.contains(kind), "{case}: the plan finds no drift of {kind}");
     let repaired = kinds_of(&host.apply(case).changed_resources(host.name));
     assert!(repaired.contains(kind), "{case}: the run repairs no drift of {kind}");

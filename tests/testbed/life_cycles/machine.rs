@@ -142,7 +142,7 @@ fn settings_survive_a_reboot(host: &Host<'_>) {
     host.sh(": >/etc/fstab && mkdir /srv/spare && mount -t tmpfs tmpfs /srv/spare");
     host.apply("boot");
     host.sh(is_applied);
-    host.bed.testbed(&["reboot", host.name]);
+    host.bed.run_subcommand(&["reboot", host.name]);
     host.sh(is_applied);
     host.assert_converged("boot");
 }

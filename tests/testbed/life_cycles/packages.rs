@@ -32,7 +32,7 @@ const RPM_TESTS: &[Test] = &[
 /// Shell functions for the tests. `deb NAME VERSION FIELDS [SCRIPT]` builds a package that contains a configuration
 /// file and a `postinst` script. That script records whether services are allowed to start. `publish` writes the
 /// repository index.
-const TOOLS: &str = r#"
+const SHELL_FUNCTIONS: &str = r#"
 deb() {
     tree=$(mktemp -d); mkdir -p $tree/DEBIAN $tree/etc /srv/own; chmod 755 $tree
     printf "Package: $1\nVersion: $2\nArchitecture: all\nMaintainer: x\n$3Description: x\n" >$tree/DEBIAN/control
@@ -52,7 +52,7 @@ publish() (
 /// Removes the test packages and the ledger, resets the repository, and runs a script.
 fn reset_and_run(host: &Host<'_>, script: &str) {
     host.sh(&format!(
-        "{TOOLS}
+        "{SHELL_FUNCTIONS}
         dpkg --purge --force-all app web local asks library extra web-extra rival >/dev/null 2>&1
         rm -rf /srv/own /etc/apt/sources.list.d/* /var/lib/apt/lists/* /var/lib/mesos-iac /var/cache/mesos-iac-package-lists
         echo 'deb [trusted=yes] copy:/srv/own ./' >/etc/apt/sources.list
@@ -67,7 +67,7 @@ fn reset_and_run(host: &Host<'_>, script: &str) {
 
 /// Returns a script that succeeds if the test packages match `packages` exactly. That argument lists each package's
 /// dpkg state, name and version, as in `ii app 2,rc web 2`.
-fn has_packages_script(packages: &str) -> String {
+fn package_check_script(packages: &str) -> String {
     format!(
         "test \"$(dpkg -l | awk '$2 ~ /^(app|web|local|library|extra|web-extra|rival)$/ {{ print $1, $2, $3 }}' | paste -sd,)\" = '{packages}'"
     )
@@ -79,13 +79,13 @@ fn latest_version_life_cycle(host: &Host<'_>) {
     plan.assert_output_contains("web-extra 1");
     LifeCycle {
         case: "latest",
-        is_applied: &has_packages_script("ii app 2,ii web 2,ii web-extra 1"),
+        is_applied: &package_check_script("ii app 2,ii web 2,ii web-extra 1"),
         drift: "dpkg -i /srv/own/app_1.deb",
-        pruning: Pruning::Undoes(&has_packages_script("rc app 2,rc web 2,ii web-extra 1")),
+        pruning: Pruning::Undoes(&package_check_script("rc app 2,rc web 2,ii web-extra 1")),
     }
     .verify(host);
     host.apply("purged");
-    host.sh(&has_packages_script("rc web 2,ii web-extra 1"));
+    host.sh(&package_check_script("rc web 2,ii web-extra 1"));
     host.sh("dpkg -i /srv/own/app_1.deb");
     host.apply("purged");
     host.sh("test ! -e /etc/app.conf && test -e /etc/web.conf");
@@ -95,17 +95,17 @@ fn hold_life_cycle(host: &Host<'_>) {
     reset_and_run(host, "");
     LifeCycle {
         case: "held-1",
-        is_applied: &has_packages_script("hi app 1"),
+        is_applied: &package_check_script("hi app 1"),
         drift: "apt-mark unhold app",
         pruning: Pruning::Undoes("! dpkg -l app | grep '^.i'"),
     }
     .verify(host);
     host.sh("dpkg -i /srv/own/app_1.deb; apt-mark hold app");
     host.apply("held-2");
-    host.sh(&has_packages_script("hi app 2"));
+    host.sh(&package_check_script("hi app 2"));
     host.assert_plan_fails("pinned", "apt-mark unhold app");
     host.apply("unheld");
-    host.sh(&has_packages_script("ii app 2"));
+    host.sh(&package_check_script("ii app 2"));
 }
 
 fn package_file_life_cycle(host: &Host<'_>) {
@@ -116,22 +116,22 @@ fn package_file_life_cycle(host: &Host<'_>) {
         .assert_output_contains("library 1");
     LifeCycle {
         case: "file",
-        is_applied: &has_packages_script("ii library 1,ii local 1"),
-        drift: &format!("{TOOLS} deb local 2 ''; dpkg -i /srv/own/local_2.deb"),
-        pruning: Pruning::Undoes(&has_packages_script("ii library 1,rc local 1")),
+        is_applied: &package_check_script("ii library 1,ii local 1"),
+        drift: &format!("{SHELL_FUNCTIONS} deb local 2 ''; dpkg -i /srv/own/local_2.deb"),
+        pruning: Pruning::Undoes(&package_check_script("ii library 1,rc local 1")),
     }
     .verify(host);
     host.assert_apply_fails(
         "early-autoremove",
         "would remove library, which the definition installs",
     );
-    host.sh(&has_packages_script("ii library 1,rc local 1"));
+    host.sh(&package_check_script("ii library 1,rc local 1"));
     host.program("autoremove")
         .run(&["plan"], 0)
         .assert_output_contains("library");
     host.sh("dpkg -i /srv/local_1.deb");
     host.apply("autoremove");
-    let is_applied = has_packages_script("rc local 1");
+    let is_applied = package_check_script("rc local 1");
     host.sh(&is_applied);
     let drift = "dpkg -i /srv/own/library_1.deb && apt-mark auto library";
     assert_drift_is_repaired(host, "autoremove", "package-autoremove", drift);
@@ -148,31 +148,31 @@ fn upgrade_life_cycle(host: &Host<'_>) {
         "dpkg -i /srv/own/app_2.deb /srv/own/web_1.deb /srv/own/extra_1.deb; deb app 3 ''; publish",
     );
     host.apply("lists");
-    host.sh(&has_packages_script("ii app 3,ii extra 1,ii web 1"));
+    host.sh(&package_check_script("ii app 3,ii extra 1,ii web 1"));
     // Make the package lists outdated: add a package to the repository, and set the time of the last download to 1970.
-    let drift = format!("{TOOLS} deb rival 1 ''; publish; echo 0 >/var/cache/mesos-iac-package-lists");
+    let drift = format!("{SHELL_FUNCTIONS} deb rival 1 ''; publish; echo 0 >/var/cache/mesos-iac-package-lists");
     assert_drift_is_repaired(host, "lists", "package-lists", &drift);
     host.sh("apt-cache show rival | grep -x 'Version: 1'");
     host.sh(&format!(
-        "{TOOLS} deb app 4 'Depends: library\\n'; publish; apt-get -qq update; rm /run/policy"
+        "{SHELL_FUNCTIONS} deb app 4 'Depends: library\\n'; publish; apt-get -qq update; rm /run/policy"
     ));
     host.program("upgrade")
         .run(&["plan"], 0)
         .assert_output_contains("3 → 4")
         .assert_output_contains("library");
     host.apply("upgrade");
-    host.sh(&has_packages_script("ii app 4,ii extra 1,ii library 1,ii web 1"));
+    host.sh(&package_check_script("ii app 4,ii extra 1,ii library 1,ii web 1"));
     assert_eq!(host.sh("cat /run/policy").trim(), "101", "services could start");
     // Simulate a killed upgrade, which leaves a package unpacked but not configured.
     assert_drift_is_repaired(host, "upgrade", "package-upgrade", "dpkg --unpack /srv/own/app_4.deb");
-    host.sh(&has_packages_script("ii app 4,ii extra 1,ii library 1,ii web 1"));
+    host.sh(&package_check_script("ii app 4,ii extra 1,ii library 1,ii web 1"));
     host.sh(&format!(
-        "{TOOLS} deb app 5 'Conflicts: extra\\nDepends: library\\n'; publish; apt-get -qq update"
+        "{SHELL_FUNCTIONS} deb app 5 'Conflicts: extra\\nDepends: library\\n'; publish; apt-get -qq update"
     ));
     host.assert_converged("upgrade");
     host.sh("apt-mark auto extra; apt-mark hold web");
     host.apply("full-upgrade");
-    let is_upgraded = has_packages_script("ii app 5,rc extra 1,ii library 1,hi web 1");
+    let is_upgraded = package_check_script("ii app 5,rc extra 1,ii library 1,hi web 1");
     host.sh(&is_upgraded);
     host.program("empty")
         .run(&["apply", "--prune"], 0)
@@ -239,7 +239,7 @@ fn reset_and_install_rpms(host: &Host<'_>, files: &str) {
     ));
 }
 
-fn has_rpm_script(name: &str, version: &str) -> String {
+fn rpm_version_check_script(name: &str, version: &str) -> String {
     format!("test \"$(rpm -q --qf '%{{VERSION}}' {name})\" = {version}")
 }
 
@@ -250,7 +250,10 @@ fn rpm_latest_version_life_cycle(host: &Host<'_>) {
         .assert_output_contains("2:1.5")
         .assert_output_contains("mod-like");
     host.apply("rpm-latest");
-    host.sh(&format!("{} && rpm -q mod-like", has_rpm_script("epoch-like", "1.5")));
+    host.sh(&format!(
+        "{} && rpm -q mod-like",
+        rpm_version_check_script("epoch-like", "1.5")
+    ));
     if !host.succeeds("command -v zypper") {
         host.apply("rpm-autoremove");
         host.sh("! rpm -q httpd-like-filesystem && rpm -q epoch-like");
@@ -261,9 +264,15 @@ fn rpm_hold_life_cycle(host: &Host<'_>) {
     let is_locked = "grep -qs locked-like /etc/zypp/locks /etc/dnf/plugins/versionlock.list";
     reset_and_install_rpms(host, "");
     host.apply("rpm-held-1");
-    host.sh(&format!("{} && {is_locked}", has_rpm_script("locked-like", "1.0")));
+    host.sh(&format!(
+        "{} && {is_locked}",
+        rpm_version_check_script("locked-like", "1.0")
+    ));
     host.apply("rpm-held-2");
-    host.sh(&format!("{} && {is_locked}", has_rpm_script("locked-like", "2.0")));
+    host.sh(&format!(
+        "{} && {is_locked}",
+        rpm_version_check_script("locked-like", "2.0")
+    ));
     host.program("empty").run(&["apply", "--prune"], 0);
     host.sh(&format!("! rpm -q locked-like && ! {is_locked}"));
 }
@@ -273,7 +282,7 @@ fn rpm_file_life_cycle(host: &Host<'_>) {
     host.sh("cp /srv/rpm/library-like-1.0* /srv/library.rpm");
     LifeCycle {
         case: "rpm-file",
-        is_applied: &has_rpm_script("library-like", "1.0"),
+        is_applied: &rpm_version_check_script("library-like", "1.0"),
         drift: "rpm -U /srv/rpm/library-like-2.0*",
         pruning: Pruning::Undoes("! rpm -q library-like"),
     }
@@ -293,7 +302,7 @@ fn rpm_upgrade_life_cycle(host: &Host<'_>) {
     }
     host.sh(&format!(
         "{} && {}",
-        has_rpm_script("locked-like", "1.0"),
-        has_rpm_script("library-like", "2.0")
+        rpm_version_check_script("locked-like", "1.0"),
+        rpm_version_check_script("library-like", "2.0")
     ));
 }

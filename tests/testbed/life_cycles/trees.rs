@@ -73,18 +73,30 @@ const TESTS: &[Test] = &[
             touch app-1/bin/other app-1/man/app.1 /usr/local/bin/kept; chmod 700 app-1/bin; tar cf app.tar app-1
             test -L /usr/local/man && sha256sum app.tar | cut -c -64",
         );
-        let program = |case| host.program(case).variable("TREES_VALUE", digest.trim());
+        let program = |case| host.program(case).with_env_var("TREES_VALUE", digest.trim());
         let is_applied = "cd /usr/local; grep -q app bin/app && test -e bin/kept -a ! -e bin/other -a -L man &&
             test -e man/app.1 -a \"$(stat -c %a bin)\" != 700";
         for drift in ["true", "echo >/usr/local/bin/app"] {
             host.sh(drift);
-            assert!(!program("archive").report(&["plan"], 0).planned_resources().is_empty());
+            assert!(
+                !program("archive")
+                    .run_and_parse_report(&["plan"], 0)
+                    .planned_resources()
+                    .is_empty()
+            );
             assert!(!host.succeeds(is_applied));
             program("archive").run(&["apply", "--detailed-exitcode"], 2);
             host.sh(is_applied);
-            assert_eq!(program("archive").report(&["plan"], 0).planned_resources(), [""; 0]);
             assert_eq!(
-                program("archive").report(&["apply"], 0).changed_resources(host.name),
+                program("archive")
+                    .run_and_parse_report(&["plan"], 0)
+                    .planned_resources(),
+                [""; 0]
+            );
+            assert_eq!(
+                program("archive")
+                    .run_and_parse_report(&["apply"], 0)
+                    .changed_resources(host.name),
                 [""; 0]
             );
         }

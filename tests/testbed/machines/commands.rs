@@ -7,7 +7,7 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
 
 /// Runs the commands, and returns a transcript with the output and exit code of each command.
-fn transcript(project: &Project, commands: &[&str]) -> String {
+fn run_and_record_transcript(project: &Project, commands: &[&str]) -> String {
     let run = |command: &&str| {
         let ran = project.sh(command);
         format!("$ {command}\n{}{}exit code {}\n", ran.stdout, ran.stderr, ran.status)
@@ -44,7 +44,7 @@ fn invalid_machines_are_rejected_before_any_tool_runs() {
         ": >.machines/fleet/machines.json; fleet check",
         r#"printf '\357\273\277{"format": 2, "machines": 1}\r\n' >.machines/fleet/machines.json; fleet terminate"#,
     ];
-    assert_snapshot("machines__invalid", transcript(&project, &commands));
+    assert_snapshot("machines__invalid", run_and_record_transcript(&project, &commands));
     assert!(!project.path(".machines/fleet/providers").exists());
 }
 
@@ -67,21 +67,21 @@ fn machines_are_added_and_removed_by_name() {
         "fleet terminate --yes",
         "ls -A .machines",
     ];
-    assert_snapshot("machines__commands", transcript(&project, &commands));
+    assert_snapshot("machines__commands", run_and_record_transcript(&project, &commands));
 }
 
 #[test]
-fn failed_launch_hides_seeds_and_can_be_undone() {
+fn failed_launch_does_not_print_user_data() {
     let project = Project::new();
     let fake_terraform = b"#!/bin/sh\n[ $1 != apply ] || { cat hosts/*/user-data; exit 1; }\necho {}\n";
     write_program(&project.path("bin/terraform"), fake_terraform);
-    project.expect("fleet launch --yes --set machine.provider=fake-resource", 4, "[hidden]");
-    project.expect(
+    project.run_and_expect("fleet launch --yes --set machine.provider=fake-resource", 4, "[hidden]");
+    project.run_and_expect(
         "fleet terminate node-1 --yes",
         1,
         "the creation of node-2 is incomplete",
     );
-    project.expect("rm bin/terraform; fleet terminate --yes", 0, "- destroy node-2");
+    project.run_and_expect("rm bin/terraform; fleet terminate --yes", 0, "- destroy node-2");
 }
 
 #[test]
@@ -91,10 +91,10 @@ fn unlaunched_machines_require_the_lab_option() {
     for command in ["apply", "facts", "run -- true"] {
         let with =
             |provider| format!("HOSTS=node-1 fleet --inputs real.toml --set machine.provider={provider} {command}");
-        project.expect(&with("lab"), 1, "add `--lab`");
-        project.expect(&with("terraform"), 1, "add `--lab`");
+        project.run_and_expect(&with("lab"), 1, "add `--lab`");
+        project.run_and_expect(&with("terraform"), 1, "add `--lab`");
     }
-    project.expect(
+    project.run_and_expect(
         "HOSTS=node-1 fleet facts --inputs real.toml --set machine.provider=none",
         5,
         "cannot connect",
@@ -102,7 +102,7 @@ fn unlaunched_machines_require_the_lab_option() {
 }
 
 #[test]
-fn lost_terraform_state_is_rejected() {
+fn missing_terraform_state_is_an_error() {
     let project = Project::new();
     let launch = "fleet launch --yes --wait 0s --set machine.provider=fake-resource";
     project.sh(launch).expect(5);
@@ -110,13 +110,13 @@ fn lost_terraform_state_is_rejected() {
         .sh("cp -a .machines backup && rm -r .machines/fleet/providers")
         .expect(0);
     for command in [launch, "fleet terminate --yes"] {
-        project.expect(command, 1, "missing Terraform state");
+        project.run_and_expect(command, 1, "missing Terraform state");
     }
     // An interrupted `terminate` leaves an empty Terraform state. The program must accept an empty state, although it
     // rejects a missing state.
     let destroy = "cd backup/fleet/providers/* && $(command -v terraform || command -v tofu) destroy -auto-approve";
     project.sh(destroy).expect(0);
-    project.expect("fleet terminate --yes --machines backup", 0, "- destroy node-2");
+    project.run_and_expect("fleet terminate --yes --machines backup", 0, "- destroy node-2");
 }
 
 #[test]
@@ -132,14 +132,14 @@ fn git_ignores_seeds_in_a_copied_directory() {
 }
 
 #[test]
-fn lost_records_are_rejected() {
+fn missing_machine_records_are_an_error() {
     let project = Project::new();
     project.sh("fleet launch --yes --wait 0s").expect(5);
     project.sh("mv .machines/fleet/machines.json .").expect(0);
     for command in ["fleet launch --yes --wait 0s", "fleet terminate --yes"] {
-        project.expect(command, 1, "missing machines.json");
+        project.run_and_expect(command, 1, "missing machines.json");
     }
-    project.expect(
+    project.run_and_expect(
         "mv machines.json .machines/fleet; fleet terminate --yes",
         0,
         "- forget node-2",
@@ -157,7 +157,7 @@ impl Drop for FakeHeat {
 
 #[test]
 #[ignore = "starts the OpenStack client many times"]
-fn openstack_client_manages_stack_of_fake_heat() {
+fn openstack_client_manages_fake_heat_stack() {
     let script = repository().join("tests/testbed/machines/fake_heat.py");
     let mut start = Command::new("unshare");
     start
@@ -173,15 +173,15 @@ fn openstack_client_manages_stack_of_fake_heat() {
     project.variables = vec![("OS_AUTH_TYPE", "none".to_owned()), ("OS_ENDPOINT", endpoint)];
 
     let launch = "fleet launch --yes --wait 0s --set machine.provider=heat --set machine.image=debian-12";
-    project.expect(launch, 5, "cannot connect to node-1 at 127.0.0.1");
-    project.expect("fleet render node-1", 0, "198.18.7.7 node-2");
-    project.expect(
+    project.run_and_expect(launch, 5, "cannot connect to node-1 at 127.0.0.1");
+    project.run_and_expect("fleet render node-1", 0, "198.18.7.7 node-2");
+    project.run_and_expect(
         &format!("{launch} --machines other"),
         1,
         "was not launched from this machine directory",
     );
-    project.expect("fleet terminate node-2 --yes", 0, "heat: delete server-node-2");
-    project.expect("fleet terminate --yes", 0, "heat: delete stack mesos-iac-fleet-heat");
+    project.run_and_expect("fleet terminate node-2 --yes", 0, "heat: delete server-node-2");
+    project.run_and_expect("fleet terminate --yes", 0, "heat: delete stack mesos-iac-fleet-heat");
     drop(server);
     assert_eq!(log.collect::<Vec<_>>(), ["POST 2 seeds", "PUT 1 seeds", "DELETE"]);
 }

@@ -1,6 +1,6 @@
 //! Validates the files that `launch` generates, using the real tools that read those files.
 
-use crate::project::{Project, tool};
+use crate::project::{Project, installed_tool_path};
 use crate::support::{assert_snapshot, repository};
 
 /// Returns a project in which `launch --write-only` has written the files for `provider`. The symbolic link `out` in
@@ -33,7 +33,7 @@ fn cloud_files_match_snapshots() {
 }
 
 #[test]
-fn images_and_logins_differ_by_host() {
+fn each_host_gets_its_own_image_and_login() {
     let project = Project::new();
     project.write(
         "in.toml",
@@ -90,15 +90,15 @@ fn heat_accepts_examples_and_rejects_wrong_fields() {
 }
 
 #[test]
-fn cloud_init_accepts_seeds_and_rejects_wrong_ones() {
+fn cloud_init_accepts_generated_seeds() {
     let project = project_with_files("static", "debian-12");
     let cloud_init = format!(
         "PYTHONPATH={0}/lib/python3/dist-packages /usr/bin/python3 {0}/bin/cloud-init",
-        tool("cloud-init/usr").display()
+        installed_tool_path("cloud-init/usr").display()
     );
     let validate = |file: &str| format!("{cloud_init} schema --config-file {file}");
     for host in ["node-1", "node-2"] {
-        project.expect(
+        project.run_and_expect(
             &validate(&format!("out/hosts/{host}/user-data")),
             0,
             "Valid cloud-config",
@@ -110,16 +110,16 @@ fn cloud_init_accepts_seeds_and_rejects_wrong_ones() {
             .read("out/hosts/node-1/user-data")
             .replace("ed25519_public", "ed25519_pub"),
     );
-    project.expect(&validate("wrong"), 1, "ed25519_pub");
+    project.run_and_expect(&validate("wrong"), 1, "ed25519_pub");
 
     let convert = "devel net-convert -p out/hosts/node-1/network-config -k yaml -D debian -O eni -d root";
     project.sh(&format!("{cloud_init} {convert}")).expect(0);
-    project.expect("cat root/etc/network/interfaces.d/*", 0, "address 198.18.0.11/16");
-    project.expect("cat root/etc/udev/rules.d/*", 0, "52:54:00:12:34:ab");
+    project.run_and_expect("cat root/etc/network/interfaces.d/*", 0, "address 198.18.0.11/16");
+    project.run_and_expect("cat root/etc/udev/rules.d/*", 0, "52:54:00:12:34:ab");
 }
 
 #[test]
-fn ksvalidator_accepts_files_and_rejects_wrong_ones() {
+fn ksvalidator_accepts_generated_kickstart_files() {
     let project = project_with_files("kickstart", "http://198.18.0.1/rocky/9");
     for version in ["RHEL7", "RHEL9"] {
         project
@@ -130,22 +130,22 @@ fn ksvalidator_accepts_files_and_rejects_wrong_ones() {
     assert!(file.contains("--ip=198.18.0.11 --netmask=255.255.0.0 --gateway=198.18.0.1"));
     assert!(file.contains("\nselinux --enforcing\n"));
     project.write("wrong", file.replace("--netmask", "--mask"));
-    project.expect("ksvalidator -v RHEL9 wrong", 1, "--mask");
+    project.run_and_expect("ksvalidator -v RHEL9 wrong", 1, "--mask");
 }
 
 #[test]
 #[ignore = "needs `tools.sh --aws`, which downloads 300 MB"]
-fn aws_provider_accepts_json_and_rejects_wrong_fields() {
+fn aws_provider_accepts_generated_json() {
     let project = project_with_files("aws", "ami-0123");
-    let plugins = tool("terraform-provider-aws/plugins");
+    let plugins = installed_tool_path("terraform-provider-aws/plugins");
     project
         .sh(&format!("terraform -chdir=out init -plugin-dir={}", plugins.display()))
         .expect(0);
     let validate = "terraform -chdir=out validate -no-color";
-    project.expect(validate, 0, "The configuration is valid.");
+    project.run_and_expect(validate, 0, "The configuration is valid.");
     project.write(
         "out/main.tf.json",
         project.read("out/main.tf.json").replace("volume_size", "volume_gib"),
     );
-    project.expect(validate, 1, "volume_gib");
+    project.run_and_expect(validate, 1, "volume_gib");
 }

@@ -2,13 +2,13 @@
 //! host key. Either cloud-init or a kickstart script installs the seed.
 
 use crate::bed::Bed;
-use crate::project::{Project, tool};
+use crate::project::{Project, installed_tool_path};
 use crate::support::{repository, write_program};
 use std::sync::{Mutex, PoisonError};
 
 /// Wrapper script for `ssh` that counts connections. When the count reaches `$KILL_AFTER`, the script kills the cluster
 /// program before the program can read the exit status of `ssh`.
-const KILLING_SSH: &str = r#"#!/bin/sh
+const SSH_WRAPPER_THAT_KILLS_CALLER: &str = r#"#!/bin/sh
 /usr/bin/ssh "$@"; status=$?
 echo >>connections
 [ "$(wc -l <connections)" != "$KILL_AFTER" ] || kill -s KILL $PPID
@@ -18,8 +18,8 @@ exit $status
 /// Creates a host named `first`, and runs `test`. The test can prefix a shell command with `$ON_HOST` to run the
 /// command on that host without SSH.
 fn with_host(attributes: &str, test: impl FnOnce(&Project)) {
-    static HOST: Mutex<()> = Mutex::new(());
-    let _exclusive = HOST.lock().unwrap_or_else(PoisonError::into_inner);
+    static HOST_LOCK: Mutex<()> = Mutex::new(());
+    let _exclusive = HOST_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
     let bed = Bed::create(&["first"]).unwrap();
     let testbed = repository().join("tests/testbed/testbed.sh").display().to_string();
     let mut project = Project::new();
@@ -39,7 +39,7 @@ fn with_host(attributes: &str, test: impl FnOnce(&Project)) {
 }
 
 #[test]
-fn seeded_key_is_required_first_and_rejected_later() {
+fn seeded_key_is_valid_only_for_first_login() {
     with_host("", |project| {
         let (launch, run) = (
             "fleet launch --inputs in.toml --user admin --yes --wait 30s",
@@ -48,14 +48,14 @@ fn seeded_key_is_required_first_and_rejected_later() {
         // The first login must require the host key from the cloud-init seed, even if the known-hosts file trusts
         // another key.
         project.sh("fleet trust first --yes --inputs in.toml").expect(0);
-        project.expect(&launch.replace("30s", "0s"), 5, "the machine has not read its seed");
-        project.expect(&format!("{run} -- true"), 1, "has not completed the first login");
+        project.run_and_expect(&launch.replace("30s", "0s"), 5, "the machine has not read its seed");
+        project.run_and_expect(&format!("{run} -- true"), 1, "has not completed the first login");
         project.sh("$ON_HOST journalctl -u ssh | grep admin").expect(1);
 
         run_cloud_init(project);
-        project.expect(launch, 0, "first  ready");
-        project.expect(&format!("{run} -- printenv SUDO_USER"), 0, "first  admin");
-        project.expect(
+        project.run_and_expect(launch, 0, "first  ready");
+        project.run_and_expect(&format!("{run} -- printenv SUDO_USER"), 0, "first  admin");
+        project.run_and_expect(
             &format!("{launch} --set machine.image=other"),
             1,
             "cannot change the image",
@@ -65,15 +65,15 @@ fn seeded_key_is_required_first_and_rejected_later() {
         project
             .sh("$ON_HOST sh -c 'cloud-init init && systemctl restart ssh'")
             .expect(0);
-        project.expect(launch, 0, "no machines to create");
+        project.run_and_expect(launch, 0, "no machines to create");
 
         let restore = "cd /etc/ssh; cat >ssh_host_ed25519_key; rm ssh_host_ed25519_key.pub; systemctl restart ssh";
         project
             .sh(&format!("$ON_HOST sh -c '{restore}' <.machines/fleet/seeds/first/key"))
             .expect(0);
-        project.expect(&format!("{run} -- true"), 5, &seeded_fingerprint(project));
-        project.expect(&format!("{run} --transport openssh -- true"), 5, "cannot verify first");
-        project.expect(launch, 5, "find out why the host key changed");
+        project.run_and_expect(&format!("{run} -- true"), 5, &seeded_fingerprint(project));
+        project.run_and_expect(&format!("{run} --transport openssh -- true"), 5, "cannot verify first");
+        project.run_and_expect(launch, 5, "find out why the host key changed");
     });
 }
 
@@ -89,7 +89,7 @@ fn run_cloud_init(project: &Project) {
                 cloud_init_modules: [set_hostname, users-groups, ssh]}}" >/etc/cloud/cloud.cfg.d/99-test.cfg
             cloud-init init
             systemctl restart ssh'"#,
-        tool("cloud-init").display()
+        installed_tool_path("cloud-init").display()
     );
     project.sh(&script).expect(0);
 }
@@ -107,7 +107,7 @@ fn launch_continues_after_a_kill_at_each_step() {
     with_host(
         "'machine.provider' = 'kickstart'\n'machine.image' = 'cdrom'",
         |project| {
-            write_program(&project.path("bin/ssh"), KILLING_SSH.as_bytes());
+            write_program(&project.path("bin/ssh"), SSH_WRAPPER_THAT_KILLS_CALLER.as_bytes());
             let launch = "fleet launch --inputs in.toml --user first.last --identity .ssh/id_ed25519";
             let install = "sed '1,/^%post/d; s/^%end/systemctl restart ssh/' .machines/*/providers/*/hosts/*/ks.cfg | $ON_HOST sh";
             let mut seeds = std::collections::BTreeSet::new();
@@ -127,13 +127,13 @@ fn launch_continues_after_a_kill_at_each_step() {
                     "step {step}: {parsed}"
                 );
 
-                project.expect(&format!("{launch} --wait 30s"), 0, "first  ready");
+                project.run_and_expect(&format!("{launch} --wait 30s"), 0, "first  ready");
                 let seeded = seeded_fingerprint(project);
                 assert!(!records().contains(&seeded) && seeds.insert(seeded), "step {step}");
                 project
                     .sh("fleet run --inputs in.toml -- sh -c '! ls /etc/ssh/mesos-iac*'")
                     .expect(0);
-                project.expect("fleet terminate --yes", 0, "- forget first");
+                project.run_and_expect("fleet terminate --yes", 0, "- forget first");
             }
         },
     );

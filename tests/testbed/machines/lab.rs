@@ -52,15 +52,15 @@ fn terraform_launches_and_terminates_five_hosts() {
     let launched = project.sh(&format!("{launch} --yes")).expect(0).stdout;
     assert_eq!(launched.matches("  ready at ").count(), 5, "{launched}");
     project.assert_private();
-    project.expect(LIST_LEFTOVERS, 0, "mounts\nnamespaces\ncgroups\nprocesses\nfiles\n");
+    project.run_and_expect(LIST_LEFTOVERS, 0, "mounts\nnamespaces\ncgroups\nprocesses\nfiles\n");
 
-    project.expect("fleet apply", 1, "add `--lab`");
-    project.expect("fleet apply --lab --detailed-exitcode", 2, "/etc/peers");
+    project.run_and_expect("fleet apply", 1, "add `--lab`");
+    project.run_and_expect("fleet apply --lab --detailed-exitcode", 2, "/etc/peers");
     project.sh("fleet apply --lab --detailed-exitcode").expect(0);
-    project.expect(launch, 0, "no machines to create");
+    project.run_and_expect(launch, 0, "no machines to create");
 
-    project.expect("fleet terminate", 1, "- destroy node-5");
-    project.expect("fleet terminate --yes", 0, r#"delete terraform_data.host["node-5"]"#);
+    project.run_and_expect("fleet terminate", 1, "- destroy node-5");
+    project.run_and_expect("fleet terminate --yes", 0, r#"delete terraform_data.host["node-5"]"#);
     assert_eq!(project.sh(LIST_LEFTOVERS).expect(0).stdout, "");
 }
 
@@ -71,7 +71,7 @@ fn directory_example_converges_in_a_new_lab() {
     let LabProject { project, .. } = &mut LabProject::new("node");
     project.network.clear();
     project.sh("directory_service lab up").expect(0);
-    project.expect("directory_service lab exec agent -- id retail", 1, "no such user");
+    project.run_and_expect("directory_service lab exec agent -- id retail", 1, "no such user");
     for status in [2, 0] {
         project
             .sh("directory_service apply --lab --detailed-exitcode")
@@ -80,7 +80,7 @@ fn directory_example_converges_in_a_new_lab() {
     // Retry the user lookup. If the LDAP client starts before the LDAP server, the client waits ten seconds before it
     // reconnects.
     let look_up = "timeout 60 sh -c 'until id retail; do sleep 1; done'";
-    project.expect(
+    project.run_and_expect(
         &format!("directory_service lab exec agent -- {look_up}"),
         0,
         "uid=20002(retail)",
@@ -95,32 +95,32 @@ fn sysctls_converge_without_changing_this_machine() {
     project.sh(r#"fleet lab up --image "$LAB_IMAGE""#).expect(0);
     for status in [2, 0] {
         let warning = "simulates these kernel parameters: vm.swappiness\n";
-        project.expect("SYSCTL=59 fleet apply --lab --detailed-exitcode", status, warning);
+        project.run_and_expect("SYSCTL=59 fleet apply --lab --detailed-exitcode", status, warning);
     }
-    project.expect(&format!("fleet lab exec node {read}"), 0, "59\n59\n");
+    project.run_and_expect(&format!("fleet lab exec node {read}"), 0, "59\n59\n");
     assert_eq!(project.sh(read).expect(0).stdout, before);
 }
 
 #[test]
-fn lab_provider_replaces_hosts_without_a_user_key() {
+fn lab_provider_needs_no_user_ssh_key() {
     let LabProject { project, .. } = &LabProject::new("old");
     project.write("my inputs.toml", "[host.'*']\nuser = 'admin'\nport = 2222\n");
     let launch = "fleet launch --set machine.provider=lab --inputs 'my inputs.toml' --yes --wait 1m";
     project.write("mixed.toml", "[host.n1.set]\n'machine.provider' = 'lab'\n");
-    project.expect(
+    project.run_and_expect(
         "HOSTS='n[1-2]' fleet launch --inputs mixed.toml",
         1,
         "cannot reach each other",
     );
 
-    project.expect(&format!("rm -r .ssh; {launch}"), 0, "old  ready");
+    project.run_and_expect(&format!("rm -r .ssh; {launch}"), 0, "old  ready");
     project.write("renamed.toml", "[host.new]\naddress = '198.18.0.11'\n");
-    project.expect(
+    project.run_and_expect(
         "HOSTS=new fleet apply --lab --inputs renamed.toml",
         1,
         "run `lab down old`",
     );
-    project.expect(&format!("HOSTS=new {launch}"), 0, "- destroy old");
+    project.run_and_expect(&format!("HOSTS=new {launch}"), 0, "- destroy old");
     let listed = project.sh("fleet lab list").expect(0).stdout;
     assert!(listed.contains("new") && !listed.contains("old"), "{listed}");
     project.sh("fleet terminate --yes").expect(0);

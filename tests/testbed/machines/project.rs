@@ -6,7 +6,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 /// Returns the path of a tool that `tools.sh` has installed.
-pub(crate) fn tool(path: &str) -> PathBuf {
+pub(crate) fn installed_tool_path(path: &str) -> PathBuf {
     let directory = repository().join("target/machine-tools");
     assert!(
         directory.join("installed").exists(),
@@ -55,7 +55,12 @@ impl Project {
     #[track_caller]
     pub(crate) fn sh(&self, command: &str) -> ProgramOutput {
         let inherited = std::env::var_os("PATH").unwrap();
-        let own = [self.path("bin"), example(""), tool("python/bin"), tool("opentofu/bin")];
+        let own = [
+            self.path("bin"),
+            example(""),
+            installed_tool_path("python/bin"),
+            installed_tool_path("opentofu/bin"),
+        ];
         let path = std::env::join_paths(own.into_iter().chain(std::env::split_paths(&inherited))).unwrap();
         let output = Command::new("env")
             .args(&self.network)
@@ -65,7 +70,7 @@ impl Project {
             .env("PATH", path)
             .env("HOME", self.directory.path())
             .env("TESTS", repository().join("tests/testbed/machines"))
-            .env("PYTHONPATH", tool("python"))
+            .env("PYTHONPATH", installed_tool_path("python"))
             .env("CHECKPOINT_DISABLE", "1")
             .envs(self.variables.clone())
             .current_dir(self.directory.path())
@@ -84,7 +89,7 @@ impl Project {
 
     /// Runs a shell command. Asserts that the command exits with `status`, and that stdout or stderr contains `text`.
     #[track_caller]
-    pub(crate) fn expect(&self, command: &str, status: i32, text: &str) {
+    pub(crate) fn run_and_expect(&self, command: &str, status: i32, text: &str) {
         let ProgramOutput { stdout, stderr, .. } = self.sh(command).expect(status);
         assert!(
             stdout.contains(text) || stderr.contains(text),

@@ -2,10 +2,13 @@ use crate::Test;
 use crate::host::Host;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("accepts_names_that_debian_accepts", accepts_names_that_debian_accepts),
+    (
+        "valid_debian_account_names_are_accepted",
+        valid_debian_account_names_are_accepted,
+    ),
     ("owners_are_compared_by_numeric_id", owners_are_compared_by_numeric_id),
     ("creates_home_of_existing_user", creates_home_of_existing_user),
-    ("plan_reports_ids_in_use", plan_reports_ids_in_use),
+    ("plan_fails_if_uid_or_gid_is_in_use", plan_fails_if_uid_or_gid_is_in_use),
     ("new_user_gets_uid_of_removed_one", new_user_gets_uid_of_removed_one),
     ("cron_runs_commands_as_written", cron_runs_commands_as_written),
     (
@@ -20,7 +23,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("commands_receive_secrets_privately", commands_receive_secrets_privately),
 ];
 
-fn accepts_names_that_debian_accepts(host: &Host<'_>) {
+fn valid_debian_account_names_are_accepted(host: &Host<'_>) {
     host.apply("names");
     assert_eq!(host.sh("stat -c %U:%G /srv/names"), "first.last:Admin\n");
     assert!(host.succeeds("test -f /home/first.last/.profile"));
@@ -47,7 +50,7 @@ fn creates_home_of_existing_user(host: &Host<'_>) {
     );
 }
 
-fn plan_reports_ids_in_use(host: &Host<'_>) {
+fn plan_fails_if_uid_or_gid_is_in_use(host: &Host<'_>) {
     host.assert_plan_fails("taken-uid", "uid 0 belongs to user root");
     host.assert_plan_fails("taken-gid", "gid 0 belongs to group root");
     host.sh("useradd --uid 4000 busy && systemd-run --quiet --unit busy --uid busy sleep 600");
@@ -94,7 +97,7 @@ fn command_reruns_after_service_restart(host: &Host<'_>) {
 fn rotated_secret_is_not_drift(host: &Host<'_>) {
     let apply = |password| {
         host.program("secret-file")
-            .variable("PASSWORD", password)
+            .with_env_var("PASSWORD", password)
             .run(&["apply"], 0)
     };
     apply("first");
@@ -105,7 +108,7 @@ fn rotated_secret_is_not_drift(host: &Host<'_>) {
 }
 
 fn commands_receive_secrets_privately(host: &Host<'_>) {
-    let program = host.program("private-data").variable("PASSWORD", "it's secret");
+    let program = host.program("private-data").with_env_var("PASSWORD", "it's secret");
     let ran = program.run(&["apply", "--detailed-exitcode"], 2);
     assert!(!ran.stdout.contains("it's"), "{}", ran.stdout);
     let seen = host.sh("cat /tmp/private");

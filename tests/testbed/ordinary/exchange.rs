@@ -15,17 +15,17 @@ pub(crate) const TESTS: &[Test] = &[
     ),
     (
         "saved_plan_with_limit_only_reads_the_other_host",
-        limited_plan_only_reads_the_other_host,
+        limited_plan_leaves_other_host_unchanged,
     ),
     (
-        "dying_host_skips_only_its_consumers",
-        dying_host_skips_only_its_consumers,
+        "consumer_is_skipped_when_producer_dies",
+        consumer_is_skipped_when_producer_dies,
     ),
     ("interrupt_ends_a_wait", interrupt_ends_the_wait_for_a_value),
     ("fail_fast_stops_the_other_host", fail_fast_stops_the_other_host),
     (
-        "unselected_peer_is_contacted_only_for_a_turn",
-        unselected_peer_is_contacted_only_for_a_turn,
+        "unselected_peer_is_contacted_only_for_update",
+        unselected_peer_is_contacted_only_for_update,
     ),
 ];
 
@@ -34,7 +34,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(60);
 /// Writes a different token to each of the two peer hosts, removes the files of earlier tests, and returns both hosts.
 fn prepare_peers<'b>(host: &Host<'b>) -> [Host<'b>; 2] {
     [0, 1].map(|index| {
-        let peer = host.all().remove(index);
+        let peer = host.all_in_area().remove(index);
         peer.sh(&format!(
             "echo xyzzy-{index} >/etc/own-token; rm -f /etc/peer-token /etc/independent /run/gate /run/agent"
         ));
@@ -62,7 +62,7 @@ fn await_agent_exit(host: &Host<'_>) {
     });
 }
 
-fn unselected_peer_is_contacted_only_for_a_turn(host: &Host<'_>) {
+fn unselected_peer_is_contacted_only_for_update(host: &Host<'_>) {
     program_for_both_peers(host, "release-1").run(&["apply"], 0);
     for (case, has_turn) in [("release-1", false), ("release-2", true)] {
         let ran = host.program_for_all(case).limit(&["peer-1"]).run(&["apply"], 0);
@@ -73,7 +73,7 @@ fn unselected_peer_is_contacted_only_for_a_turn(host: &Host<'_>) {
 fn hosts_swap_secrets_without_parallelism(host: &Host<'_>) {
     for option in ["--confirm=60s", "--transport=openssh"] {
         let [first, second] = prepare_peers(host);
-        let program = program_for_both_peers(host, "tokens").variable("MESOS_IAC_LOG", "trace");
+        let program = program_for_both_peers(host, "tokens").with_env_var("MESOS_IAC_LOG", "trace");
         let ran = program.run(&["apply", "--parallel=1", "--format=json", option], 0);
         assert_eq!(first.sh("cat /etc/peer-token"), "xyzzy-1");
         assert_eq!(second.sh("cat /etc/peer-token"), "xyzzy-0");
@@ -101,20 +101,20 @@ fn value_exchange_needs_one_login_per_host(host: &Host<'_>) {
     assert_eq!(peers[0].sh("cat /etc/peer-token"), "xyzzy-1");
 }
 
-fn limited_plan_only_reads_the_other_host(host: &Host<'_>) {
+fn limited_plan_leaves_other_host_unchanged(host: &Host<'_>) {
     const LIST_STATE_FILES: &str = "find /var/lib/mesos-iac -name agents -prune -o -type f -printf '%p %T@\\n'";
     let [first, second] = prepare_peers(host);
     let (program, plan) = (first.program("tokens"), host.bed.path("tokens.plan"));
     program.run(&["plan", "-o", plan.to_str().unwrap()], 0);
     let state = second.sh(LIST_STATE_FILES);
-    let report = program.report(&["apply", plan.to_str().unwrap()], 0);
-    assert_eq!(report.hosts().keys().collect::<Vec<_>>(), [first.name]);
+    let report = program.run_and_parse_report(&["apply", plan.to_str().unwrap()], 0);
+    assert_eq!(report.results_by_host().keys().collect::<Vec<_>>(), [first.name]);
     assert_eq!(first.sh("cat /etc/peer-token"), "xyzzy-1");
     assert!(!second.succeeds("test -e /etc/independent"));
     assert_eq!(second.sh(LIST_STATE_FILES), state);
 }
 
-fn dying_host_skips_only_its_consumers(host: &Host<'_>) {
+fn consumer_is_skipped_when_producer_dies(host: &Host<'_>) {
     let [first, second] = prepare_peers(host);
     let running = start_run_that_awaits_token(&first, &second, &["apply"]);
     first.sh("kill -9 $(cat /run/agent); rm /run/gate");

@@ -10,7 +10,7 @@ place=${MESOS_IAC_RELEASE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/mesos-iac/$RELEAS
 
 # Tests whose definitions use methods that the release does not have. `build` removes these definitions.
 readonly NEW_API=(files::replaces_paths_of_another_type accounts::commands_receive_secrets_privately
-    systemd::longer_watch_finds_late_crash)
+    systemd::late_service_crash_fails_apply)
 
 build() {
     local definitions=$place/examples/ordinary_hosts

@@ -20,18 +20,18 @@ pub(crate) const TESTS: &[Test] = &[
     ),
     (
         "sudo_that_requires_a_terminal_is_named",
-        error_explains_requiretty_of_sudo,
+        error_explains_sudo_requiretty_setting,
     ),
-    (
-        "run_outlasts_the_idle_limit_of_logins",
-        run_outlasts_the_idle_limit_of_logins,
-    ),
+    ("run_survives_shell_idle_timeout", run_survives_shell_idle_timeout),
     ("sudo_password_reaches_only_sudo", sudo_password_reaches_only_sudo),
     ("wrong_sudo_password_is_explained", wrong_sudo_password_is_explained),
-    ("doas_replaces_sudo", doas_replaces_sudo),
     (
-        "ssh_config_leads_through_a_jump_host",
-        ssh_config_leads_through_a_jump_host,
+        "doas_is_used_if_sudo_is_unavailable",
+        doas_is_used_if_sudo_is_unavailable,
+    ),
+    (
+        "login_uses_jump_host_from_ssh_config",
+        login_uses_jump_host_from_ssh_config,
     ),
     (
         "local_run_asks_for_the_password_without_echo",
@@ -43,7 +43,7 @@ const TRANSPORTS: [&str; 2] = ["libssh2", "openssh"];
 
 const PASSWORD: &str = "correct $horse\\ \"battery";
 
-fn ssh_keygen(arguments: &[&str], key: &Path) {
+fn run_ssh_keygen(arguments: &[&str], key: &Path) {
     let status = Command::new("ssh-keygen")
         .arg("-q")
         .args(arguments)
@@ -65,15 +65,15 @@ fn create_key_directory(host: &Host<'_>, name: &str) -> PathBuf {
 fn encrypted_identity_uses_ssh_agent(host: &Host<'_>) {
     let directory = create_key_directory(host, "encrypted");
     let agent = Agent::start(&directory);
-    agent.add(Path::new(host.bed.key()));
+    agent.add_key(Path::new(host.bed.key()));
     let key = directory.join("key");
     std::fs::copy(host.bed.key(), &key).unwrap();
-    ssh_keygen(&["-p", "-P", "", "-N", "a passphrase"], &key);
+    run_ssh_keygen(&["-p", "-P", "", "-N", "a passphrase"], &key);
     let mut program = host.program("notice");
     program.identity = key;
     let with_agent = program
         .clone()
-        .variable("SSH_AUTH_SOCK", agent.socket.to_str().unwrap());
+        .with_env_var("SSH_AUTH_SOCK", agent.socket.to_str().unwrap());
     for transport in TRANSPORTS {
         with_agent.run(&["run", "--transport", transport, "--", "true"], 0);
     }
@@ -87,24 +87,24 @@ fn identity_excludes_other_ssh_agent_keys(host: &Host<'_>) {
     let agent = Agent::start(&directory);
     for number in 0..7 {
         let key = directory.join(number.to_string());
-        ssh_keygen(&["-t", "ed25519", "-N", ""], &key);
-        agent.add(&key);
+        run_ssh_keygen(&["-t", "ed25519", "-N", ""], &key);
+        agent.add_key(&key);
     }
     let mut program = host
         .program("notice")
-        .variable("SSH_AUTH_SOCK", agent.socket.to_str().unwrap());
+        .with_env_var("SSH_AUTH_SOCK", agent.socket.to_str().unwrap());
     for transport in TRANSPORTS {
         program.run(&["run", "--transport", transport, "--", "true"], 0);
     }
     // The login must fail if `--identity` selects a wrong key, even though the SSH agent holds the right one.
-    agent.add(Path::new(host.bed.key()));
+    agent.add_key(Path::new(host.bed.key()));
     program.identity = directory.join("0");
     for transport in TRANSPORTS {
         program.run(&["run", "--transport", transport, "--", "true"], 5);
     }
 }
 
-fn error_explains_requiretty_of_sudo(host: &Host<'_>) {
+fn error_explains_sudo_requiretty_setting(host: &Host<'_>) {
     let file = "/etc/sudoers.d/terminal";
     host.sh(&format!("echo 'Defaults requiretty' >{file} && chmod 440 {file}"));
     let ran = host.program("notice").run(&["plan", "--user", "deploy"], 5);
@@ -114,7 +114,7 @@ fn error_explains_requiretty_of_sudo(host: &Host<'_>) {
         .run(&["run", "--user", "deploy", "--", "true"], 0);
 }
 
-fn run_outlasts_the_idle_limit_of_logins(host: &Host<'_>) {
+fn run_survives_shell_idle_timeout(host: &Host<'_>) {
     host.sh("ln -sf bash /usr/bin/sh && echo TMOUT=1 >>/etc/environment");
     let ran = host.program("notice").start(&["run", "--", "sleep", "2"]).wait();
     host.sh("ln -sf dash /usr/bin/sh && sed -i /TMOUT/d /etc/environment");
@@ -131,8 +131,8 @@ fn add_admin(host: &Host<'_>, name: &str) {
 
 fn with_password<'b>(program: Program<'b>, password: &str) -> Program<'b> {
     program
-        .variable("PASSWORD", password)
-        .with(["--sudo-password-from", "env:PASSWORD"])
+        .with_env_var("PASSWORD", password)
+        .with_options(["--sudo-password-from", "env:PASSWORD"])
 }
 
 fn sudo_password_reaches_only_sudo(host: &Host<'_>) {
@@ -166,7 +166,12 @@ fn sudo_password_reaches_only_sudo(host: &Host<'_>) {
         // Passing a password must also work for users that need no `sudo` password.
         for user in ["deploy", "root"] {
             let program = with_password(host.program("notice").with_transport((transport, user)), PASSWORD);
-            assert!(program.report(&["plan"], 0).planned_resources().is_empty());
+            assert!(
+                program
+                    .run_and_parse_report(&["plan"], 0)
+                    .planned_resources()
+                    .is_empty()
+            );
         }
     }
     host.sh("rm /etc/sudoers.d/log");
@@ -185,7 +190,7 @@ fn wrong_sudo_password_is_explained(host: &Host<'_>) {
             .run(&["apply"], 5)
             .assert_output_contains("sudo on login rejected the password");
     }
-    let program = host.program("notice").with(["--user", "bert"]);
+    let program = host.program("notice").with_options(["--user", "bert"]);
     let ran = program.run(&["plan", "--sudo-password-from", PASSWORD], 1);
     assert!(!ran.assert_output_contains("env:NAME").stderr.contains("horse"));
     let program = with_password(program, PASSWORD);
@@ -196,7 +201,7 @@ fn wrong_sudo_password_is_explained(host: &Host<'_>) {
         .assert_output_contains("allow `sudo`");
 }
 
-fn doas_replaces_sudo(host: &Host<'_>) {
+fn doas_is_used_if_sudo_is_unavailable(host: &Host<'_>) {
     host.sh("apt-get install -qy opendoas && echo 'permit nopass nosudo as root' >/etc/doas.conf");
     host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
     let program = |transport, user| host.program("notice").with_transport((transport, user));
@@ -217,7 +222,7 @@ fn doas_replaces_sudo(host: &Host<'_>) {
 }
 
 /// Tests `ProxyJump` with a host that is its own jump host: the second hop connects to the host's loopback address.
-fn ssh_config_leads_through_a_jump_host(host: &Host<'_>) {
+fn login_uses_jump_host_from_ssh_config(host: &Host<'_>) {
     let home = create_key_directory(host, "home");
     create_key_directory(host, "home/.ssh");
     let (address, key) = (host.bed.address(host.name), host.bed.key());
@@ -226,7 +231,7 @@ fn ssh_config_leads_through_a_jump_host(host: &Host<'_>) {
          Host gate\nHostName {address}\n"
     );
     host.bed.write("home/.ssh/config", config);
-    let program = host.program("notice").variable("HOME", home.to_str().unwrap());
+    let program = host.program("notice").with_env_var("HOME", home.to_str().unwrap());
     program
         .run(&["plan"], 5)
         .assert_output_contains("cannot verify login's jump host gate");

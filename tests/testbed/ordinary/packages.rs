@@ -7,25 +7,28 @@ pub(crate) const TESTS: &[Test] = &[
         conflicting_repository_fails_in_plan,
     ),
     ("lists_are_found_for_any_address", package_lists_are_found_for_any_uri),
-    ("declared_dependency_is_kept", declared_dependency_is_kept),
+    (
+        "declared_dependency_survives_autoremove",
+        declared_dependency_survives_autoremove,
+    ),
     (
         "virtual_package_is_satisfied_by_provider",
         virtual_package_is_satisfied_by_provider,
     ),
     (
         "ambiguous_virtual_package_names_providers",
-        ambiguous_package_error_lists_providers,
+        ambiguous_package_error_shows_providers,
     ),
     ("waits_for_lock_of_archives", apply_waits_for_apt_archive_lock),
     (
         "missing_version_names_available_ones",
-        version_error_lists_available_versions,
+        version_error_shows_available_versions,
     ),
     ("held_package_names_way_out", held_package_error_suggests_unhold),
     ("downloads_use_proxy_of_host", downloads_use_proxy_of_host),
     (
         "verify_waits_for_package_of_program",
-        verify_waits_for_package_of_its_program,
+        verify_command_runs_after_package_install,
     ),
     (
         "removed_pin_no_longer_blocks_package",
@@ -97,7 +100,7 @@ fn package_lists_are_found_for_any_uri(host: &Host<'_>) {
     host.sh("rm /etc/apt/sources.list.d/root.sources /etc/apt/sources.list.d/architecture.sources");
 }
 
-fn declared_dependency_is_kept(host: &Host<'_>) {
+fn declared_dependency_survives_autoremove(host: &Host<'_>) {
     ensure_repository(host).sh("apt-get -qq install own-application >/dev/null 2>&1");
     assert_eq!(host.sh("apt-mark showauto own-library"), "own-library\n");
     host.apply("dependency");
@@ -113,7 +116,7 @@ pub(crate) fn virtual_package_is_satisfied_by_provider(host: &Host<'_>) {
     host.sh("dpkg -s own-new-name");
 }
 
-pub(crate) fn ambiguous_package_error_lists_providers(host: &Host<'_>) {
+pub(crate) fn ambiguous_package_error_shows_providers(host: &Host<'_>) {
     ensure_repository(host).assert_plan_fails("many_providers", "own-choice-a, own-choice-b");
 }
 
@@ -152,7 +155,7 @@ exit $status"#;
     }
 }
 
-pub(crate) fn version_error_lists_available_versions(host: &Host<'_>) {
+pub(crate) fn version_error_shows_available_versions(host: &Host<'_>) {
     ensure_repository(host).assert_plan_fails(
         "version_without_epoch",
         "available versions of own-versioned: 1:2.0-1, 1:1.0-1",
@@ -169,7 +172,7 @@ pub(crate) fn held_package_error_suggests_unhold(host: &Host<'_>) {
 }
 
 /// Perl script for an HTTP proxy that ignores the requested host name and serves the files in `/srv`.
-const PROXY: &str = r#"use IO::Socket::INET;
+const PROXY_SCRIPT: &str = r#"use IO::Socket::INET;
 my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1", LocalPort => 3128, Listen => 9, ReuseAddr => 1) or die;
 fork && exit;
 close STDOUT;
@@ -191,7 +194,7 @@ while (my $client = $server->accept) {
 fn downloads_use_proxy_of_host(host: &Host<'_>) {
     ensure_repository(host);
     host.bed
-        .write_file(host.name, "/run/proxy.pl", "0600", PROXY.as_bytes());
+        .write_file(host.name, "/run/proxy.pl", "0600", PROXY_SCRIPT.as_bytes());
     host.sh("systemd-run --quiet --unit own-proxy --service-type forking perl /run/proxy.pl");
     host.sh("cp -p /etc/environment /run/environment; echo 'http_proxy=\"http://127.0.0.1:3128\"' >>/etc/environment");
     host.apply("proxy");
@@ -200,7 +203,7 @@ fn downloads_use_proxy_of_host(host: &Host<'_>) {
     );
 }
 
-fn verify_waits_for_package_of_its_program(host: &Host<'_>) {
+fn verify_command_runs_after_package_install(host: &Host<'_>) {
     ensure_repository(host).program("verified_by_package").run(&["plan"], 0);
     host.apply("verified_by_package");
     host.assert_plan_fails("verified_by_nothing", "own-missing-check");

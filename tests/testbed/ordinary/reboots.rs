@@ -42,18 +42,18 @@ fn reset_and_create_file(host: &Host<'_>, path: &str) -> String {
 }
 
 /// Installs a fake `systemctl` that runs `script` instead of rebooting the host.
-fn fake_reboot(host: &Host<'_>, script: &str) {
+fn install_fake_reboot(host: &Host<'_>, script: &str) {
     let script = format!("#!/bin/sh\n[ \"$2\" = reboot ] || exec /bin/systemctl \"$@\"\n{script}\n");
     host.bed.write_file(host.name, FAKE_SYSTEMCTL, "755", script.as_bytes());
 }
 
 fn rolling_update_continues_after_reboot(host: &Host<'_>) {
     let before: Vec<_> = host
-        .all()
+        .all_in_area()
         .iter()
         .map(|node| reset_and_create_file(node, "/run/testbed-reboot"))
         .collect();
-    let balancer = &host.all()[1];
+    let balancer = &host.all_in_area()[1];
     balancer.sh("printf ready >/etc/state-of-node-1");
     let program = host.program_for_all("reboot-rolling").limit(&["node-*"]);
     let plan = host.bed.path("reboot.plan");
@@ -71,7 +71,7 @@ fn rolling_update_continues_after_reboot(host: &Host<'_>) {
     assert!(modified(host, "/etc/boots") <= modified(balancer, "/etc/state-of-node-1"));
     assert_eq!(balancer.sh("cat /etc/state-of-node-1"), "ready");
     let report = ran.report();
-    for ((node, old), changes) in host.all().iter().zip(&before).zip([1, 3]) {
+    for ((node, old), changes) in host.all_in_area().iter().zip(&before).zip([1, 3]) {
         let new = boot_id(node);
         assert!(new != *old && !ran.stdout.contains(old));
         assert_eq!(node.sh("cat /etc/boots"), format!("{new} {}\n", before.join(" ")));
@@ -83,7 +83,7 @@ fn rolling_update_continues_after_reboot(host: &Host<'_>) {
 
 fn killed_controller_causes_no_second_reboot(host: &Host<'_>) {
     reset_and_create_file(host, "/etc/testbed-options");
-    fake_reboot(host, "touch /run/requested");
+    install_fake_reboot(host, "touch /run/requested");
     let program = host.program("reboot-watching");
     let running = program.start(&["apply"]);
     eventually("the reboot is requested", Duration::from_secs(120), || {
@@ -94,20 +94,23 @@ fn killed_controller_causes_no_second_reboot(host: &Host<'_>) {
         .run(&["plan"], 0)
         .assert_output_contains("because a watched resource has changed");
     host.sh(&format!("rm {FAKE_SYSTEMCTL}"));
-    host.bed.testbed(&["reboot", host.name]);
-    assert_eq!(program.report(&["apply"], 0).changed_resources(host.name), [""; 0]);
+    host.bed.run_subcommand(&["reboot", host.name]);
+    assert_eq!(
+        program.run_and_parse_report(&["apply"], 0).changed_resources(host.name),
+        [""; 0]
+    );
     assert_eq!(host.sh("cat /etc/boots").trim(), boot_id(host));
 }
 
 fn persistent_trigger_reboots_only_once(host: &Host<'_>) {
-    const ERROR: &str = "/etc/testbed-reboot exists even after a reboot";
+    const EXPECTED_ERROR: &str = "/etc/testbed-reboot exists even after a reboot";
     let first = reset_and_create_file(host, "/etc/testbed-reboot");
     let program = host.program("reboot-plain");
     program
         .run(&["apply", "--transport=openssh", "--user=deploy"], 4)
-        .assert_output_contains(ERROR);
+        .assert_output_contains(EXPECTED_ERROR);
     let second = boot_id(host);
-    host.assert_apply_fails("reboot-plain", ERROR);
+    host.assert_apply_fails("reboot-plain", EXPECTED_ERROR);
     assert!(first != second && second == boot_id(host));
     host.sh("test ! -e /etc/boots && rm /etc/testbed-reboot");
     program.run(&["apply"], 0);
@@ -119,9 +122,9 @@ fn refused_or_slow_reboot_fails(host: &Host<'_>) {
     host.program("reboot-plain")
         .run(&["apply", "--confirm=60s"], 4)
         .assert_output_contains("cannot reboot with `--confirm`");
-    fake_reboot(host, "echo inhibited >&2; exit 1");
+    install_fake_reboot(host, "echo inhibited >&2; exit 1");
     host.assert_apply_fails("reboot-plain", "cannot reboot: inhibited");
-    fake_reboot(host, "true");
+    install_fake_reboot(host, "true");
     host.program("reboot-hasty")
         .run(&["apply"], 5)
         .assert_output_contains("not back from its reboot: timed out after 500ms");
@@ -129,18 +132,19 @@ fn refused_or_slow_reboot_fails(host: &Host<'_>) {
 }
 
 fn local_host_and_sandbox_are_not_rebooted(host: &Host<'_>) {
-    const APPLY: &str = "/opt/cluster --inputs /opt/inputs --set ordinary.case=reboot-plain apply --limit node-1";
+    const APPLY_COMMAND: &str =
+        "/opt/cluster --inputs /opt/inputs --set ordinary.case=reboot-plain apply --limit node-1";
     let before = reset_and_create_file(host, "/run/testbed-reboot");
     let program = std::fs::read(host.program("reboot-plain").file).unwrap();
     host.bed.write_file(host.name, "/opt/cluster", "755", &program);
     host.bed
         .write_file(host.name, "/opt/inputs", "644", b"[host.'*']\nconnect = 'local'\n");
-    let output = host.sh(&format!("{APPLY} 2>&1; test $? = 4"));
+    let output = host.sh(&format!("{APPLY_COMMAND} 2>&1; test $? = 4"));
     assert!(
         output.contains("cannot reboot the machine that runs this program"),
         "{output}"
     );
-    let sandbox = format!("{APPLY} --sandbox /opt/sandbox");
+    let sandbox = format!("{APPLY_COMMAND} --sandbox /opt/sandbox");
     host.sh(&format!(
         "{sandbox} && install -D /dev/null /opt/sandbox/node-1/run/testbed-reboot"
     ));

@@ -4,39 +4,51 @@ use crate::host::Host;
 pub(crate) const TESTS: &[Test] = &[
     ("first_drop_in_takes_effect", first_drop_in_takes_effect),
     (
-        "own_unit_file_replaces_packaged_one",
-        own_unit_file_replaces_packaged_one,
+        "declared_unit_file_overrides_packaged_one",
+        declared_unit_file_overrides_packaged_one,
     ),
     ("timer_starts_changed_job", timer_starts_changed_job),
     (
         "required_unit_starts_with_its_new_unit_file",
         required_unit_starts_with_its_new_unit_file,
     ),
-    ("changed_wanted_by_moves_links", changed_wanted_by_moves_links),
+    (
+        "links_follow_changed_wanted_by_setting",
+        links_follow_changed_wanted_by_setting,
+    ),
     (
         "enabling_requires_an_install_section",
         enabling_requires_an_install_section,
     ),
     ("linked_unit_is_enabled", linked_unit_is_enabled),
     ("crashing_service_fails_apply", crashing_service_fails_apply),
-    ("longer_watch_finds_late_crash", longer_watch_finds_late_crash),
+    ("late_service_crash_fails_apply", late_service_crash_fails_apply),
+    ("restart_error_shows_the_real_cause", restart_error_shows_the_real_cause),
     (
-        "failed_restart_names_its_real_cause",
-        failed_restart_names_its_real_cause,
+        "new_service_causes_one_daemon_reload",
+        new_service_causes_one_daemon_reload,
     ),
-    ("new_service_needs_one_reload", new_service_needs_one_reload),
     (
         "apply_fails_if_service_exits_after_start",
         apply_fails_if_service_exits_after_start,
     ),
     ("unit_can_be_stopped_by_its_alias", unit_can_be_stopped_by_its_alias),
-    ("stopped_service_stays_stopped", stopped_service_stays_stopped),
-    ("timer_of_disabled_service_stops", timer_of_disabled_service_stops),
-    ("changed_port_moves_socket", changed_port_moves_socket),
-    ("running_one_shot_fails_plan", running_one_shot_fails_plan),
+    (
+        "socket_of_disabled_service_is_stopped",
+        socket_of_disabled_service_is_stopped,
+    ),
+    (
+        "timer_of_disabled_service_is_stopped",
+        timer_of_disabled_service_is_stopped,
+    ),
+    ("socket_listens_on_changed_port", socket_listens_on_changed_port),
+    (
+        "plan_rejects_oneshot_declared_as_running",
+        plan_rejects_oneshot_declared_as_running,
+    ),
     ("template_unit_is_planned", template_unit_is_planned),
     ("masked_unit_fails_plan", masked_unit_fails_plan),
-    ("own_unit_file_cannot_be_masked", own_unit_file_cannot_be_masked),
+    ("unit_file_in_etc_cannot_be_masked", unit_file_in_etc_cannot_be_masked),
     ("impossible_reload_fails_plan", impossible_reload_fails_plan),
     (
         "error_quotes_the_invalid_calendar_event",
@@ -52,7 +64,7 @@ fn install_packaged_unit(host: &Host<'_>, name: &str, text: &str) {
     ));
 }
 
-fn command_line(host: &Host<'_>, unit: &str) -> String {
+fn main_process_command_line(host: &Host<'_>, unit: &str) -> String {
     host.sh(&format!(
         "tr '\\0' ' ' </proc/$(systemctl show --property MainPID --value {unit})/cmdline"
     ))
@@ -69,12 +81,12 @@ fn first_drop_in_takes_effect(host: &Host<'_>) {
     host.sh("grep -qz '^A=1$' /proc/$(systemctl show --property MainPID --value packaged)/environ");
 }
 
-fn own_unit_file_replaces_packaged_one(host: &Host<'_>) {
+fn declared_unit_file_overrides_packaged_one(host: &Host<'_>) {
     let text = "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\n";
     install_packaged_unit(host, "shadowed.service", text);
     host.sh("systemctl enable --now shadowed");
     host.apply("shadowed");
-    assert_eq!(command_line(host, "shadowed").trim(), "/bin/sleep 2000");
+    assert_eq!(main_process_command_line(host, "shadowed").trim(), "/bin/sleep 2000");
 }
 
 fn timer_starts_changed_job(host: &Host<'_>) {
@@ -91,14 +103,17 @@ fn required_unit_starts_with_its_new_unit_file(host: &Host<'_>) {
     host.sh("test -e /run/helper-2");
 }
 
-fn changed_wanted_by_moves_links(host: &Host<'_>) {
+fn links_follow_changed_wanted_by_setting(host: &Host<'_>) {
     let links = || {
         host.sh("cd /etc/systemd/system && ls -d *.wants/moving.service")
             .replace('\n', " ")
     };
     host.apply("wanted-by-a");
     assert_eq!(links(), "a.target.wants/moving.service ");
-    let plan = host.program("wanted-by-b").report(&["plan"], 0).planned_resources();
+    let plan = host
+        .program("wanted-by-b")
+        .run_and_parse_report(&["plan"], 0)
+        .planned_resources();
     assert!(plan.contains(&"systemd: service[moving]".to_owned()), "{plan:?}");
     host.apply("wanted-by-b");
     assert_eq!(links(), "b.target.wants/moving.service ");
@@ -141,11 +156,11 @@ fn crashing_service_fails_apply(host: &Host<'_>) {
     host.apply("repaired");
 }
 
-fn longer_watch_finds_late_crash(host: &Host<'_>) {
+fn late_service_crash_fails_apply(host: &Host<'_>) {
     host.assert_apply_fails("late-crash", "no license");
 }
 
-fn failed_restart_names_its_real_cause(host: &Host<'_>) {
+fn restart_error_shows_the_real_cause(host: &Host<'_>) {
     host.apply("not-enabled");
     host.assert_apply_fails("not-enabled-ends", "ended right after its start");
     host.apply("not-enabled");
@@ -153,7 +168,7 @@ fn failed_restart_names_its_real_cause(host: &Host<'_>) {
     host.apply("not-enabled");
 }
 
-fn new_service_needs_one_reload(host: &Host<'_>) {
+fn new_service_causes_one_daemon_reload(host: &Host<'_>) {
     // Install a generator that counts the reloads of systemd. This works because each reload runs all generators.
     host.sh("mkdir -p /run/systemd/system-generators /usr/local/lib; cd /usr/local/lib
         printf '#!/bin/sh\\necho reload >>/run/reloads\\n' >count; chmod +x count; ln -s $PWD/count /run/systemd/system-generators/");
@@ -178,7 +193,7 @@ fn unit_can_be_stopped_by_its_alias(host: &Host<'_>) {
     assert!(!host.succeeds("systemctl is-active formal || systemctl is-enabled formal"));
 }
 
-fn stopped_service_stays_stopped(host: &Host<'_>) {
+fn socket_of_disabled_service_is_stopped(host: &Host<'_>) {
     install_packaged_unit(
         host,
         "door.service",
@@ -211,14 +226,14 @@ fn install_with_timer(host: &Host<'_>, name: &str) {
     ));
 }
 
-fn timer_of_disabled_service_stops(host: &Host<'_>) {
+fn timer_of_disabled_service_is_stopped(host: &Host<'_>) {
     install_with_timer(host, "timed");
     host.apply("timed-off");
     assert!(!host.succeeds("systemctl is-active timed timed.timer || systemctl is-enabled timed.timer"));
 }
 
 /// Imitates Ubuntu, where a generator derives the port of `ssh.socket` from `sshd_config`.
-fn changed_port_moves_socket(host: &Host<'_>) {
+fn socket_listens_on_changed_port(host: &Host<'_>) {
     install_packaged_unit(host, "ported.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
     install_packaged_unit(host, "ported.socket", "[Socket]\\nListenStream=7100\\n");
     host.sh(r#"mkdir -p /etc/systemd/system-generators
@@ -237,7 +252,7 @@ END
     assert!(is_port_open(host, 7102) && !is_port_open(host, 7101));
 }
 
-fn running_one_shot_fails_plan(host: &Host<'_>) {
+fn plan_rejects_oneshot_declared_as_running(host: &Host<'_>) {
     install_packaged_unit(
         host,
         "packaged-job.service",
@@ -262,7 +277,7 @@ fn masked_unit_fails_plan(host: &Host<'_>) {
     host.assert_plan_fails("masked-enabled", "unmasked()");
 }
 
-fn own_unit_file_cannot_be_masked(host: &Host<'_>) {
+fn unit_file_in_etc_cannot_be_masked(host: &Host<'_>) {
     host.sh("printf '[Service]\\nExecStart=/bin/sleep 1\\n' >/etc/systemd/system/local.service");
     host.assert_plan_fails("own-masked", "/etc/systemd/system/local.service");
 }
@@ -289,7 +304,7 @@ fn units_are_as_declared_after_reboot(host: &Host<'_>) {
     ));
     host.apply("boot-rescue");
     host.apply("boot");
-    host.bed.testbed(&["reboot", host.name]);
+    host.bed.run_subcommand(&["reboot", host.name]);
     let states = host.sh("systemctl is-active boot-moved boot-linked boot-runtime boot-timed || true");
     assert_eq!(states, "active\nactive\nactive\ninactive\n");
     host.assert_converged("boot");

@@ -3,7 +3,9 @@
 
 use crate::Test;
 use crate::bed::eventually;
-use crate::example::{TIME_LIMIT, assert_converged, connect, enter_network, exchange, release_of, repeat_during};
+use crate::example::{
+    TIME_LIMIT, assert_converged, connect, enter_network, release_of, repeat_during, send_and_read_reply,
+};
 use crate::host::Host;
 use crate::program::Program;
 use std::collections::{BTreeSet, VecDeque};
@@ -19,14 +21,14 @@ pub(crate) const TESTS: &[Test] = &[
     ("broken_release_stops_at_first_host", broken_release_stops_at_first_host),
     ("drain_survives_reload_and_restart", drain_survives_reload_and_restart),
     (
-        "killed_updates_continue_within_limit",
-        killed_updates_continue_within_limit,
+        "killed_updates_keep_enough_apps_available",
+        killed_updates_keep_enough_apps_available,
     ),
 ];
 
 /// Script that slows down the start of the app, so that polling notices each restart. It also disables systemd's limit
 /// on the rate of restarts.
-const SLOW_START: &str = r"mkdir -p /etc/systemd/system/app.service.d && cd /etc/systemd/system/app.service.d &&
+const SLOW_START_SCRIPT: &str = r"mkdir -p /etc/systemd/system/app.service.d && cd /etc/systemd/system/app.service.d &&
     printf '[Unit]\nStartLimitIntervalSec=0\n[Service]\nExecStartPre=sleep 0.15\n' >slow.conf";
 
 /// Column indexes in the output of HAProxy's `show stat`: first the session count, then the status.
@@ -45,7 +47,7 @@ impl<'b> Site<'b> {
         enter_network(balancer);
         let site = Self {
             balancer: balancer.clone(),
-            apps: balancer.all().split_off(1),
+            apps: balancer.all_in_area().split_off(1),
             stats_socket: format!(
                 "/proc/{}/root/run/haproxy/admin.sock",
                 balancer.bed.init_pid(balancer.name)
@@ -53,7 +55,7 @@ impl<'b> Site<'b> {
         };
         if site.releases().contains(&None) || !site.unavailable_apps().is_empty() {
             for app in &site.apps {
-                app.sh(SLOW_START);
+                app.sh(SLOW_START_SCRIPT);
             }
             site.program("1").run(&["plan", "--detailed-exitcode"], 2);
             site.program("1").run(&["apply"], 0);
@@ -77,7 +79,9 @@ impl<'b> Site<'b> {
         let mut reply = String::new();
         eventually("a reply of HAProxy", TIME_LIMIT, || {
             let stream = UnixStream::connect(&self.stats_socket);
-            reply = stream.and_then(|stream| exchange(stream, command)).unwrap_or_default();
+            reply = stream
+                .and_then(|stream| send_and_read_reply(stream, command))
+                .unwrap_or_default();
             !reply.is_empty()
         });
         reply
@@ -162,7 +166,7 @@ impl<'b> Site<'b> {
 }
 
 fn finish_request(stream: TcpStream) {
-    let response = exchange(stream, "x").unwrap();
+    let response = send_and_read_reply(stream, "x").unwrap();
     assert_eq!(response.split(' ').nth(1), Some("200"), "{response}");
 }
 
@@ -227,8 +231,8 @@ fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
 
 /// Kills rolling updates at pseudorandom moments, and checks that the number of unavailable apps stays within the
 /// limit. Set the environment variable `KILL_SEED` to choose different moments.
-fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
-    const KILLS_PER_LIMIT: u32 = 25;
+fn killed_updates_keep_enough_apps_available(balancer: &Host<'_>) {
+    const KILLS_PER_BATCH_SIZE: u32 = 25;
     let site = Site::new(balancer);
     let seed = std::env::var("KILL_SEED").unwrap_or_else(|_| "1".to_owned());
     let mut delays = (0_u32..).map(|index| BuildHasherDefault::<DefaultHasher>::new().hash_one((&seed, index)));
@@ -255,7 +259,7 @@ fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
                     kills += 1;
                     in_turn += u32::from(!site.unavailable_apps().is_empty());
                 }
-                if kills == KILLS_PER_LIMIT {
+                if kills == KILLS_PER_BATCH_SIZE {
                     break;
                 }
             }
@@ -265,7 +269,7 @@ fn killed_updates_continue_within_limit(balancer: &Host<'_>) {
                 update.release % 1000 - 1,
                 update.locked_runs
             );
-            assert!(kills == KILLS_PER_LIMIT && in_turn > kills / 3);
+            assert!(kills == KILLS_PER_BATCH_SIZE && in_turn > kills / 3);
         });
         update.release -= 1;
         assert_converged(&update.program());
@@ -284,7 +288,7 @@ impl ReleaseSeries<'_> {
     fn program(&self) -> Program<'_> {
         self.site
             .program(&self.release.to_string())
-            .with(["--set", self.setting])
+            .with_options(["--set", self.setting])
     }
 
     /// Starts `apply`, and sends SIGKILL after `delay`. If `is_early` is set, the delay begins immediately. Otherwise

@@ -14,16 +14,16 @@ pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(120);
 
 /// Builds an example and returns its program. `names` lists the host names that the example uses. The first name maps
 /// to the first test host, and so on.
-pub(crate) fn example<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Program<'b> {
+pub(crate) fn build_example_program<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Program<'b> {
     let table = |(name, host): (_, Host<'_>)| format!("[host.{name}]\naddress = \"{}\"\n", host.bed.address(host.name));
-    let inputs: String = names.iter().zip(host.all()).map(table).collect();
+    let inputs: String = names.iter().zip(host.all_in_area()).map(table).collect();
     let inputs = host.bed.write(&format!("{example}.toml"), inputs);
-    Program::new(host.bed, &crate::areas::program(example).unwrap()).with(["--inputs", &inputs])
+    Program::new(host.bed, &crate::areas::build_stripped_program(example).unwrap()).with_options(["--inputs", &inputs])
 }
 
 /// Installs a dummy package that claims to provide the packages in `provided`. This keeps apt from installing the real
 /// packages, which are slow to install and which the tests do not need.
-pub(crate) fn fake_dependencies(host: &Host<'_>, provided: &str) {
+pub(crate) fn install_fake_dependencies(host: &Host<'_>, provided: &str) {
     let directory = host.bed.path(host.name);
     crate::deb::build(
         &directory,
@@ -58,14 +58,14 @@ pub(crate) fn connect(host: &Host<'_>, port: u16) -> io::Result<TcpStream> {
 }
 
 /// Sends a message and reads the reply until the connection closes.
-pub(crate) fn exchange(mut stream: impl Read + Write, message: &str) -> io::Result<String> {
+pub(crate) fn send_and_read_reply(mut stream: impl Read + Write, message: &str) -> io::Result<String> {
     stream.write_all(message.as_bytes())?;
     io::read_to_string(stream)
 }
 
 /// Returns the release that the demo app of a host serves, or `None` if the app is down.
 pub(crate) fn release_of(host: &Host<'_>) -> Option<String> {
-    let response = exchange(connect(host, 8080).ok()?, "GET / HTTP/1.0\r\n\r\n").ok()?;
+    let response = send_and_read_reply(connect(host, 8080).ok()?, "GET / HTTP/1.0\r\n\r\n").ok()?;
     Some(response.split_once("\r\n\r\n")?.1.to_owned())
 }
 

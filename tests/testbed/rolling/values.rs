@@ -3,7 +3,9 @@
 
 use crate::Test;
 use crate::bed::eventually;
-use crate::example::{TIME_LIMIT, assert_converged, enter_network, example, fake_dependencies, release_of};
+use crate::example::{
+    TIME_LIMIT, assert_converged, build_example_program, enter_network, install_fake_dependencies, release_of,
+};
 use crate::host::Host;
 
 pub(crate) const TESTS: &[Test] = &[
@@ -18,10 +20,10 @@ pub(crate) const TESTS: &[Test] = &[
 
 /// Removes the state that the previous example stored on the hosts. Returns all hosts that these tests use.
 fn clear_state_of_all_hosts<'b>(host: &Host<'b>) -> Vec<Host<'b>> {
-    for host in host.all() {
+    for host in host.all_in_area() {
         host.sh("rm -rf /var/lib/mesos-iac");
     }
-    host.all()
+    host.all_in_area()
 }
 
 fn query(host: &Host<'_>, sql: &str) -> String {
@@ -36,7 +38,7 @@ fn agents_join_fake_k3s_with_its_token(server: &Host<'_>) {
         host.bed
             .write_file(host.name, "/usr/local/bin/k3s", "755", include_bytes!("fake-k3s.pl"));
     }
-    let program = example(server, "k3s_join_token", &["server", "agent-1", "agent-2"]);
+    let program = build_example_program(server, "k3s_join_token", &["server", "agent-1", "agent-2"]);
     let first = program.run(&["apply", "-v", "--parallel", "1"], 0);
     for agent in &hosts[1..] {
         let has_joined = format!("grep -x {} /run/fake-k3s-nodes", agent.bed.address(agent.name));
@@ -61,7 +63,7 @@ fn nginx_has_one_worker_per_core(host: &Host<'_>) {
     let set_cores = |list: &str| hosts[1].sh(&format!("taskset -pc {list} $(systemctl show -P MainPID ssh)"));
     let all_cores = host.sh("awk '/^Cpus_allowed_list/ { printf \"%s\", $2 }' /proc/self/status");
     set_cores(all_cores.split([',', '-']).next().unwrap());
-    let program = example(host, "nginx_workers", &["web-1", "web-2"]);
+    let program = build_example_program(host, "nginx_workers", &["web-1", "web-2"]);
     let expect_workers = |host: &Host<'_>, count: &str| {
         eventually("the workers", TIME_LIMIT, || {
             host.sh("pgrep -cf '^nginx: worker' || true") == count
@@ -80,9 +82,9 @@ fn nginx_has_one_worker_per_core(host: &Host<'_>) {
 fn row_reaches_postgresql_replica(primary: &Host<'_>) {
     let replica = &clear_state_of_all_hosts(primary)[1];
     for host in [primary, replica] {
-        fake_dependencies(host, "libllvm14, locales-all");
+        install_fake_dependencies(host, "libllvm14, locales-all");
     }
-    let program = example(primary, "postgresql_replica", &["db-1", "db-2"]);
+    let program = build_example_program(primary, "postgresql_replica", &["db-1", "db-2"]);
     program.run(&["plan", "--detailed-exitcode"], 2);
     program.start(&["apply"]).wait_at_most(4 * TIME_LIMIT).expect(0);
     query(primary, "CREATE TABLE items AS SELECT 'teapot' AS name");
@@ -110,11 +112,11 @@ fn migration_runs_once_before_apps(database: &Host<'_>) {
             assert_eq!(query(database, &earlier), release);
         }
     };
-    let program = example(database, "schema_migration", &["db", "app-1", "app-2"]);
+    let program = build_example_program(database, "schema_migration", &["db", "app-1", "app-2"]);
     program.run(&["apply"], 0);
     expect_release("1");
 
-    let program = program.with(["--set", "orders.release=2"]);
+    let program = program.with_options(["--set", "orders.release=2"]);
     query(database, "ALTER TABLE orders ADD COLUMN quantity text");
     program.run(&["apply"], 4).assert_output_contains("already exists");
     expect_release("1");

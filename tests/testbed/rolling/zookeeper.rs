@@ -2,7 +2,9 @@
 
 use crate::Test;
 use crate::bed::eventually;
-use crate::example::{TIME_LIMIT, assert_converged, connect, enter_network, example, exchange, repeat_during};
+use crate::example::{
+    TIME_LIMIT, assert_converged, build_example_program, connect, enter_network, repeat_during, send_and_read_reply,
+};
 use crate::host::Host;
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
@@ -19,9 +21,9 @@ const BROKEN_JVM: &str = "ensemble.java_options=-XX:+NoSuchOption";
 struct Session(TcpStream);
 
 impl Session {
-    const CREATE: u32 = 1;
-    const EXISTS: u32 = 3;
-    const SYNC: u32 = 9;
+    const CREATE_OPCODE: u32 = 1;
+    const EXISTS_OPCODE: u32 = 3;
+    const SYNC_OPCODE: u32 = 9;
 
     fn open(host: &Host<'_>) -> io::Result<Self> {
         let mut session = Self(connect(host, 2181)?);
@@ -62,11 +64,11 @@ impl Session {
             with_length_prefix(b"anyone"),
             persistent,
         ];
-        self.call(Self::CREATE, path, &arguments.concat())
+        self.call(Self::CREATE_OPCODE, path, &arguments.concat())
     }
 
     fn exists(&mut self, path: &str) -> bool {
-        self.call(Self::EXISTS, path, &[0])
+        self.call(Self::EXISTS_OPCODE, path, &[0])
     }
 }
 
@@ -76,7 +78,7 @@ fn with_length_prefix(bytes: &[u8]) -> Vec<u8> {
 
 /// Sends a four-letter ZooKeeper command, such as `srvr`, and returns whether the reply contains `text`.
 fn reply_contains(host: &Host<'_>, command: &str, text: &str) -> bool {
-    let reply = connect(host, 2181).and_then(|stream| exchange(stream, command));
+    let reply = connect(host, 2181).and_then(|stream| send_and_read_reply(stream, command));
     reply.is_ok_and(|reply| reply.contains(text))
 }
 
@@ -90,8 +92,8 @@ fn start_time(host: &Host<'_>) -> u64 {
 
 fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
     enter_network(host);
-    let hosts = host.all();
-    let program = example(host, "rolling_zookeeper", &HOSTS);
+    let hosts = host.all_in_area();
+    let program = build_example_program(host, "rolling_zookeeper", &HOSTS);
     program
         .start(&["apply", "--set", SMALL_JVM])
         .wait_at_most(4 * TIME_LIMIT)
@@ -121,8 +123,8 @@ fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
             acknowledged.lock().unwrap().len() > before + 5
         });
     };
-    let program = program.with(["--set", "ensemble.max_connections=70"]);
-    let working = program.clone().with(["--set", SMALL_JVM]);
+    let program = program.with_options(["--set", "ensemble.max_connections=70"]);
+    let working = program.clone().with_options(["--set", SMALL_JVM]);
     let roll_out = || {
         working.run(&["apply"], 0);
         eventually("the new setting", TIME_LIMIT, || {
@@ -157,7 +159,7 @@ fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
     let acknowledged = acknowledged.into_inner().unwrap();
     for host in &hosts {
         let mut session = Session::open(host).unwrap();
-        assert!(session.call(Session::SYNC, "/", &[]) && !session.exists("/never-written"));
+        assert!(session.call(Session::SYNC_OPCODE, "/", &[]) && !session.exists("/never-written"));
         let lost: Vec<_> = acknowledged.iter().filter(|path| !session.exists(path)).collect();
         assert!(lost.is_empty(), "{} lost {lost:?}", host.name);
     }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 const MIN_BLOB_BYTES: usize = 32 * 1024;
 
 /// JSON field that replaces a large text. Its value is the digest of the text.
-const FIELD: &str = "mesos_iac.blob";
+const DIGEST_FIELD: &str = "mesos_iac.blob";
 
 /// Returns whether encoded JSON may contain a string that is large enough to be sent as a blob.
 pub(super) fn may_have_large_text(json: &[u8]) -> bool {
@@ -31,7 +31,7 @@ pub(super) fn extract_large_texts(json: &mut Json, blobs: &mut BTreeMap<String, 
             blobs
                 .entry(digest.clone())
                 .or_insert_with(|| std::mem::take(text).into_bytes());
-            *json = serde_json::json!({ FIELD: digest });
+            *json = serde_json::json!({ DIGEST_FIELD: digest });
         }
         Json::Array(items) => items.iter_mut().for_each(|item| extract_large_texts(item, blobs)),
         Json::Object(map) => map.values_mut().for_each(|value| extract_large_texts(value, blobs)),
@@ -47,7 +47,7 @@ pub(super) fn restore_large_texts(json: &mut Json, blobs: &BTreeMap<String, Vec<
     match json {
         Json::Object(map) => {
             if map.len() == 1
-                && let Some(Json::String(digest)) = map.get(FIELD)
+                && let Some(Json::String(digest)) = map.get(DIGEST_FIELD)
             {
                 let bytes = blobs
                     .get(digest)
@@ -66,7 +66,7 @@ pub(super) fn restore_large_texts(json: &mut Json, blobs: &BTreeMap<String, Vec<
 }
 
 /// Stores a received blob under its digest. Computes the digest instead of trusting a digest from the sender.
-pub(super) fn receive(bytes: Vec<u8>, blobs: &mut BTreeMap<String, Vec<u8>>) {
+pub(super) fn store_by_digest(bytes: Vec<u8>, blobs: &mut BTreeMap<String, Vec<u8>>) {
     blobs.insert(crate::model::hex(&Sha256::digest(&bytes)), bytes);
 }
 
@@ -95,15 +95,17 @@ mod tests {
         assert_eq!(blobs.len(), 1);
         assert!(json.to_string().len() < 300);
         let mut received = BTreeMap::new();
-        blobs.into_values().for_each(|bytes| receive(bytes, &mut received));
+        blobs
+            .into_values()
+            .for_each(|bytes| store_by_digest(bytes, &mut received));
         restore_large_texts(&mut json, &received).unwrap();
         assert_eq!(json, original);
     }
 
     #[test]
     fn missing_blob_is_an_error() {
-        assert!(FIELD.starts_with(crate::words::secret::OWN_FIELDS));
-        let mut json = serde_json::json!({ FIELD: "00" });
+        assert!(DIGEST_FIELD.starts_with(crate::words::secret::OWN_FIELDS));
+        let mut json = serde_json::json!({ DIGEST_FIELD: "00" });
         assert!(restore_large_texts(&mut json, &BTreeMap::new()).is_err());
     }
 }

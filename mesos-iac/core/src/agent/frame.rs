@@ -8,7 +8,7 @@ pub const MOST_JSON: usize = 32 * 1024 * 1024;
 
 /// Size limit of a blob in bytes. Equals the base64-encoded size of the largest file that a definition can declare.
 #[expect(clippy::cast_possible_truncation, reason = "64 MiB fit into every usize")]
-const MAX_BLOB: usize = (MOST_BYTES as usize).div_ceil(3) * 4;
+const MAX_BLOB_BYTES: usize = (MOST_BYTES as usize).div_ceil(3) * 4;
 
 /// Size of a frame header in bytes. The header contains the length and the type of the frame.
 const HEADER_SIZE: usize = 5;
@@ -63,7 +63,7 @@ pub enum FrameError {
 pub fn encode(frame: &Frame) -> Result<Vec<u8>, FrameError> {
     let (frame_type, bytes, most) = match frame {
         Frame::Json(bytes) => (b'J', bytes, MOST_JSON),
-        Frame::Blob(bytes) => (b'B', bytes, MAX_BLOB),
+        Frame::Blob(bytes) => (b'B', bytes, MAX_BLOB_BYTES),
     };
     let too_long = FrameError::TooLong {
         length: bytes.len(),
@@ -89,7 +89,7 @@ pub fn decode_header(header: [u8; HEADER_SIZE]) -> Result<(bool, usize), FrameEr
     let length = u32::from_be_bytes([a, b, c, d]) as usize;
     let most = match frame_type {
         b'J' => MOST_JSON,
-        b'B' => MAX_BLOB,
+        b'B' => MAX_BLOB_BYTES,
         other => return Err(FrameError::Sort(other)),
     };
     if length > most {

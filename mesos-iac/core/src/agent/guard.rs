@@ -20,7 +20,7 @@ const MAX_ATTEMPTS: u32 = 5;
 ///
 /// # Errors
 /// The state cannot be read or written. The caller then retries.
-pub(crate) fn guard(machinery: &dyn Machinery) -> Result<(), String> {
+pub(crate) fn run_guard(machinery: &dyn Machinery) -> Result<(), String> {
     let Some(state) = machinery.state_directory() else {
         return Ok(());
     };
@@ -34,7 +34,7 @@ pub(crate) fn guard(machinery: &dyn Machinery) -> Result<(), String> {
     let ended = Instant::now();
     while armed()?.is_some_and(|armed| armed.token == own.token) {
         if ended.elapsed() >= own.within.0 {
-            return undo_run(machinery, state, Some(&own), false);
+            return revert_run(machinery, state, Some(&own), false);
         }
         sleep(CHECK_INTERVAL);
     }
@@ -52,7 +52,7 @@ pub(crate) fn guard(machinery: &dyn Machinery) -> Result<(), String> {
 /// The state cannot be read or written.
 pub(crate) fn revert_at_boot(machinery: &dyn Machinery) -> Result<(), String> {
     match machinery.state_directory() {
-        Some(state) => undo_run(machinery, state, None, true),
+        Some(state) => revert_run(machinery, state, None, true),
         None => Ok(()),
     }
 }
@@ -63,7 +63,7 @@ fn open_system(machinery: &dyn Machinery) -> Result<Box<dyn System>, String> {
 
 /// Reverts the unconfirmed run. `own` is the run that this guard process watches, if any. Does nothing if a different
 /// run now awaits confirmation.
-fn undo_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boot: bool) -> Result<(), String> {
+fn revert_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boot: bool) -> Result<(), String> {
     let system = open_system(machinery)?;
     let hold = Hold::wait(state).map_err(|error| error.to_string())?;
     let log = UndoLog::of(state);

@@ -7,10 +7,10 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Size limit of a stored report in bytes.
-const MAX_SIZE: usize = 4 * 1024 * 1024;
+const MAX_REPORT_BYTES: usize = 4 * 1024 * 1024;
 
 /// The report of this run, and the stored reports of earlier runs.
-pub(super) struct Unreported {
+pub(super) struct PendingReports {
     reports: Reports,
     who: String,
     started: u64,
@@ -20,7 +20,7 @@ pub(super) struct Unreported {
     sent: Vec<String>,
 }
 
-impl Unreported {
+impl PendingReports {
     pub(super) fn new(state: &Path, who: &str) -> Self {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         Self {
@@ -71,13 +71,13 @@ impl Unreported {
         self.events.is_empty() && self.sent.is_empty()
     }
 
-    /// If the report exceeds `MAX_SIZE`, removes the events of successful changes, so that the report fits into one
-    /// message.
-    fn shorten(&mut self) {
-        let is_long = serde_json::to_vec(&self.events).is_ok_and(|json| json.len() > MAX_SIZE);
+    /// If the report exceeds `MAX_REPORT_BYTES`, removes the events of successful changes, so that the report fits into
+    /// one message.
+    fn shorten_if_too_long(&mut self) {
+        let is_long = serde_json::to_vec(&self.events).is_ok_and(|json| json.len() > MAX_REPORT_BYTES);
         if is_long {
             let count = self.events.len();
-            self.events.retain(|event| !contains_file_contents(event));
+            self.events.retain(|event| !may_contain_file_contents(event));
             let removed = count - self.events.len();
             self.events.push(Event::Noted(format!(
                 "{removed} more changes were made; the report is too long to list them"
@@ -86,7 +86,7 @@ impl Unreported {
     }
 
     /// Deletes the stored reports after the controller has acknowledged them.
-    pub(super) fn acknowledge(self) {
+    pub(super) fn delete_acknowledged_reports(self) {
         for name in self.sent {
             // Ignore errors: at worst, the next run sends the report again.
             self.reports.remove(&name).ok();
@@ -95,7 +95,7 @@ impl Unreported {
 
     /// Stores the report for the next run.
     pub(super) fn save(mut self) {
-        self.shorten();
+        self.shorten_if_too_long();
         if !self.events.is_empty() {
             // Ignore errors, because the controller has disconnected and cannot receive them. If the report is lost,
             // the journal still lists all changes and pending refreshes.
@@ -107,7 +107,7 @@ impl Unreported {
 }
 
 /// Returns whether the event may contain the contents of files.
-const fn contains_file_contents(event: &Event) -> bool {
+const fn may_contain_file_contents(event: &Event) -> bool {
     matches!(
         event,
         Event::ResourceFinished {
@@ -125,8 +125,8 @@ mod tests {
     use super::*;
     use crate::model::{Diff, Shown};
 
-    fn new_report(state: &Path) -> Unreported {
-        Unreported::new(state, "anna@workstation")
+    fn new_report(state: &Path) -> PendingReports {
+        PendingReports::new(state, "anna@workstation")
     }
 
     fn change_event(text: &str) -> Event {
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn newer_report_stays_and_damaged_one_is_renamed() {
+    fn only_damaged_reports_are_renamed() {
         let directory = tempfile::tempdir().unwrap();
         let reports = directory.path().join("reports");
         std::fs::create_dir(&reports).unwrap();
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_reports_of_the_first_format() {
+    fn reads_reports_in_format_1() {
         let directory = tempfile::tempdir().unwrap();
         std::fs::create_dir(directory.path().join("reports")).unwrap();
         let text = concat!(

@@ -1,22 +1,22 @@
 //! Transfer of files that are too large for a catalog. The agent requests these files during a run.
 //!
-//! The agent requests a file by sending its digest in a blob. The controller responds with one `PART` blob for each
-//! part of the file, followed by an `END` blob. The first byte of each response is its type. The rest of the `END` blob
-//! is an error message, or is empty on success.
+//! The agent requests a file by sending its digest in a blob. The controller responds with one `PART_TAG` blob for each
+//! part of the file, followed by an `END_TAG` blob. The first byte of each response is its type. The rest of the
+//! `END_TAG` blob is an error message, or is empty on success.
 
 use super::frame::{Frame, encode};
-use super::serve::{Answers, RESPONSE_TIMEOUT};
+use super::serve::{AnswerWriter, RESPONSE_TIMEOUT};
 use crate::model::{Sha256Digest, Uploads};
 use std::io::{self, Write};
 use std::sync::mpsc::Receiver;
 use std::sync::{Mutex, PoisonError};
 
-pub(crate) const PART: u8 = b'P';
-pub(crate) const END: u8 = b'E';
+pub(crate) const PART_TAG: u8 = b'P';
+pub(crate) const END_TAG: u8 = b'E';
 
 /// An implementation of `Uploads` that requests each file from the connected controller.
 pub(super) struct ControllerFiles {
-    pub(super) answers: Answers,
+    pub(super) answers: AnswerWriter,
     pub(super) blobs: Mutex<Receiver<Vec<u8>>>,
 }
 
@@ -39,9 +39,9 @@ impl Uploads for ControllerFiles {
                 .map_err(|_| io::Error::other("disconnected"))?;
             match blob.split_first() {
                 // Keep receiving parts after a write error, because unread parts would block all later messages.
-                Some((&PART, part)) => written = written.and_then(|()| target.write_all(part)),
-                Some((&END, [])) => return written,
-                Some((&END, message)) => return Err(io::Error::other(String::from_utf8_lossy(message))),
+                Some((&PART_TAG, part)) => written = written.and_then(|()| target.write_all(part)),
+                Some((&END_TAG, [])) => return written,
+                Some((&END_TAG, message)) => return Err(io::Error::other(String::from_utf8_lossy(message))),
                 _ => return Err(io::Error::other("invalid message")),
             }
         }

@@ -1,4 +1,5 @@
-//! Caches the digests of agent executables, so that a run does not have to read and hash many megabytes before it connects.
+//! Caches the digests of agent executables, so that a run does not have to read and hash many megabytes before it
+//! connects.
 
 use crate::agent_main::source_digests;
 use crate::fleet::{AgentProgram, ProgramError};
@@ -49,7 +50,7 @@ impl AgentCache {
     pub(super) fn open(&self, path: &Path) -> Result<Agent, ProgramError> {
         let unreadable = |error| ProgramError::unreadable(path, &error);
         let mut file = File::open(path).map_err(unreadable)?;
-        let entry = self.record_path(path).zip(self.key(&file));
+        let entry = self.record_path(path).zip(self.cache_key(&file));
         if let Some(record) = entry.as_ref().and_then(|(path, key)| read_record(path, key)) {
             // `with_digest` reads only the start of the file, and fails if that part lacks the ELF headers. In that
             // case, fall back to reading the whole file.
@@ -90,7 +91,7 @@ impl AgentCache {
     }
 
     /// Returns the cache key of an agent file, or `None` if the file is too new or otherwise unsuitable for caching.
-    fn key(&self, file: &File) -> Option<String> {
+    fn cache_key(&self, file: &File) -> Option<String> {
         let metadata = file.metadata().ok().filter(fs::Metadata::is_file)?;
         // Use the change time (ctime), because tools can reset the modification time after they change a file.
         let changed = Duration::new(
@@ -127,7 +128,7 @@ mod tests {
 
     /// Creates a temporary directory that contains an agent. Also creates a cache and advances its clock, so that the
     /// agent's age appears to be `age`.
-    fn set_up(age: Duration) -> (tempfile::TempDir, PathBuf, AgentCache) {
+    fn create_agent_and_cache(age: Duration) -> (tempfile::TempDir, PathBuf, AgentCache) {
         let directory = tempfile::tempdir().unwrap();
         let agent = directory.path().join("agent");
         fs::copy("/bin/true", &agent).unwrap();
@@ -145,13 +146,13 @@ mod tests {
             .unwrap();
     }
 
-    fn has_right_digest(cache: &AgentCache, agent: &Path) -> bool {
+    fn has_correct_digest(cache: &AgentCache, agent: &Path) -> bool {
         cache.open(agent).unwrap().program.digest() == Sha256Digest::of(&fs::read(agent).unwrap()).to_string()
     }
 
     #[test]
     fn cached_agent_survives_the_removal_of_its_file() {
-        let (_directory, agent, cache) = set_up(Duration::from_secs(3600));
+        let (_directory, agent, cache) = create_agent_and_cache(Duration::from_secs(3600));
         let (read, cached) = (cache.open(&agent).unwrap(), cache.open(&agent).unwrap());
         fs::remove_file(&agent).unwrap();
         assert_eq!(read.program.digest(), cached.program.digest());
@@ -160,17 +161,17 @@ mod tests {
 
     #[test]
     fn changed_agent_and_damaged_record_are_detected() {
-        let (_directory, agent, cache) = set_up(Duration::from_secs(3600));
-        assert!(has_right_digest(&cache, &agent));
+        let (_directory, agent, cache) = create_agent_and_cache(Duration::from_secs(3600));
+        assert!(has_correct_digest(&cache, &agent));
         append_byte(&agent);
-        assert!(has_right_digest(&cache, &agent));
+        assert!(has_correct_digest(&cache, &agent));
         fs::write(cache.record_path(&agent).unwrap(), "{").unwrap();
-        assert!(has_right_digest(&cache, &agent));
+        assert!(has_correct_digest(&cache, &agent));
     }
 
     #[test]
     fn agent_changed_during_a_run_is_not_uploaded() {
-        let (_directory, agent, cache) = set_up(Duration::from_secs(3600));
+        let (_directory, agent, cache) = create_agent_and_cache(Duration::from_secs(3600));
         cache.open(&agent).unwrap();
         let cached = cache.open(&agent).unwrap();
         append_byte(&agent);
@@ -180,8 +181,8 @@ mod tests {
 
     #[test]
     fn new_agent_is_not_cached() {
-        let (_directory, agent, cache) = set_up(Duration::ZERO);
-        assert!(has_right_digest(&cache, &agent));
+        let (_directory, agent, cache) = create_agent_and_cache(Duration::ZERO);
+        assert!(has_correct_digest(&cache, &agent));
         assert!(!cache.record_path(&agent).unwrap().exists());
     }
 }

@@ -7,7 +7,7 @@ use super::agent_cache::{Agent, AgentCache};
 use super::environment::Environment;
 use super::error::CliError;
 use super::session::Session;
-use crate::agent_main::agent_code;
+use crate::agent_main::agent_code_digest;
 use crate::fleet::{AgentProgram, AgentPrograms};
 use crate::model::registry;
 use std::collections::hash_map::DefaultHasher;
@@ -36,7 +36,7 @@ pub(super) fn select_agents(
         let agents = named.iter().map(|path| cache.open(path));
         let agents = agents.collect::<Result<Vec<_>, _>>()?;
         for agent in agents.iter().filter(|agent| !agent.has_same_sources) {
-            warn_about_sources(&agent.program, "it may ignore settings and lack fixes");
+            warn_about_source_mismatch(&agent.program, "it may ignore settings and lack fixes");
         }
         return Ok(AgentPrograms::new(agents.into_iter().map(|agent| agent.program)));
     }
@@ -65,13 +65,13 @@ fn is_up_to_date(agent: &Agent, own: &Path) -> bool {
     }
     let agent = &agent.program;
     match agent.path().parent() == own.parent() {
-        true => warn_about_sources(agent, "it is not used"),
+        true => warn_about_source_mismatch(agent, "it is not used"),
         false => tracing::debug!(agent = %agent.path().display(), "ignoring an agent with other sources"),
     }
     false
 }
 
-fn warn_about_sources(agent: &AgentProgram, consequence: &str) {
+fn warn_about_source_mismatch(agent: &AgentProgram, consequence: &str) {
     Environment::print_error(&format!(
         "warning: the agent {} contains another version of mesos-iac than this program, so {consequence}; build the \
          agent again\n",
@@ -121,7 +121,7 @@ fn has_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
 /// copy contains the cluster's definition, and is therefore never shared with other programs or clusters.
 fn ensure_stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     let stem = format!("{}.agent-", own.file_name()?.to_str()?);
-    let code = match agent_code() {
+    let code = match agent_code_digest() {
         Some(code) => {
             let mut hasher = DefaultHasher::new();
             (code, cluster, read_cargo_lock(own)).hash(&mut hasher);
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn stripped_copy_is_per_program_and_cluster() {
+    fn programs_and_clusters_do_not_share_copies() {
         let directory = tempfile::tempdir().unwrap();
         let copy = |source: &str, name: &str, cluster: &str| {
             let own = directory.path().join(name);

@@ -11,15 +11,15 @@ use std::sync::OnceLock;
 
 /// Check, plan and apply the cluster defined by this program.
 #[derive(Debug, Parser)]
-#[command(version, disable_help_subcommand = true, after_help = EXIT_CODES)]
+#[command(version, disable_help_subcommand = true, after_help = EXIT_CODES_HELP)]
 pub(super) struct Cli {
     #[command(flatten)]
-    pub(super) global: Global,
+    pub(super) global: GlobalArguments,
     #[command(subcommand)]
     pub(super) command: Command,
 }
 
-const EXIT_CODES: &str = "Exit codes (if several apply, the last one in this list wins):
+const EXIT_CODES_HELP: &str = "Exit codes (if several apply, the last one in this list wins):
   0  success; with --detailed-exitcode: nothing to change
   2  with --detailed-exitcode: success, with changes made, planned or possible
   3  a rolling update was paused, or `import` could not convert everything
@@ -30,7 +30,7 @@ const EXIT_CODES: &str = "Exit codes (if several apply, the last one in this lis
 130  interrupted by a signal";
 
 #[derive(Debug, Args)]
-pub(super) struct Global {
+pub(super) struct GlobalArguments {
     /// Set an attribute on all hosts, overriding the definition
     #[arg(long, value_name = "KEY=VALUE", global = true)]
     pub(super) set: Vec<String>,
@@ -74,7 +74,7 @@ pub(super) enum Command {
     /// List hosts, roles, attributes, resources or workloads
     List {
         #[arg(value_enum)]
-        what: Listed,
+        what: ListSubject,
         /// List all attributes of the role library, even if the definition does not set them
         #[arg(long)]
         all: bool,
@@ -185,7 +185,7 @@ pub(super) enum Command {
         #[command(flatten)]
         selection: Selection,
         #[command(flatten)]
-        connection: Connection,
+        connection: ConnectionArguments,
         /// Agent executable to upload instead of this program. Repeat the option for each architecture
         #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
         agent: Vec<PathBuf>,
@@ -197,7 +197,7 @@ pub(super) enum Command {
         #[command(flatten)]
         selection: Selection,
         #[command(flatten)]
-        connection: Connection,
+        connection: ConnectionArguments,
         /// Kill the command on a host after this time
         #[arg(long, value_name = "TIME", default_value = "10m")]
         time_out: HumanDuration,
@@ -217,7 +217,7 @@ pub(super) enum Command {
         #[command(flatten)]
         selection: Selection,
         #[command(flatten)]
-        connection: Connection,
+        connection: ConnectionArguments,
     },
     /// Run the hosts as containers on this machine, for use with `--lab`
     #[command(subcommand)]
@@ -231,7 +231,7 @@ pub(super) enum Command {
         #[command(flatten)]
         selection: TrustSelection,
         #[command(flatten)]
-        connection: Connection,
+        connection: ConnectionArguments,
         /// Add the keys without confirmation
         #[arg(long)]
         yes: bool,
@@ -239,7 +239,7 @@ pub(super) enum Command {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum Listed {
+pub(super) enum ListSubject {
     Hosts,
     /// Roles, each with its hosts and its rolling update
     Roles,
@@ -380,7 +380,7 @@ pub(super) struct TakeoverArguments {
 
 impl Command {
     /// Moves the positional host argument into `--limit`, so that commands only need to read that option.
-    pub(super) fn with_limit(mut self) -> Self {
+    pub(super) fn move_hosts_into_limit(mut self) -> Self {
         let (hosts, selection) = match &mut self {
             Self::List { hosts, selection, .. }
             | Self::Render { hosts, selection, .. }
@@ -417,7 +417,7 @@ impl Command {
 }
 
 impl TakeoverArguments {
-    pub(super) fn takeover(&self) -> Takeover {
+    pub(super) fn to_takeover(&self) -> Takeover {
         Takeover {
             reimaged: self.reimaged,
             renamed_from: self.renamed_from.clone(),
@@ -436,7 +436,7 @@ pub(super) struct TargetArguments {
     #[command(flatten)]
     pub(super) selection: Selection,
     #[command(flatten)]
-    pub(super) connection: Connection,
+    pub(super) connection: ConnectionArguments,
     /// Agent executable to upload instead of this program. Repeat the option for each architecture
     #[arg(long, value_name = "FILE", env = "MESOS_IAC_AGENT", value_delimiter = ':')]
     pub(super) agent: Vec<PathBuf>,
@@ -444,7 +444,7 @@ pub(super) struct TargetArguments {
 
 /// Arguments for SSH connections.
 #[derive(Debug, Args)]
-pub(super) struct Connection {
+pub(super) struct ConnectionArguments {
     /// SSH client: built in (libssh2) or the `ssh` command (openssh)
     #[arg(long, value_enum, default_value_t)]
     pub(super) transport: TransportMethod,
@@ -483,15 +483,16 @@ pub(super) struct Connection {
 }
 
 fn parse_count(text: &str) -> Result<usize, String> {
-    text.parse().map_err(|error| expected_number(&error, 0))
+    text.parse().map_err(|error| describe_expected_number(&error, 0))
 }
 
 fn parse_positive_count(text: &str) -> Result<NonZeroUsize, String> {
-    text.parse().map_err(|error| expected_number(&error, 1))
+    text.parse().map_err(|error| describe_expected_number(&error, 1))
 }
 
-/// Returns the "expected …" part of the error message for an invalid number. clap adds the option and the invalid value.
-fn expected_number(error: &ParseIntError, minimum: usize) -> String {
+/// Returns the "expected …" part of the error message for an invalid number. clap adds the option and the invalid
+/// value.
+fn describe_expected_number(error: &ParseIntError, minimum: usize) -> String {
     match error.kind() {
         IntErrorKind::PosOverflow => format!("expected at most {}", usize::MAX),
         _ => format!("expected a whole number, {minimum} or more"),

@@ -1,6 +1,6 @@
 //! Builds the connection settings from the definition, the command-line options and the SSH configuration.
 
-use super::args::{Connection, TransportMethod};
+use super::args::{ConnectionArguments, TransportMethod};
 use super::environment::Environment;
 use super::error::CliError;
 use super::password::sudo_password;
@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 const NO_CONFIG: &str = "none";
 
 /// Returns a task that contains the SSH target of a host, but no requests yet.
-pub(super) fn host_task(host: &Host, connection: &Connection) -> HostTask {
+pub(super) fn host_task(host: &Host, connection: &ConnectionArguments) -> HostTask {
     HostTask {
         host: host.name().clone(),
         target: Target {
@@ -33,7 +33,7 @@ pub(super) fn host_task(host: &Host, connection: &Connection) -> HostTask {
 
 /// Builds the fleet options from the command line and the environment. The result contains no agent programs yet. It
 /// also omits the default key files and known-hosts files, which are added to each host's route later.
-pub(super) fn fleet_options(environment: &Environment, connection: &Connection) -> FleetOptions {
+pub(super) fn fleet_options(environment: &Environment, connection: &ConnectionArguments) -> FleetOptions {
     FleetOptions {
         method: connection.transport.into(),
         ssh: SshOptions {
@@ -56,9 +56,9 @@ pub(super) fn fleet_options(environment: &Environment, connection: &Connection) 
 ///
 /// If `file` is `None`, an unusable `~/.ssh/config` causes a warning instead of an error. The first release did not
 /// read `~/.ssh/config`, and existing programs must keep working.
-pub(super) fn routes(
+pub(super) fn resolve_routes(
     environment: &Environment,
-    connection: &Connection,
+    connection: &ConnectionArguments,
     file: Option<&Path>,
     hosts: &[&Host],
 ) -> Result<Vec<Route>, CliError> {
@@ -91,7 +91,11 @@ pub(super) fn routes(
 }
 
 /// Finds the routes to all hosts and gets the sudo password. Contacts no host.
-pub(super) fn access(environment: &Environment, connection: &Connection, hosts: &[&Host]) -> Result<Access, CliError> {
+pub(super) fn prepare_access(
+    environment: &Environment,
+    connection: &ConnectionArguments,
+    hosts: &[&Host],
+) -> Result<Access, CliError> {
     if let Some(host) = hosts.iter().find(|host| host.is_launched_in_lab) {
         let error = CliError::usage(format!("{} is a machine of the lab", host.name()));
         return Err(
@@ -110,14 +114,14 @@ pub(super) fn access(environment: &Environment, connection: &Connection, hosts: 
         ));
         return Err(error.with_hint("run `launch` again, or select other hosts with `--limit`"));
     }
-    access_unchecked(environment, connection, hosts)
+    prepare_access_unchecked(environment, connection, hosts)
 }
 
-/// Finds the routes and gets the sudo password. Unlike [`access`], accepts lab machines and machines that still await
-/// their first login.
-pub(super) fn access_unchecked(
+/// Finds the routes and gets the sudo password. Unlike [`prepare_access`], accepts lab machines and machines that still
+/// await their first login.
+pub(super) fn prepare_access_unchecked(
     environment: &Environment,
-    connection: &Connection,
+    connection: &ConnectionArguments,
     hosts: &[&Host],
 ) -> Result<Access, CliError> {
     let (local, remote): (Vec<&Host>, Vec<&Host>) = hosts.iter().partition(|host| host.is_local());
@@ -133,7 +137,9 @@ pub(super) fn access_unchecked(
     };
     let names = remote.iter().map(|host| host.name().clone());
     Ok(Access {
-        routes: names.zip(routes(environment, connection, file, &remote)?).collect(),
+        routes: names
+            .zip(resolve_routes(environment, connection, file, &remote)?)
+            .collect(),
         local: local.first().map(|host| host.name().clone()),
         password: sudo_password(connection)?,
         ..Access::default()

@@ -1,6 +1,6 @@
 //! Builds the command line that the user can run to continue an unfinished `apply`.
 
-use crate::words::escape::is_misleading;
+use crate::words::escape::is_unsafe_to_display;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
 
@@ -8,25 +8,26 @@ use std::os::unix::ffi::OsStrExt as _;
 const PAUSE_OPTION: &[u8] = b"--pause-after";
 
 /// Returns the command line of this program without `--pause-after`, quoted for a shell.
-pub(super) fn continuation(arguments: &[OsString]) -> String {
+pub(super) fn continuation_command(arguments: &[OsString]) -> String {
     let mut arguments = arguments.iter().map(|argument| argument.as_bytes());
     let mut words = Vec::new();
     while let Some(argument) = arguments.next() {
         match argument.strip_prefix(PAUSE_OPTION) {
             Some([]) => drop(arguments.next()),
             Some([b'=', ..]) => {}
-            _ => words.push(quote(argument)),
+            _ => words.push(quote_for_shell(argument)),
         }
     }
     words.join(" ")
 }
 
-fn quote(word: &[u8]) -> String {
+fn quote_for_shell(word: &[u8]) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
     match str::from_utf8(word) {
         Ok(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),
-        Ok(text) if !text.chars().any(is_misleading) => format!("'{}'", text.replace('\'', r"'\''")),
-        // Escape control characters and invalid UTF-8 with `$'…'`, because they cannot be printed or copied as they are.
+        Ok(text) if !text.chars().any(is_unsafe_to_display) => format!("'{}'", text.replace('\'', r"'\''")),
+        // Escape control characters and invalid UTF-8 with `$'…'`, because they cannot be printed or copied as they
+        // are.
         _ => format!("$'{}'", word.escape_ascii()),
     }
 }

@@ -1,4 +1,4 @@
-use crate::report::{Paint, above_live_lines};
+use crate::report::{Paint, print_above_live_lines};
 use crate::transport::LocalUser;
 use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write as _};
@@ -40,7 +40,7 @@ impl Environment {
     }
 
     /// Returns the current user and machine: `anna@workstation`.
-    pub(super) fn who(&self) -> String {
+    pub(super) fn user_at_machine(&self) -> String {
         let user = self
             .user
             .as_ref()
@@ -116,11 +116,12 @@ impl Environment {
     /// Writes a message to standard error.
     pub(super) fn print_error(text: &str) {
         // Ignore write errors, because there is nowhere else to report them.
-        let _closed = above_live_lines(|| std::io::stderr().write_all(text.as_bytes()));
+        let _closed = print_above_live_lines(|| std::io::stderr().write_all(text.as_bytes()));
     }
 }
 
-/// Looks up the name of the current user in /etc/passwd. This is the fallback for containers, which often do not set `USER`.
+/// Looks up the name of the current user in /etc/passwd. This is the fallback for containers, which often do not set
+/// `USER`.
 fn account_name() -> Option<String> {
     let id = rustix::process::getuid().as_raw().to_string();
     let accounts = std::fs::read_to_string("/etc/passwd").ok()?;

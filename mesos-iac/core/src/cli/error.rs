@@ -67,7 +67,7 @@ impl CliError {
     }
 
     /// Combines two errors. If both have a hint, keeps the hint of `self`.
-    pub(super) fn and(mut self, other: Self) -> Self {
+    pub(super) fn combine_with(mut self, other: Self) -> Self {
         self.lines.extend(other.lines);
         self.hint = self.hint.or(other.hint);
         self

@@ -68,7 +68,7 @@ impl Verdict {
     }
 
     /// Records that a rolling update was paused on request.
-    pub(super) const fn pause(&mut self) {
+    pub(super) const fn mark_paused(&mut self) {
         self.is_paused = true;
     }
 

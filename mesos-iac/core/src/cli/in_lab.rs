@@ -1,6 +1,6 @@
 //! Implements `--lab`, which runs a command against the cluster's lab instead of its real hosts.
 
-use super::args::{Command, Connection, Selection};
+use super::args::{Command, ConnectionArguments, Selection};
 use super::environment::Environment;
 use super::error::CliError;
 use super::selection;
@@ -39,28 +39,31 @@ impl From<LabError> for CliError {
 }
 
 /// Returns the value of an environment variable, or `None` if the variable is unset or empty.
-pub(super) fn variable(name: &str) -> Option<String> {
+pub(super) fn non_empty_variable(name: &str) -> Option<String> {
     let value = Environment::variable(name).filter(|value| !value.is_empty())?;
     Some(String::from_utf8_lossy(&value).into_owned())
 }
 
 /// Returns the directory that holds all labs and their images.
-pub(super) fn home() -> PathBuf {
-    variable("MESOS_IAC_LAB_DIR").as_deref().unwrap_or(DEFAULT_HOME).into()
+pub(super) fn labs_directory() -> PathBuf {
+    non_empty_variable("MESOS_IAC_LAB_DIR")
+        .as_deref()
+        .unwrap_or(DEFAULT_HOME)
+        .into()
 }
 
-pub(super) fn members(cluster: &Cluster) -> Vec<Member> {
+pub(super) fn lab_members(cluster: &Cluster) -> Vec<Member> {
     cluster.hosts().iter().map(Member::from).collect()
 }
 
 /// Guard for a command that runs in a lab. When dropped, it warns about the downloads that the lab's proxy refused
 /// during the command.
-pub(super) struct LabRun {
+pub(super) struct LabRunGuard {
     lab: Lab,
     earlier_refusals: usize,
 }
 
-impl Drop for LabRun {
+impl Drop for LabRunGuard {
     fn drop(&mut self) {
         let reasons: BTreeSet<String> = self
             .lab
@@ -76,11 +79,11 @@ impl Drop for LabRun {
 
 /// Redirects the hosts and the command's SSH settings to the lab, and moves this thread into the lab's network
 /// namespace. Afterwards this thread cannot reach a real host, and neither can the threads and programs that it starts.
-pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabRun, CliError> {
+pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabRunGuard, CliError> {
     let arguments = connection_arguments(command)?;
-    let lab = Lab::of_cluster(&home(), cluster.name())?;
+    let lab = Lab::of_cluster(&labs_directory(), cluster.name())?;
     let namespace = lab.namespace()?;
-    let addresses = lab.reserve(&members(cluster))?;
+    let addresses = lab.reserve(&lab_members(cluster))?;
     for host in cluster.hosts_mut() {
         let address = addresses
             .get(host.name())
@@ -100,14 +103,14 @@ pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabR
     let outside = Namespace::current()?;
     ORIGINAL_NAMESPACE.get_or_init(|| outside);
     namespace.enter()?;
-    Ok(LabRun {
+    Ok(LabRunGuard {
         earlier_refusals: lab.refused_downloads().len(),
         lab,
     })
 }
 
 /// Calls `work` outside the lab's network namespace, for example to fetch secrets over the real network.
-pub(super) fn outside<T>(work: impl FnOnce() -> T) -> Result<T, CliError> {
+pub(super) fn run_outside_lab<T>(work: impl FnOnce() -> T) -> Result<T, CliError> {
     match ORIGINAL_NAMESPACE.get() {
         Some(namespace) => Ok(namespace.within(work)?),
         None => Ok(work()),
@@ -116,7 +119,7 @@ pub(super) fn outside<T>(work: impl FnOnce() -> T) -> Result<T, CliError> {
 
 /// Returns the command's connection options and host selection, or `None` if the command does not connect to hosts.
 /// Rejects commands and options that do not work in a lab.
-fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection, &Selection)>, CliError> {
+fn connection_arguments(command: &mut Command) -> Result<Option<(&mut ConnectionArguments, &Selection)>, CliError> {
     let conflict = |other: &str| {
         CliError::usage(format!("`--lab` cannot be used with {other}"))
             .with_hint("use `--lab` as in `apply --lab`; the lab has its own SSH settings and known hosts")
@@ -160,7 +163,7 @@ fn connection_arguments(command: &mut Command) -> Result<Option<(&mut Connection
 }
 
 fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection) -> Result<(), CliError> {
-    let mut stopped = selection::names(cluster, selection.limit.as_deref())?;
+    let mut stopped = selection::selected_names(cluster, selection.limit.as_deref())?;
     for host in lab.hosts()?.iter().filter(|host| host.state != HostState::Off) {
         stopped.remove(&host.name);
     }

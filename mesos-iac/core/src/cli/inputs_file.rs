@@ -12,7 +12,7 @@ const FORMAT_HINT: &str =
 const ENCODING_HINT: &str = "save the file as UTF-8 text";
 
 /// Reads the inputs from `--inputs` and `--set`. Later values override earlier ones, and `--set` overrides all files.
-pub(super) fn gather(set: &[String], files: &[PathBuf]) -> Result<Inputs, CliError> {
+pub(super) fn read_inputs(set: &[String], files: &[PathBuf]) -> Result<Inputs, CliError> {
     let mut inputs = Inputs::default();
     for file in files {
         let text = std::fs::read_to_string(file).map_err(|error| {
@@ -44,12 +44,12 @@ pub(super) fn gather(set: &[String], files: &[PathBuf]) -> Result<Inputs, CliErr
 type KeyPath = Vec<String>;
 
 /// Name of an inputs file and the line number of each key in that file.
-struct Source {
+struct KeyLocations {
     file: String,
     lines: BTreeMap<KeyPath, usize>,
 }
 
-impl Source {
+impl KeyLocations {
     fn new(text: &str, file: &Path) -> Result<Self, CliError> {
         let mut source = Self {
             file: file.display().to_string(),
@@ -57,18 +57,18 @@ impl Source {
         };
         let table = DeTable::parse(text).map_err(|error| source.syntax_error(text, &error))?;
         let line_ends: Vec<usize> = text.match_indices('\n').map(|(index, _)| index).collect();
-        source.index_lines(&line_ends, &mut Vec::new(), table.get_ref());
+        source.record_line_numbers(&line_ends, &mut Vec::new(), table.get_ref());
         Ok(source)
     }
 
     /// Records the line number of each key in a table.
-    fn index_lines(&mut self, line_ends: &[usize], path: &mut KeyPath, table: &DeTable<'_>) {
+    fn record_line_numbers(&mut self, line_ends: &[usize], path: &mut KeyPath, table: &DeTable<'_>) {
         for (key, value) in table {
             path.push(key.get_ref().clone().into_owned());
             let line = line_ends.partition_point(|end| *end < key.span().start) + 1;
             self.lines.insert(path.clone(), line);
             if let DeValue::Table(inner) = value.get_ref() {
-                self.index_lines(line_ends, path, inner);
+                self.record_line_numbers(line_ends, path, inner);
             }
             path.pop();
         }
@@ -82,8 +82,8 @@ impl Source {
         }
     }
 
-    fn invalid(&self, path: &[String], reason: &str) -> CliError {
-        invalid_inputs(&self.location(path), reason)
+    fn error_at_key(&self, path: &[String], reason: &str) -> CliError {
+        invalid_inputs_error(&self.location(path), reason)
     }
 
     /// Converts an error of the TOML parser to a `CliError` that includes an excerpt of the file.
@@ -92,11 +92,11 @@ impl Source {
             Some(span) => format!("{}:{}", self.file, line_number_at(text, span.start)),
             None => self.file.clone(),
         };
-        invalid_inputs(&location, error.message()).with_details(&error.to_string())
+        invalid_inputs_error(&location, error.message()).with_details(&error.to_string())
     }
 }
 
-fn invalid_inputs(location: &str, reason: &str) -> CliError {
+fn invalid_inputs_error(location: &str, reason: &str) -> CliError {
     CliError::usage(format!("cannot read the inputs {location}: {reason}")).with_hint(FORMAT_HINT)
 }
 
@@ -111,9 +111,9 @@ fn child_path(path: &[String], key: &str) -> KeyPath {
 fn parse_inputs(text: &str, file: &Path, inputs: &mut Inputs) -> Result<(), CliError> {
     if let Some(index) = text.find('\0') {
         let location = format!("{}:{}", file.display(), line_number_at(text, index));
-        return Err(invalid_inputs(&location, "this line contains a NUL byte").with_hint(ENCODING_HINT));
+        return Err(invalid_inputs_error(&location, "this line contains a NUL byte").with_hint(ENCODING_HINT));
     }
-    let source = Source::new(text, file)?;
+    let source = KeyLocations::new(text, file)?;
     let table: Table = text
         .parse()
         .map_err(|error: toml::de::Error| source.syntax_error(text, &error))?;
@@ -125,19 +125,19 @@ fn parse_inputs(text: &str, file: &Path, inputs: &mut Inputs) -> Result<(), CliE
                 for (pattern, value) in hosts {
                     let path = child_path(&path, &pattern);
                     let Value::Table(fields) = value else {
-                        return Err(source.invalid(&path, &format!("`host.{pattern}` must be a table")));
+                        return Err(source.error_at_key(&path, &format!("`host.{pattern}` must be a table")));
                     };
                     inputs.hosts.push(parse_host(&source, &path, pattern, fields)?);
                 }
             }
-            ("set" | "host", _) => return Err(source.invalid(&path, &format!("`{name}` must be a table"))),
-            _ => return Err(source.invalid(&path, &format!("unknown key `{name}`"))),
+            ("set" | "host", _) => return Err(source.error_at_key(&path, &format!("`{name}` must be a table"))),
+            _ => return Err(source.error_at_key(&path, &format!("unknown key `{name}`"))),
         }
     }
     Ok(())
 }
 
-fn parse_host(source: &Source, path: &[String], pattern: String, fields: Table) -> Result<HostInput, CliError> {
+fn parse_host(source: &KeyLocations, path: &[String], pattern: String, fields: Table) -> Result<HostInput, CliError> {
     let mut input = HostInput {
         pattern,
         origin: source.file.clone(),
@@ -147,7 +147,7 @@ fn parse_host(source: &Source, path: &[String], pattern: String, fields: Table) 
     for (name, value) in fields {
         let path = child_path(path, &name);
         let key = path.join(".");
-        let invalid = |reason: &str| source.invalid(&path, &format!("`{key}` {reason}"));
+        let invalid = |reason: &str| source.error_at_key(&path, &format!("`{key}` {reason}"));
         match (name.as_str(), value) {
             (_, Value::String(text)) if text.contains('\0') => return Err(invalid("contains a NUL byte")),
             ("address", Value::String(text)) => input.address = Some(text),
@@ -166,13 +166,13 @@ fn parse_host(source: &Source, path: &[String], pattern: String, fields: Table) 
             }
             ("port", _) => return Err(invalid("must be a number, such as 22")),
             ("set", _) => return Err(invalid("must be a table")),
-            _ => return Err(source.invalid(&path, &format!("unknown key `{key}`"))),
+            _ => return Err(source.error_at_key(&path, &format!("unknown key `{key}`"))),
         }
     }
     Ok(input)
 }
 
-fn parse_attributes(source: &Source, path: &[String], values: Table) -> Result<Vec<InputValue>, CliError> {
+fn parse_attributes(source: &KeyLocations, path: &[String], values: Table) -> Result<Vec<InputValue>, CliError> {
     let mut all: Vec<InputValue> = Vec::new();
     flatten(source, path, "", values, &mut all)?;
     // Reject a key that is set twice. The TOML parser accepts `"lab.port" = 1` next to `lab.port = 2`, but both set the
@@ -184,14 +184,14 @@ fn parse_attributes(source: &Source, path: &[String], values: Table) -> Result<V
             path.join("."),
             duplicate.key
         );
-        return Err(invalid_inputs(&duplicate.origin, &reason));
+        return Err(invalid_inputs_error(&duplicate.origin, &reason));
     }
     Ok(all)
 }
 
 /// Converts nested tables to dotted keys: `[set.lab] port = 5050` equals `set."lab.port" = 5050`.
 fn flatten(
-    source: &Source,
+    source: &KeyLocations,
     path: &[String],
     prefix: &str,
     values: Table,
@@ -206,9 +206,10 @@ fn flatten(
         };
         match value {
             Value::Table(inner) => flatten(source, &path, &key, inner, all)?,
-            // Reject NUL bytes, because a value may end up in an argument, an environment variable or a configuration file.
+            // Reject NUL bytes, because a value may end up in an argument, an environment variable or a configuration
+            // file.
             value if has_nul(&value) => {
-                let error = source.invalid(&path, &format!("the value of `{key}` contains a NUL byte"));
+                let error = source.error_at_key(&path, &format!("the value of `{key}` contains a NUL byte"));
                 return Err(error.with_hint("remove `\\u0000` from the value"));
             }
             value => all.push(InputValue {
@@ -265,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_file_line_and_key() {
+    fn errors_include_file_line_and_key() {
         for (text, expected) in [
             ("\n\nsett = 1", "lab.toml:3: unknown key `sett`"),
             (

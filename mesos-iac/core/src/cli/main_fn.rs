@@ -1,4 +1,4 @@
-use super::args::{Cli, Command, Format, Global, InspectArguments, Listed, Selection};
+use super::args::{Cli, Command, Format, GlobalArguments, InspectArguments, ListSubject, Selection};
 use super::commands;
 use super::environment::Environment;
 use super::error::CliError;
@@ -12,10 +12,10 @@ use super::registered::{self, CommandCx, ProgramCommand};
 use super::selection;
 use super::session::{Session, Terminal};
 use crate::lint::{self, Findings};
-use crate::machines::with_launched;
+use crate::machines::with_launched_machines;
 use crate::model::{Cluster, Error, Inputs, Problems, Result};
 use crate::report::View;
-use crate::words::visible_lines;
+use crate::words::escape_each_line;
 use clap::{ArgMatches, Args as _, CommandFactory as _, FromArgMatches as _};
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -47,7 +47,7 @@ pub fn main(cluster: impl FnOnce() -> Result<Cluster>) -> ExitCode {
 /// Runs a command-line program without a cluster definition. The program offers only the commands registered with
 /// [`program_command!`](crate::program_command).
 pub fn main_without_cluster() -> ExitCode {
-    let program = Global::augment_args(clap::Command::new("mesos-iac"))
+    let program = GlobalArguments::augment_args(clap::Command::new("mesos-iac"))
         .about("Run commands that need no cluster definition")
         .version(env!("CARGO_PKG_VERSION"))
         .mut_arg("set", |option| option.hide(true))
@@ -85,9 +85,9 @@ fn dispatch(
     cluster: impl FnOnce() -> Result<Cluster>,
     environment: &Environment,
 ) -> std::result::Result<ExitCode, clap::Error> {
-    let global = Global::from_arg_matches(matches)?;
+    let global = GlobalArguments::from_arg_matches(matches)?;
     environment.start_log(global.verbose);
-    let result = match ProgramCommand::selected(matches) {
+    let result = match ProgramCommand::find_selected(matches) {
         Some(_) if global.lab => {
             Err(CliError::usage("this command does not support `--lab`").with_hint("omit `--lab`"))
         }
@@ -95,11 +95,11 @@ fn dispatch(
             arguments,
             wants_json: global.format == Format::Json,
             define: Box::new(|| {
-                let cluster = define(cluster, &inputs_file::gather(&global.set, &global.inputs)?)?;
-                Ok(with_launched(cluster, &global.machines)?)
+                let cluster = build_cluster(cluster, &inputs_file::read_inputs(&global.set, &global.inputs)?)?;
+                Ok(with_launched_machines(cluster, &global.machines)?)
             }),
         }),
-        None => run(Cli::from_arg_matches(matches)?, cluster, environment),
+        None => run_built_in_command(Cli::from_arg_matches(matches)?, cluster, environment),
     };
     Ok(report_result(result, environment))
 }
@@ -114,8 +114,8 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
     // one, escape the whole message, because the user's control characters cannot be distinguished from clap's color
     // codes.
     let arguments = message.context().map(|(_, value)| value.to_string());
-    if arguments.into_iter().any(|value| visible_lines(&value) != value) {
-        Environment::print_error(&visible_lines(&message.render().to_string()));
+    if arguments.into_iter().any(|value| escape_each_line(&value) != value) {
+        Environment::print_error(&escape_each_line(&message.render().to_string()));
     } else {
         // If standard error is closed, the exit code still reports the error.
         let _closed = message.print();
@@ -143,7 +143,7 @@ fn report_result(result: std::result::Result<ExitCode, CliError>, environment: &
 }
 
 /// Builds the cluster and applies the inputs. On failure, returns all problems that were found.
-fn define(cluster: impl FnOnce() -> Result<Cluster>, inputs: &Inputs) -> std::result::Result<Cluster, Problems> {
+fn build_cluster(cluster: impl FnOnce() -> Result<Cluster>, inputs: &Inputs) -> std::result::Result<Cluster, Problems> {
     let cluster = cluster().map_err(|error| error.into_problems(None))?;
     cluster.with_inputs(inputs)
 }
@@ -165,7 +165,7 @@ fn compile(cluster: Cluster, terminal: Terminal<'_>, needs_lints: bool) -> std::
 
 /// Returns the `HOST` and `SUBJECT` arguments of `explain`. If `--limit` names the host, the first positional argument
 /// is the subject.
-fn explain_arguments(
+fn resolve_explain_arguments(
     host: Option<String>,
     subject: Option<String>,
     limit: Option<String>,
@@ -181,7 +181,7 @@ fn explain_arguments(
     }
 }
 
-fn run(
+fn run_built_in_command(
     cli: Cli,
     cluster: impl FnOnce() -> Result<Cluster>,
     environment: &Environment,
@@ -191,7 +191,7 @@ fn run(
         verbose: cli.global.verbose > 0,
         environment,
     };
-    let inputs = inputs_file::gather(&cli.global.set, &cli.global.inputs)?;
+    let inputs = inputs_file::read_inputs(&cli.global.set, &cli.global.inputs)?;
     let needs_lints = cli.command.needs_lints();
     let machines = cli.global.machines.as_path();
     // Add the addresses and host keys of launched machines to the cluster, with two exceptions. The lab has its own
@@ -202,8 +202,8 @@ fn run(
             cli.command,
             Command::Lab(_) | Command::Launch(_) | Command::Terminate(_)
         );
-    let define = || match define(cluster, &inputs)? {
-        cluster if adds_launched => with_launched(cluster, machines).map_err(Problems::from),
+    let define = || match build_cluster(cluster, &inputs)? {
+        cluster if adds_launched => with_launched_machines(cluster, machines).map_err(Problems::from),
         cluster => Ok(cluster),
     };
     let compiled = |cluster: Cluster| -> std::result::Result<Session<'_>, CliError> {
@@ -212,14 +212,14 @@ fn run(
         Ok(session)
     };
     let limited = |cluster: Cluster, selection: &Selection| {
-        let selected = selection::names(&cluster, selection.limit.as_deref())?;
+        let selected = selection::selected_names(&cluster, selection.limit.as_deref())?;
         limited::compile_session(cluster, &selected, terminal, needs_lints)
     };
     let inspect = |cluster, arguments: InspectArguments, view| {
         let session = limited(cluster, &arguments.target.selection)?;
         commands::plan(&session, &arguments, view, None, false, &[])
     };
-    let mut command = cli.command.with_limit();
+    let mut command = cli.command.move_hosts_into_limit();
     let (define, _lab_run): (Box<dyn FnOnce() -> _>, _) = match cli.global.lab {
         true => {
             let mut cluster = define()?;
@@ -237,9 +237,9 @@ fn run(
             }
         }
         // Some commands below do not compile the cluster, so that they also work while required attributes are unset.
-        Command::Lints { name } => commands::lints(&terminal, name.as_deref()),
+        Command::Lints { name } => commands::show_lints(&terminal, name.as_deref()),
         Command::List {
-            what: Listed::Attributes,
+            what: ListSubject::Attributes,
             all,
             selection,
             hosts: _,
@@ -248,7 +248,7 @@ fn run(
             what, all, selection, ..
         } => commands::list(&compiled(define()?)?, what, all, &selection),
         Command::Explain { host, subject, limit } => {
-            let (host, subject) = explain_arguments(host, subject, limit)?;
+            let (host, subject) = resolve_explain_arguments(host, subject, limit)?;
             let cluster = define()?;
             let index = selection::index_of(&cluster, &host)?;
             match subject.as_deref().and_then(|subject| cluster.attributes().get(subject)) {
@@ -272,7 +272,7 @@ fn run(
             ..
         } => {
             let session = remove_unselected(compiled(define()?)?, selection.limit.as_deref(), &only.only)?;
-            commands::graph(&session, language, &selection)
+            commands::print_graphs(&session, language, &selection)
         }
         Command::Plan {
             output,
@@ -288,7 +288,7 @@ fn run(
             &only.only,
         ),
         Command::Show { plan, language } => commands::show(&terminal, &plan, language),
-        Command::Mirror(command) => commands::mirror(&terminal, &command),
+        Command::Mirror(command) => commands::run_mirror_command(&terminal, &command),
         Command::Status(arguments) => inspect(define()?, arguments, View::Status),
         Command::Pending(arguments) => inspect(define()?, arguments, View::Pending),
         Command::Orphans(arguments) => inspect(define()?, arguments, View::Orphans),
@@ -312,7 +312,7 @@ fn run(
             connection,
             agent,
             ..
-        } => commands::facts(&limited(define()?, &selection)?, &selection, &connection, &agent),
+        } => commands::show_facts(&limited(define()?, &selection)?, &selection, &connection, &agent),
         Command::Run {
             selection,
             connection,
@@ -339,7 +339,7 @@ fn run(
             &path,
             &output,
         ),
-        Command::Lab(command) => commands::lab(&terminal, &define()?, command),
+        Command::Lab(command) => commands::run_lab_command(&terminal, &define()?, command),
         Command::Launch(arguments) => commands::launch(&terminal, &define()?, &cli.global, arguments),
         Command::Terminate(arguments) => commands::terminate(&terminal, &define()?, &cli.global, &arguments),
         Command::Trust {

@@ -1,11 +1,11 @@
 //! Implements `--only`, which restricts a command to some of each host's resources.
 
 use super::error::CliError;
-use super::plan_file::PlanFile;
+use super::plan_file::PlanFileUsage;
 use super::run_over::RunRequest;
 use super::session::Session;
 use crate::compile::CompiledHost;
-use crate::coordinator::{Parts, check_only, select_parts};
+use crate::coordinator::{SelectedResourcesByHost, resolve_only_option, validate_only_option};
 use clap::Args;
 
 #[derive(Debug, Args)]
@@ -21,28 +21,28 @@ pub(super) fn select_for_run(
     session: &Session<'_>,
     hosts: &mut Vec<&CompiledHost>,
     request: &RunRequest<'_>,
-) -> Result<Parts, CliError> {
-    let values = request.only();
+) -> Result<SelectedResourcesByHost, CliError> {
+    let values = request.only_values();
     if values.is_empty() {
-        return Ok(Parts::new());
+        return Ok(SelectedResourcesByHost::new());
     }
     if request.options.prune {
         let problem = "cannot use `--prune` in a partial run: the replacement of an orphan may not be selected";
         return Err(CliError::usage(problem).with_hint("omit `--prune`, or plan and apply without `--only`"));
     }
     let parts = match &request.plan {
-        PlanFile::Obey(_) if !request.only.is_empty() => {
+        PlanFileUsage::Obey(_) if !request.only.is_empty() => {
             let error = CliError::usage("cannot use `--only` with a saved plan: the plan determines the resources");
             return Err(error.with_hint("pass `--only` to `plan -o FILE`, then run `apply FILE` without it"));
         }
         // Select resources on all hosts of the saved plan, ignoring `--limit`. Host A may be in the plan only to
         // provide a value to host B, and `--limit` may exclude B.
-        PlanFile::Obey(saved) => {
+        PlanFileUsage::Obey(saved) => {
             let planned = session.compiled.hosts.iter();
             let planned: Vec<_> = planned.filter(|host| saved.hosts.contains_key(host.name())).collect();
-            select_parts(&session.compiled, &planned, values)
+            resolve_only_option(&session.compiled, &planned, values)
         }
-        PlanFile::None | PlanFile::Write(_) => check_and_select_parts(session, hosts, values)?,
+        PlanFileUsage::None | PlanFileUsage::Write(_) => validate_and_select_resources(session, hosts, values)?,
     };
     hosts.retain(|host| parts.contains_key(host.name()));
     Ok(parts)
@@ -57,7 +57,7 @@ pub(super) fn remove_unselected<'e>(
     if values.is_empty() {
         return Ok(session);
     }
-    let parts = check_and_select_parts(&session, &super::selection::select(&session, limit)?, values)?;
+    let parts = validate_and_select_resources(&session, &super::selection::select(&session, limit)?, values)?;
     session.compiled.deployments.clear();
     session.compiled.hosts.retain_mut(|host| {
         let Some(part) = parts.get(host.name()) else {
@@ -71,12 +71,12 @@ pub(super) fn remove_unselected<'e>(
     Ok(session)
 }
 
-fn check_and_select_parts(
+fn validate_and_select_resources(
     session: &Session<'_>,
     hosts: &[&CompiledHost],
     values: &[String],
-) -> Result<Parts, CliError> {
-    check_only(&session.compiled, hosts, values)
+) -> Result<SelectedResourcesByHost, CliError> {
+    validate_only_option(&session.compiled, hosts, values)
         .map_err(|error| CliError::usage(error.to_string()).with_hint(error.hint))?;
-    Ok(select_parts(&session.compiled, hosts, values))
+    Ok(resolve_only_option(&session.compiled, hosts, values))
 }

@@ -5,7 +5,7 @@ use clap::Error;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 /// Options of other tools. Each entry is a list of options and the hint that they share.
-const OPTIONS: [(&[&str], &str); 9] = [
+const OTHER_TOOL_OPTIONS: [(&[&str], &str); 9] = [
     (
         &["--check", "--diff", "--dry-run", "--noop", "--why-run"],
         "run `plan` to preview `apply`, or `deploy --plan` to preview `deploy`",
@@ -50,7 +50,9 @@ pub(super) fn add_hint(mut error: Error) -> Error {
         return error;
     }
     let tip = match error.get(ContextKind::InvalidArg) {
-        Some(ContextValue::String(option)) => OPTIONS.iter().find(|(names, _)| names.contains(&option.as_str())),
+        Some(ContextValue::String(option)) => OTHER_TOOL_OPTIONS
+            .iter()
+            .find(|(names, _)| names.contains(&option.as_str())),
         _ => None,
     };
     if let Some((_, tip)) = tip {
@@ -73,7 +75,7 @@ mod tests {
         let cli = Cli::command();
         let commands: Vec<&str> = cli.get_subcommands().map(clap::Command::get_name).collect();
         assert!(commands.contains(&"apply") && commands.contains(&"trust"));
-        for (names, tip) in OPTIONS {
+        for (names, tip) in OTHER_TOOL_OPTIONS {
             for (name, command) in names
                 .iter()
                 .flat_map(|name| commands.iter().map(move |command| (name, command)))

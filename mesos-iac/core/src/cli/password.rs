@@ -1,6 +1,6 @@
 //! Reads the sudo password from the terminal, or from an environment variable, a file or a command.
 
-use super::args::Connection;
+use super::args::ConnectionArguments;
 use super::environment::Environment;
 use super::error::CliError;
 use crate::fleet::{SudoPassword, resolve_secret};
@@ -11,7 +11,7 @@ use std::io::{self, Read as _, Write as _};
 
 /// Returns the sudo password, or `None` if no command-line option provides one. Reads the password on the first call
 /// and caches it.
-pub(super) fn sudo_password(connection: &Connection) -> Result<Option<SudoPassword>, CliError> {
+pub(super) fn sudo_password(connection: &ConnectionArguments) -> Result<Option<SudoPassword>, CliError> {
     if let Some(password) = connection.sudo_password.get() {
         return Ok(Some(password.clone()));
     }

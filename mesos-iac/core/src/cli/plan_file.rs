@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// Specifies whether a run writes a plan file, applies a plan file, or uses none.
-pub(super) enum PlanFile<'f> {
+pub(super) enum PlanFileUsage<'f> {
     /// No plan file.
     None,
     /// Write the plan to the file.
@@ -20,9 +20,9 @@ pub(super) enum PlanFile<'f> {
     Obey(SavedPlan),
 }
 
-impl PlanFile<'_> {
+impl PlanFileUsage<'_> {
     /// Returns the saved plan of `host`, if any. The run may make only the changes in that plan.
-    pub(super) fn bounds(&self, host: &HostName) -> Option<Plan> {
+    pub(super) fn saved_plan_for(&self, host: &HostName) -> Option<Plan> {
         match self {
             Self::Obey(saved) => saved.hosts.get(host).map(|saved| saved.plan.clone()),
             Self::None | Self::Write(_) => None,
@@ -46,7 +46,7 @@ pub(super) fn add_host_plan(planned: &mut SavedPlan, session: &Session<'_>, host
     if let (Some(catalog), Some(compiled)) = (catalog_digest(&session.compiled, host), compiled) {
         let saved = SavedHost {
             catalog,
-            kinds: kinds_of(&compiled.catalog),
+            kinds: kind_versions(&compiled.catalog),
             plan: plan.clone(),
         };
         planned.hosts.insert(host.clone(), saved);
@@ -64,7 +64,7 @@ pub(super) fn save(planned: &SavedPlan, file: &Path) -> Result<(), CliError> {
 }
 
 /// Returns the resource kinds that a catalog uses, each with the version that this program supports.
-pub(super) fn kinds_of(catalog: &Catalog) -> BTreeMap<String, u32> {
+pub(super) fn kind_versions(catalog: &Catalog) -> BTreeMap<String, u32> {
     let versions = registry::kinds();
     let version = |kind: &str| versions.get(kind).copied().unwrap_or(0);
     let kinds = catalog.kinds();

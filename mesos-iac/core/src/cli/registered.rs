@@ -5,7 +5,7 @@ use super::error::CliError;
 use super::exit_code;
 use crate::fleet::resolve_secret;
 use crate::model::{Cluster, Problems};
-use crate::words::{SecretSource, SecretText, visible_lines};
+use crate::words::{SecretSource, SecretText, escape_each_line};
 use clap::ArgMatches;
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -49,7 +49,7 @@ impl ProgramCommand {
     }
 
     /// Returns the registered command that the command line selects, with its arguments.
-    pub(super) fn selected(matches: &ArgMatches) -> Option<(&'static Self, &ArgMatches)> {
+    pub(super) fn find_selected(matches: &ArgMatches) -> Option<(&'static Self, &ArgMatches)> {
         let (name, arguments) = matches.subcommand()?;
         let command = inventory::iter::<Self>().find(|command| (command.describe)().get_name() == name)?;
         Some((command, arguments))
@@ -61,7 +61,7 @@ impl ProgramCommand {
         let mut stdout = std::io::stdout();
         stdout.write_all(output.text.as_bytes())?;
         stdout.flush()?;
-        Environment::print_error(&visible_lines(&output.remarks));
+        Environment::print_error(&escape_each_line(&output.remarks));
         Ok(ExitCode::from(output.exit_code))
     }
 }

@@ -2,13 +2,13 @@
 
 use super::agents::select_agents;
 use super::args::{Format, TargetArguments};
-use super::connection::{access, fleet_options, host_task};
-use super::continuation::continuation;
+use super::connection::{fleet_options, host_task, prepare_access};
+use super::continuation::continuation_command;
 use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code::{Grade, Verdict};
 use super::only;
-use super::plan_file::{self, PlanFile};
+use super::plan_file::{self, PlanFileUsage};
 use super::selection;
 use super::session::Session;
 use super::signals::stop_on_signals;
@@ -25,7 +25,7 @@ use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Plan, SavedPlan, lasting_text};
 use crate::report::{Declared, JsonReporter, Overview, Reporter, RunReporter, Tally, View, record_batch};
 use crate::transport::SshThreadError;
-use crate::words::{HostName, SecretSource, SecretText, fold_names, visible_lines};
+use crate::words::{HostName, SecretSource, SecretText, escape_each_line, fold_names};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use rustix::process::{Resource, getrlimit, setrlimit};
@@ -42,7 +42,7 @@ pub(super) struct RunRequest<'f> {
     pub(super) options: RunOptions,
     pub(super) settings: RunSettings,
     pub(super) view: View,
-    pub(super) plan: PlanFile<'f>,
+    pub(super) plan: PlanFileUsage<'f>,
     /// True if the report should list the planned changes that `apply --confirm` cannot revert.
     pub(super) list_irreversible: bool,
     /// Values of `--only` on the command line.
@@ -51,9 +51,9 @@ pub(super) struct RunRequest<'f> {
 
 impl RunRequest<'_> {
     /// Returns the values of `--only` from the command line or from the saved plan.
-    pub(super) fn only(&self) -> &[String] {
+    pub(super) fn only_values(&self) -> &[String] {
         match &self.plan {
-            PlanFile::Obey(saved) if self.only.is_empty() => &saved.only,
+            PlanFileUsage::Obey(saved) if self.only.is_empty() => &saved.only,
             _ => self.only,
         }
     }
@@ -68,7 +68,7 @@ pub(super) fn execute(
     let limit = target.selection.limit.as_deref();
     let mut hosts = selection::select(session, limit)?;
     let reordered;
-    if let PlanFile::Obey(saved) = &request.plan {
+    if let PlanFileUsage::Obey(saved) = &request.plan {
         reordered = plan_file::check_definition(saved, session)?;
         for host in &mut hosts {
             *host = reordered.iter().find(|old| old.name() == host.name()).unwrap_or(host);
@@ -114,7 +114,7 @@ pub(super) struct HostRun<'r> {
 
 /// All hosts of a run, with their secrets. Includes supporting hosts, which are not selected but provide values or take
 /// part in a rolling update.
-struct RunHosts<'r> {
+struct HostsAndSecrets<'r> {
     roster: Roster<'r>,
     secrets: Secrets,
 }
@@ -122,9 +122,9 @@ struct RunHosts<'r> {
 impl HostRun<'_> {
     /// Runs the request, reports its progress and results, and saves the plan if requested.
     pub(super) fn execute(&self, stop: &Stop) -> Result<Verdict, CliError> {
-        let hosts = self.with_supporting_hosts()?;
+        let hosts = self.collect_hosts_and_secrets()?;
         // Ask for the sudo password before the progress display starts, because the display would overwrite the prompt.
-        let access = self.access(&hosts.roster)?;
+        let access = self.prepare_host_access(&hosts.roster)?;
         let mut output = RunOutput::new(self.session, self.hosts, self.request);
         let mut saved_plan = SavedPlan::new(self.session.cluster.name());
         saved_plan.only = self.request.only.to_vec();
@@ -132,12 +132,12 @@ impl HostRun<'_> {
             .hosts
             .iter()
             .fold(Declared::new(), |all, host| all.host(host.name(), &host.provenance));
-        self.run(&hosts, access, stop, &mut |event| {
+        self.run_on_hosts(&hosts, access, stop, &mut |event| {
             if let FleetEvent::HostFinished { host, result, .. } = &event
                 && let HostResult::Planned(plan) = result
             {
                 plan_file::add_host_plan(&mut saved_plan, self.session, host, plan);
-                if let Some(note) = self.irreversible_changes(host, plan) {
+                if let Some(note) = self.irreversible_changes_note(host, plan) {
                     output.handle(&note);
                 }
             }
@@ -146,9 +146,9 @@ impl HostRun<'_> {
         })?;
 
         let (mut verdict, written) = output.finish();
-        if let PlanFile::Write(file) = self.request.plan {
+        if let PlanFileUsage::Write(file) = self.request.plan {
             plan_file::save(&saved_plan, file)?;
-            Environment::print_error(&visible_lines(&format!("plan saved to {}\n", file.display())));
+            Environment::print_error(&escape_each_line(&format!("plan saved to {}\n", file.display())));
         }
         if stop.is_requested() {
             verdict.add(Grade::Stopped);
@@ -166,17 +166,22 @@ impl HostRun<'_> {
     /// Runs the request without any output and returns all events.
     pub(super) fn collect_events(&self) -> Result<Vec<FleetEvent>, CliError> {
         let mut events = Vec::new();
-        let hosts = self.with_supporting_hosts()?;
-        self.run(&hosts, self.access(&hosts.roster)?, &Stop::new(), &mut |event| {
-            events.push(event);
-        })?;
+        let hosts = self.collect_hosts_and_secrets()?;
+        self.run_on_hosts(
+            &hosts,
+            self.prepare_host_access(&hosts.roster)?,
+            &Stop::new(),
+            &mut |event| {
+                events.push(event);
+            },
+        )?;
         Ok(events)
     }
 
-    fn with_supporting_hosts(&self) -> Result<RunHosts<'_>, CliError> {
+    fn collect_hosts_and_secrets(&self) -> Result<HostsAndSecrets<'_>, CliError> {
         let request = self.request;
         let settings = RunSettings {
-            plans_first: request.options.plans_first() || matches!(request.plan, PlanFile::Obey(_)),
+            plans_first: request.options.must_plan_first() || matches!(request.plan, PlanFileUsage::Obey(_)),
             needs_confirmation: request.options.confirm.is_some(),
             ..request.settings.clone()
         };
@@ -185,22 +190,22 @@ impl HostRun<'_> {
             .participants
             .iter()
             .filter(|host| host.extras.is_supporting || host.extras.turns.is_some());
-        let catalogs: Vec<_> = extended.map(Participant::all_resources).collect();
+        let catalogs: Vec<_> = extended.map(Participant::catalog_with_update_resources).collect();
         let secrets = add_secrets(
             self.secrets.clone(),
             &catalogs.iter().map(AsRef::as_ref).collect::<Vec<_>>(),
         )?;
-        Ok(RunHosts { roster, secrets })
+        Ok(HostsAndSecrets { roster, secrets })
     }
 
-    fn access(&self, roster: &Roster<'_>) -> Result<Access, CliError> {
+    fn prepare_host_access(&self, roster: &Roster<'_>) -> Result<Access, CliError> {
         if self.target.sandbox.is_some() {
             return Ok(Access::default());
         }
         let mut hosts = Vec::new();
         for participant in &roster.participants {
-            let (host, _) = selection::host(self.session, participant.name().as_str())?;
-            if host.is_local() && self.options(participant).confirm.is_some() {
+            let (host, _) = selection::find_host(self.session, participant.name().as_str())?;
+            if host.is_local() && self.options_for_host(participant).confirm.is_some() {
                 let message = format!(
                     "cannot use --confirm for {}: `local` has no connection to test",
                     host.name()
@@ -217,20 +222,24 @@ impl HostRun<'_> {
         };
         Ok(Access {
             mirrors,
-            ..access(self.session.terminal.environment, &self.target.connection, &hosts)?
+            ..prepare_access(self.session.terminal.environment, &self.target.connection, &hosts)?
         })
     }
 
-    fn run(
+    fn run_on_hosts(
         &self,
-        hosts: &RunHosts<'_>,
+        hosts: &HostsAndSecrets<'_>,
         access: Access,
         stop: &Stop,
         on_event: &mut dyn FnMut(FleetEvent),
     ) -> Result<(), CliError> {
-        let supporting: BTreeSet<HostName> = hosts.roster.supporting().map(|host| host.name().clone()).collect();
-        let stop = &stop.clone().with_supporting(supporting.clone());
-        let mut filter = SupportFilter::default();
+        let supporting: BTreeSet<HostName> = hosts
+            .roster
+            .supporting_hosts()
+            .map(|host| host.name().clone())
+            .collect();
+        let stop = &stop.clone().with_supporting_hosts(supporting.clone());
+        let mut filter = SupportingHostFilter::default();
         let on_event = &mut |event: FleetEvent| match supporting.contains(event.host()) {
             true => filter.apply(event).into_iter().for_each(&mut *on_event),
             false => on_event(event),
@@ -242,7 +251,9 @@ impl HostRun<'_> {
         let run = SandboxRun {
             directory,
             mode: self.request.mode,
-            options: participants.map(|host| (host.name(), self.options(host))).collect(),
+            options: participants
+                .map(|host| (host.name(), self.options_for_host(host)))
+                .collect(),
             secrets: &hosts.secrets,
             stop,
         };
@@ -252,13 +263,16 @@ impl HostRun<'_> {
 
     fn run_over_ssh(
         &self,
-        hosts: &RunHosts<'_>,
+        hosts: &HostsAndSecrets<'_>,
         access: Access,
         stop: &Stop,
         on_event: &mut dyn FnMut(FleetEvent),
     ) -> Result<(), CliError> {
         let participants = &hosts.roster.participants;
-        let catalogs: Vec<_> = participants.iter().map(Participant::all_resources).collect();
+        let catalogs: Vec<_> = participants
+            .iter()
+            .map(Participant::catalog_with_update_resources)
+            .collect();
         let kinds: BTreeSet<&str> = catalogs.iter().flat_map(|catalog| catalog.kinds()).collect();
         let options = FleetOptions {
             agents: select_agents(self.session, &self.target.agent, &kinds)?,
@@ -269,8 +283,8 @@ impl HostRun<'_> {
         for host in participants {
             tasks.push(self.ssh_task(host, &hosts.secrets)?);
         }
-        reserve_connections(participants.iter().filter(|host| host.has_extras()).count());
-        let coordinator = hosts.roster.coordinator(options.parallel);
+        raise_open_file_limit(participants.iter().filter(|host| host.has_extras()).count());
+        let coordinator = hosts.roster.build_coordinator(options.parallel);
         let (events, received) = channel();
         std::thread::scope(|scope| {
             let run = scope.spawn(move || run_coordinated(tasks, coordinator, &options, access, &events));
@@ -282,11 +296,11 @@ impl HostRun<'_> {
     }
 
     fn ssh_task(&self, participant: &Participant<'_>, secrets: &Secrets) -> Result<HostTask, CliError> {
-        let (host, _) = selection::host(self.session, participant.name().as_str())?;
-        let requests = self.agent_requests(participant, secrets, self.request.mode)?;
+        let (host, _) = selection::find_host(self.session, participant.name().as_str())?;
+        let requests = self.encode_agent_requests(participant, secrets, self.request.mode)?;
         let confirmation = match &self.request.options.confirm {
             Some(confirm) => Some(Confirmation {
-                requests: self.agent_requests(participant, secrets, Mode::Confirm)?,
+                requests: self.encode_agent_requests(participant, secrets, Mode::Confirm)?,
                 within: confirm.within.0,
             }),
             None => None,
@@ -299,10 +313,15 @@ impl HostRun<'_> {
     }
 
     /// Encodes everything that is sent to the agent of a host.
-    fn agent_requests(&self, host: &Participant<'_>, secrets: &Secrets, mode: Mode) -> Result<Vec<u8>, CliError> {
+    fn encode_agent_requests(
+        &self,
+        host: &Participant<'_>,
+        secrets: &Secrets,
+        mode: Mode,
+    ) -> Result<Vec<u8>, CliError> {
         let catalog = &*host.catalog;
-        let resources = host.all_resources();
-        let kinds = plan_file::kinds_of(&resources);
+        let resources = host.catalog_with_update_resources();
+        let kinds = plan_file::kind_versions(&resources);
         // A host receives only the secrets that its own catalog uses.
         let secrets = resources.secrets()?.into_iter().filter_map(|source| {
             let base64 = BASE64.encode(secrets.get(&source)?.expose());
@@ -325,7 +344,7 @@ impl HostRun<'_> {
         let run = Request::Run {
             mode,
             catalog: catalog.clone(),
-            options: self.options(host),
+            options: self.options_for_host(host),
         };
         extras
             .and_then(|extras| Ok([encode_requests(&opening)?, extras, encode_requests(&[run])?].concat()))
@@ -333,8 +352,8 @@ impl HostRun<'_> {
     }
 
     /// Returns the run options of one host, including the saved plan that limits its changes.
-    fn options(&self, host: &Participant<'_>) -> RunOptions {
-        let who = self.session.terminal.environment.who();
+    fn options_for_host(&self, host: &Participant<'_>) -> RunOptions {
+        let who = self.session.terminal.environment.user_at_machine();
         if host.extras.is_supporting {
             return RunOptions {
                 who,
@@ -344,14 +363,14 @@ impl HostRun<'_> {
         }
         RunOptions {
             who,
-            bounds: self.request.plan.bounds(host.name()),
+            bounds: self.request.plan.saved_plan_for(host.name()),
             ..self.request.options.clone()
         }
     }
 
     /// Returns a note listing the planned changes that `apply --confirm` cannot revert. Returns `None` unless
     /// `list_irreversible` is set.
-    fn irreversible_changes(&self, host: &HostName, plan: &Plan) -> Option<FleetEvent> {
+    fn irreversible_changes_note(&self, host: &HostName, plan: &Plan) -> Option<FleetEvent> {
         if !self.request.list_irreversible {
             return None;
         }
@@ -376,7 +395,7 @@ impl HostRun<'_> {
 
 /// Raises the open file limit to allow one more connection for each of `hosts` hosts. Connections can exceed
 /// `--parallel`, because a host stays connected while it waits for other hosts.
-fn reserve_connections(hosts: usize) {
+fn raise_open_file_limit(hosts: usize) {
     /// File descriptors per connection: an OpenSSH client needs three pipes and a process handle.
     const FILES_PER_HOST: u64 = 4;
     let mut limit = getrlimit(Resource::Nofile);
@@ -391,12 +410,12 @@ fn reserve_connections(hosts: usize) {
 /// Filter that hides most events of supporting hosts. A supporting host is not selected, but a selected host depends on
 /// it. Supporting hosts affect neither the totals nor the exit code.
 #[derive(Default)]
-struct SupportFilter {
+struct SupportingHostFilter {
     /// Supporting hosts that are currently retrying a health check and thereby delay the update of the selected hosts.
     checking: BTreeSet<HostName>,
 }
 
-impl SupportFilter {
+impl SupportingHostFilter {
     fn apply(&mut self, event: FleetEvent) -> Option<FleetEvent> {
         match event {
             FleetEvent::HostStarted { host } => Some(FleetEvent::Host {
@@ -412,14 +431,14 @@ impl SupportFilter {
                 let event = Event::Noted(format!("cannot support the selected hosts: {error}{hint}"));
                 Some(FleetEvent::Host { host, event })
             }
-            FleetEvent::Host { host, event } => {
-                self.is_shown(&host, &event).then_some(FleetEvent::Host { host, event })
-            }
+            FleetEvent::Host { host, event } => self
+                .should_show(&host, &event)
+                .then_some(FleetEvent::Host { host, event }),
             _ => None,
         }
     }
 
-    fn is_shown(&mut self, host: &HostName, event: &Event) -> bool {
+    fn should_show(&mut self, host: &HostName, event: &Event) -> bool {
         match event {
             Event::Noted(_) | Event::DrainStarted(_) | Event::DrainFinished(_) => true,
             Event::Waiting(wait) if matches!(wait.reason, WaitReason::HealthCheck(_)) => {
@@ -484,7 +503,7 @@ impl RunOutput {
             verdict.add(Grade::Failed);
         }
         if !self.paused.is_empty() {
-            verdict.pause();
+            verdict.mark_paused();
         }
         (verdict, written)
     }
@@ -492,8 +511,8 @@ impl RunOutput {
 
 fn create_reporter(session: &Session<'_>, names: &[HostName], request: &RunRequest<'_>) -> Box<dyn Reporter> {
     let out = std::io::LineWriter::new(std::io::stdout());
-    let command = (request.command == "apply").then(|| continuation(&Environment::arguments()));
-    let overview = Overview::new(request.only().to_vec(), command);
+    let command = (request.command == "apply").then(|| continuation_command(&Environment::arguments()));
+    let overview = Overview::new(request.only_values().to_vec(), command);
     match session.terminal.format {
         Format::Json => Box::new(JsonReporter::new(out, request.command).with_overview(overview)),
         Format::Human => {
@@ -539,7 +558,7 @@ fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, C
         sources.extend(catalog.secrets()?);
     }
     sources.retain(|source| !secrets.contains_key(source));
-    match super::in_lab::outside(|| resolve_secrets(&sources, Environment::variable))? {
+    match super::in_lab::run_outside_lab(|| resolve_secrets(&sources, Environment::variable))? {
         Ok(values) => {
             secrets.extend(values);
             if !secrets.is_empty() {
@@ -550,7 +569,7 @@ fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, C
         Err(errors) => Err(errors
             .into_iter()
             .map(|error| missing_secret_error(error, catalogs))
-            .reduce(CliError::and)
+            .reduce(CliError::combine_with)
             .unwrap_or_else(|| CliError::usage("cannot read secrets"))),
     }
 }
@@ -567,7 +586,7 @@ fn check_secret_values(catalogs: &[&Catalog], secrets: &Secrets) -> Result<(), C
     let errors = invalid
         .into_iter()
         .map(|(error, users)| add_secret_users(error.into(), users));
-    errors.reduce(CliError::and).map_or(Ok(()), Err)
+    errors.reduce(CliError::combine_with).map_or(Ok(()), Err)
 }
 
 /// Resources that use a secret. Maps each resource ID to the hosts that declare the resource.
@@ -603,16 +622,16 @@ mod tests {
 
     #[derive(Role, Clone)]
     #[role(name = "login")]
-    #[resource(file("/etc/login").content(login()))]
+    #[resource(file("/etc/login").content(login_secret()))]
     #[resource(file("/etc/login.json").content(SecretForm::Json.of(&Secret::from_env("LOGIN"))))]
     struct Login;
 
-    fn login() -> FormedSecret {
+    fn login_secret() -> FormedSecret {
         SecretForm::Word.of(&Secret::from_env("LOGIN"))
     }
 
     #[test]
-    fn secret_error_names_resources_but_not_value() {
+    fn secret_error_shows_resources_but_not_value() {
         let cluster = Cluster::new("x")
             .hosts(host("a").role(Login))
             .hosts(host("b").role(Login));

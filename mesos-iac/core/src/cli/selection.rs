@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 
 /// Returns the compiled hosts that `--limit` selects.
 pub(super) fn select<'s>(session: &'s Session<'_>, limit: Option<&str>) -> Result<Vec<&'s CompiledHost>, CliError> {
-    let selected = matching(&session.cluster, limit)?;
+    let selected = matching_hosts(&session.cluster, limit)?;
     let selected: BTreeSet<&HostName> = selected.into_iter().map(Host::name).collect();
     let hosts = session.compiled.hosts.iter();
     Ok(hosts.filter(|host| selected.contains(host.name())).collect())
 }
 
 /// Returns the hosts that `--limit` selects, in the order of the definition. Returns all hosts if `limit` is `None`.
-pub(super) fn matching<'c>(cluster: &'c Cluster, limit: Option<&str>) -> Result<Vec<&'c Host>, CliError> {
+pub(super) fn matching_hosts<'c>(cluster: &'c Cluster, limit: Option<&str>) -> Result<Vec<&'c Host>, CliError> {
     let hosts = cluster.hosts();
     let Some(limit) = limit else {
         return Ok(hosts.iter().collect());
@@ -37,12 +37,16 @@ pub(super) fn matching<'c>(cluster: &'c Cluster, limit: Option<&str>) -> Result<
 }
 
 /// Returns the names of the hosts that `--limit` selects.
-pub(super) fn names(cluster: &Cluster, limit: Option<&str>) -> Result<BTreeSet<HostName>, CliError> {
-    Ok(matching(cluster, limit)?.into_iter().map(Host::name).cloned().collect())
+pub(super) fn selected_names(cluster: &Cluster, limit: Option<&str>) -> Result<BTreeSet<HostName>, CliError> {
+    Ok(matching_hosts(cluster, limit)?
+        .into_iter()
+        .map(Host::name)
+        .cloned()
+        .collect())
 }
 
 /// Returns the host with this name, in both its declared and its compiled form.
-pub(super) fn host<'s>(session: &'s Session<'_>, name: &str) -> Result<(&'s Host, &'s CompiledHost), CliError> {
+pub(super) fn find_host<'s>(session: &'s Session<'_>, name: &str) -> Result<(&'s Host, &'s CompiledHost), CliError> {
     let declared = session
         .cluster
         .host_index(name)
@@ -56,7 +60,7 @@ pub(super) fn index_of(cluster: &Cluster, name: &str) -> Result<usize, CliError>
     if let Some(index) = cluster.host_index(name) {
         return Ok(index);
     }
-    let hosts = matching(cluster, Some(name)).map_err(|_| unknown_host_error(cluster, name))?;
+    let hosts = matching_hosts(cluster, Some(name)).map_err(|_| unknown_host_error(cluster, name))?;
     match hosts.as_slice() {
         [host] => index_of(cluster, host.name().as_str()),
         _ => {

@@ -22,7 +22,7 @@ pub(super) fn find_conflicts(nodes: &[Node], host: &HostName) -> Problems {
                     }
                     _ => "declare it in one resource only",
                 };
-                problems.push(conflict(node, other, message, host).hint(hint));
+                problems.push(conflict_error(node, other, message, host).hint(hint));
             }
         }
         for (package, version) in &node.effects.pins {
@@ -33,7 +33,7 @@ pub(super) fn find_conflicts(nodes: &[Node], host: &HostName) -> Problems {
                     other.id()
                 );
                 let hint = "set the version in one place only, or take it from the same attribute in both places";
-                problems.push(conflict(node, other, message, host).hint(hint));
+                problems.push(conflict_error(node, other, message, host).hint(hint));
             }
         }
     }
@@ -41,7 +41,7 @@ pub(super) fn find_conflicts(nodes: &[Node], host: &HostName) -> Problems {
 }
 
 /// Returns the error for a conflict between two resources, with the source locations of both.
-pub(super) fn conflict(node: &Node, other: &Node, message: String, host: &HostName) -> Problem {
+pub(super) fn conflict_error(node: &Node, other: &Node, message: String, host: &HostName) -> Problem {
     let by = |node: &Node| format!("declared by role {}", short_role_name(node.draft.role));
     Problem::new(Code::TwoWriters, message)
         .on(host)

@@ -67,7 +67,7 @@ impl<'w> Containers<'w> {
     }
 
     /// Returns the role whose Rust type has the given ID, if the host has that role.
-    pub(super) fn role(&self, id: TypeId) -> Option<Container> {
+    pub(super) fn find_role(&self, id: TypeId) -> Option<Container> {
         let has_type = |instance: &RoleInstance| (&*instance.role as &dyn Any).type_id() == id;
         self.roles.iter().position(has_type).map(Container::Role)
     }
@@ -90,7 +90,7 @@ impl<'w> Containers<'w> {
     }
 
     /// Returns the container's name for messages. Uses the short role name instead of the qualified one.
-    pub(super) fn name(&self, container: Container) -> String {
+    pub(super) fn display_name(&self, container: Container) -> String {
         match container {
             Container::Role(_) => format!("role {}", short_role_name(self.role_name(container))),
             Container::Stage(index) => {
@@ -113,11 +113,11 @@ impl<'w> Containers<'w> {
     pub(super) fn location(&self, container: Container) -> (String, Location) {
         match container {
             Container::Role(index) => (
-                format!("{} assigned", self.name(container)),
+                format!("{} assigned", self.display_name(container)),
                 self.roles[index].at.clone(),
             ),
             Container::Stage(index) => (
-                format!("{} declared", self.name(container)),
+                format!("{} declared", self.display_name(container)),
                 self.stages[index].at.clone(),
             ),
         }

@@ -1,4 +1,4 @@
-use super::node::{Node, Wire};
+use super::node::{Node, OrderEdge};
 use crate::kinds::{AssembledFile, Assertion, WaitFor};
 use crate::model::{Effect, Effects, Reason};
 use crate::words::AbsPath;
@@ -17,12 +17,12 @@ pub(super) struct AutomaticEdges<'a> {
     repositories: Vec<usize>,
     packages: Vec<usize>,
     declared: HashSet<(usize, usize)>,
-    wires: BTreeSet<Wire>,
+    wires: BTreeSet<OrderEdge>,
 }
 
 impl<'a> AutomaticEdges<'a> {
     /// Returns the automatic edges, sorted. Omits the edges that the definition already declares.
-    pub(super) fn find(nodes: &'a [Node], declared: &[Wire]) -> Vec<Wire> {
+    pub(super) fn find(nodes: &'a [Node], declared: &[OrderEdge]) -> Vec<OrderEdge> {
         let mut edges = Self {
             nodes,
             owners: HashMap::new(),
@@ -80,7 +80,7 @@ impl<'a> AutomaticEdges<'a> {
             .ancestors()
             .find_map(|above| self.paths.get(&above).copied().filter(|owner| *owner != index));
         if let Some(owner) = owner {
-            self.add(owner, index, Reason::Directory);
+            self.add_edge(owner, index, Reason::Directory);
         }
         let providers = std::iter::once(path.clone()).chain(path.ancestors()).find_map(|above| {
             let providers: Vec<usize> = self
@@ -93,7 +93,7 @@ impl<'a> AutomaticEdges<'a> {
             (!providers.is_empty()).then_some(providers)
         });
         for provider in providers.into_iter().flatten() {
-            self.add(provider, index, Reason::Provider);
+            self.add_edge(provider, index, Reason::Provider);
         }
     }
 
@@ -111,7 +111,7 @@ impl<'a> AutomaticEdges<'a> {
                     && nodes[first].effects.removes
                     && !self.declared.contains(&(first, index))
                 {
-                    self.wires.insert(Wire {
+                    self.wires.insert(OrderEdge {
                         first,
                         then: index,
                         reason: Reason::Path,
@@ -126,7 +126,7 @@ impl<'a> AutomaticEdges<'a> {
         match effect {
             Effect::Path(path) => {
                 if let Some(&owner) = self.paths.get(path) {
-                    self.add(owner, index, Reason::Path);
+                    self.add_edge(owner, index, Reason::Path);
                 }
                 self.add_parent_edges(index, path);
                 // Order this resource after all edits of the file that it reads. Skip this if the resource itself owns
@@ -137,7 +137,7 @@ impl<'a> AutomaticEdges<'a> {
                 };
                 if !self.nodes[index].effects.writes.iter().any(is_written) {
                     for edit in self.edits.get(path).cloned().unwrap_or_default() {
-                        self.add(edit, index, Reason::Path);
+                        self.add_edge(edit, index, Reason::Path);
                     }
                 }
             }
@@ -147,40 +147,40 @@ impl<'a> AutomaticEdges<'a> {
                 let owners: Vec<usize> = values_below(&self.paths, directory).chain(edits).copied().collect();
                 owners
                     .into_iter()
-                    .for_each(|owner| self.add(owner, index, Reason::Path));
+                    .for_each(|owner| self.add_edge(owner, index, Reason::Path));
                 let providers: Vec<usize> = values_below(&self.provided_paths, directory)
                     .flatten()
                     .copied()
                     .collect();
                 for provider in providers {
-                    self.add(provider, index, Reason::Provider);
+                    self.add_edge(provider, index, Reason::Provider);
                 }
             }
             Effect::Repositories => {
                 for repository in self.repositories.clone() {
-                    self.add(repository, index, Reason::Repository);
+                    self.add_edge(repository, index, Reason::Repository);
                 }
                 // Order this resource after the download of the package lists. Skip this if the resource defines a
                 // repository, because repositories must precede that download.
                 let writes = &self.nodes[index].effects.writes;
                 if !writes.iter().any(|one| matches!(one, Effect::Repository(_))) {
                     for lists in self.providers.get(effect).cloned().unwrap_or_default() {
-                        self.add(lists, index, Reason::Repository);
+                        self.add_edge(lists, index, Reason::Repository);
                     }
                 }
             }
             Effect::Packages => {
                 let providers = self.providers.get(effect).cloned().unwrap_or_default();
                 for first in self.packages.clone().into_iter().chain(providers) {
-                    self.add(first, index, Reason::Package);
+                    self.add_edge(first, index, Reason::Package);
                 }
             }
             other => {
                 if let Some(&owner) = self.owners.get(other) {
-                    self.add(owner, index, reason_for(other));
+                    self.add_edge(owner, index, reason_for(other));
                 }
                 for provider in self.providers.get(other).cloned().unwrap_or_default() {
-                    self.add(provider, index, Reason::Provider);
+                    self.add_edge(provider, index, Reason::Provider);
                 }
             }
         }
@@ -191,7 +191,7 @@ impl<'a> AutomaticEdges<'a> {
     ///
     /// Exception: a `reader` of all repositories stays after the removal. Obsolete package manager settings must be
     /// removed first, because an old repository may conflict with a new one.
-    fn add(&mut self, owner: usize, reader: usize, reason: Reason) {
+    fn add_edge(&mut self, owner: usize, reader: usize, reason: Reason) {
         let (owned, read) = (&self.nodes[owner].effects, &self.nodes[reader].effects);
         let reads_repositories = read.reads.contains(&Effect::Repositories);
         let is_repository = |effects: &Effects| effects.writes.iter().any(|one| matches!(one, Effect::Repository(_)));
@@ -204,7 +204,7 @@ impl<'a> AutomaticEdges<'a> {
         let is_reversed = owned.removes && !reads_repositories && !reads_fragment;
         let (first, then) = if is_reversed { (reader, owner) } else { (owner, reader) };
         if first != then && !self.declared.contains(&(first, then)) {
-            self.wires.insert(Wire { first, then, reason });
+            self.wires.insert(OrderEdge { first, then, reason });
         }
     }
 }

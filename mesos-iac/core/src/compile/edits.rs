@@ -1,7 +1,7 @@
 //! Orders the edits of each file and detects conflicts between them.
 
-use super::conflicts::conflict;
-use super::node::{Node, Wire};
+use super::conflicts::conflict_error;
+use super::node::{Node, OrderEdge};
 use crate::kinds::{Edit, SynchronizedDirectory};
 use crate::model::{Effect, Expression, Problems, Reason};
 use crate::words::{AbsPath, HostName};
@@ -14,7 +14,7 @@ fn as_edit(node: &Node) -> Option<&Edit> {
 }
 
 /// Finds edits that undo each other, expose a secret, or change a file that another resource manages entirely. Must run
-/// before `values::connect`, which removes the nodes' conditions.
+/// before `values::connect_values_and_conditions`, which removes the nodes' conditions.
 pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     let mut files = BTreeMap::<&AbsPath, Vec<&Node>>::new();
@@ -27,11 +27,11 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         for effect in &owner.effects.writes {
             let Effect::Path(path) = effect else { continue };
             let edits = files.get(path).into_iter().flatten();
-            for edit in edits.filter(|edit| may_coincide(edit, owner)) {
+            for edit in edits.filter(|edit| may_both_apply(edit, owner)) {
                 if Edit::is_excluded_by(&*owner.draft.parts.resource) {
                     let message = format!("edits {path}, but {} manages the whole file", owner.id());
                     let hint = "make the change in that resource, or declare the file without content or with `.only_if_missing()`";
-                    problems.push(conflict(edit, owner, message, host).hint(hint));
+                    problems.push(conflict_error(edit, owner, message, host).hint(hint));
                 }
             }
         }
@@ -44,7 +44,7 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             if let Some((edit, tree)) = find_overwritten_edit(path, edits, nodes) {
                 let message = format!("edits {path}, but {} manages the whole file", tree.id());
                 let hint = "make the change in the source, or leave the file out with `.excluding(…)`";
-                problems.push(conflict(edit, tree, message, host).hint(hint));
+                problems.push(conflict_error(edit, tree, message, host).hint(hint));
             }
             if let Some((secret, public)) = find_exposed_secret(edits) {
                 let message = format!(
@@ -52,7 +52,7 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
                     public.id()
                 );
                 let hint = format!("declare the file with its mode: `file(\"{path}\").mode(0o600)`");
-                problems.push(conflict(secret, public, message, host).hint(hint));
+                problems.push(conflict_error(secret, public, message, host).hint(hint));
             }
         }
     }
@@ -60,7 +60,7 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         if let Some((undone, culprit)) = find_contradiction(edits) {
             let message = format!("contradicts {}: every run would change the file again", undone.id());
             let hint = "keep only one of the two edits, or narrow their patterns";
-            problems.push(conflict(culprit, undone, message, host).hint(hint));
+            problems.push(conflict_error(culprit, undone, message, host).hint(hint));
         }
     }
     problems
@@ -73,7 +73,7 @@ fn find_overwritten_edit<'n>(path: &AbsPath, edits: &[&'n Node], nodes: &'n [Nod
         resource
             .downcast_ref::<SynchronizedDirectory>()
             .filter(|directory| directory.has_file(path))?;
-        Some((*edits.iter().find(|edit| may_coincide(edit, tree))?, tree))
+        Some((*edits.iter().find(|edit| may_both_apply(edit, tree))?, tree))
     })
 }
 
@@ -87,13 +87,13 @@ fn find_exposed_secret<'n>(edits: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
             .filter(move |node| as_edit(node).is_some_and(test))
     };
     with(Edit::writes_secret).find_map(|secret| {
-        let public = with(Edit::creates_public_file).find(|public| may_coincide(secret, public))?;
+        let public = with(Edit::creates_public_file).find(|public| may_both_apply(secret, public))?;
         Some((secret, public))
     })
 }
 
 /// Returns whether two resources may apply in the same run. They may unless their conditions are mutually exclusive.
-pub(super) fn may_coincide(one: &Node, two: &Node) -> bool {
+pub(super) fn may_both_apply(one: &Node, two: &Node) -> bool {
     let guards = one.draft.guard.as_ref().zip(two.draft.guard.as_ref());
     !guards.is_some_and(|(one, two)| one.excludes(two))
 }
@@ -112,17 +112,17 @@ fn find_contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
         let is_active = |node: &&Node| node.draft.guard.is_none() || node.draft.guard == *guard;
         let active: Vec<&Node> = nodes.iter().copied().filter(is_active).collect();
         let edits: Vec<&Edit> = active.iter().copied().filter_map(as_edit).collect();
-        let (undone, culprit) = Edit::contradiction(&edits)?;
+        let (undone, culprit) = Edit::find_contradiction(&edits)?;
         Some((active[undone], active[culprit]))
     })
 }
 
 /// Returns an edge from each edit to the next edit of the same file. The edges follow `order`, so they cannot form a
 /// cycle.
-pub(super) fn edit_edges(nodes: &[Node], order: &[usize]) -> Vec<Wire> {
+pub(super) fn edit_edges(nodes: &[Node], order: &[usize]) -> Vec<OrderEdge> {
     let mut latest = HashMap::new();
     let edge = |&then: &usize| {
-        Some(Wire {
+        Some(OrderEdge {
             first: latest.insert(as_edit(&nodes[then])?.path(), then)?,
             then,
             reason: Reason::Path,

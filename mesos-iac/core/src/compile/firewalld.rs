@@ -1,6 +1,6 @@
 //! Assigns the declared default zone to firewalld rules that specify no zone.
 
-use super::graph::EffectsOf;
+use super::graph::EffectsFn;
 use super::node::Node;
 use crate::kinds::{FirewalldDefaultZone, FirewalldRule};
 use std::any::Any;
@@ -10,7 +10,7 @@ use std::any::Any;
 ///
 /// Ignores a default zone that is declared under a condition, because it may not take effect. The rules then run after
 /// the default zone resource, and use firewalld's default zone at that time.
-pub(super) fn assign_default_zone(nodes: &mut [Node], effects_of: EffectsOf) {
+pub(super) fn assign_default_zone(nodes: &mut [Node], effects_of: EffectsFn) {
     let declared = nodes.iter().filter(|node| node.draft.guard.is_none()).find_map(|node| {
         let resource: &dyn Any = &*node.draft.parts.resource;
         Some(resource.downcast_ref::<FirewalldDefaultZone>()?.name().to_owned())

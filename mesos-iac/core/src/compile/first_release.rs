@@ -2,14 +2,14 @@
 //! this order.
 
 use super::compiled::Compiled;
-use super::phases::compile_with;
+use super::phases::compile_with_effects;
 use crate::kinds::{Package, YumRepository};
-use crate::model::{Cluster, Effect, Effects, RPM_DIRECTORIES, RPM_FILES, Resource};
+use crate::model::{Cluster, Effect, Effects, RPM_CONFIG_DIRECTORIES, RPM_CONFIG_FILES, Resource};
 
 /// Compiles the valid hosts as release 0.1.0 did. That release added no automatic dependencies on the configuration
 /// files of rpm-based package managers.
 pub(crate) fn compile_as_first_release(cluster: &Cluster) -> Option<Compiled> {
-    let (compiled, _) = compile_with(cluster, first_release_effects).ok()?;
+    let (compiled, _) = compile_with_effects(cluster, first_release_effects).ok()?;
     Some(compiled)
 }
 
@@ -21,8 +21,8 @@ fn first_release_effects(resource: &dyn Resource) -> Effects {
     }
     if let Some(package) = resource.downcast_ref::<Package>() {
         effects.reads.retain(|effect| match effect {
-            Effect::Tree(path) => !RPM_DIRECTORIES.contains(&path.as_str()),
-            Effect::Path(path) => !RPM_FILES.contains(&path.as_str()),
+            Effect::Tree(path) => !RPM_CONFIG_DIRECTORIES.contains(&path.as_str()),
+            Effect::Path(path) => !RPM_CONFIG_FILES.contains(&path.as_str()),
             _ => true,
         });
         let settings = format!("/etc/sysconfig/{}", package.name());

@@ -1,23 +1,23 @@
 //! Detects hosts that wait for each other's values.
 
 use super::compiled::CompiledHost;
-use super::node::Wire;
+use super::node::OrderEdge;
 use super::order::{VALUE_CYCLE_HINT, cyclic_groups, shortest_path};
 use crate::model::{Code, Entry, Kind as _, Problem, Reason, RemoteValue, ValueReader};
 use crate::words::HostName;
 use std::collections::{BTreeSet, HashMap};
 
 /// Node in the cross-host dependency graph: a host and one of its catalog entries.
-type Member<'c> = (&'c CompiledHost, &'c Entry);
+type HostEntry<'c> = (&'c CompiledHost, &'c Entry);
 
 /// Removes the hosts that are part of a cycle. Returns one problem for each group of hosts that wait for each other.
 /// The problem shows the group's shortest cycle.
-pub(super) fn remove_cycles(hosts: &mut Vec<CompiledHost>) -> Vec<Problem> {
+pub(super) fn remove_hosts_in_cycles(hosts: &mut Vec<CompiledHost>) -> Vec<Problem> {
     let is_relay = |host: &&CompiledHost| {
         host.catalog.all::<RemoteValue>().next().is_some() && host.catalog.all::<ValueReader>().next().is_some()
     };
     let relays = hosts.iter().filter(is_relay);
-    let members: Vec<Member<'_>> = relays
+    let members: Vec<HostEntry<'_>> = relays
         .flat_map(|host| host.catalog.entries.iter().map(move |entry| (host, entry)))
         .collect();
     let wires = dependency_edges(&members);
@@ -31,7 +31,7 @@ pub(super) fn remove_cycles(hosts: &mut Vec<CompiledHost>) -> Vec<Problem> {
     problems
 }
 
-fn dependency_edges(members: &[Member<'_>]) -> Vec<Wire> {
+fn dependency_edges(members: &[HostEntry<'_>]) -> Vec<OrderEdge> {
     let keys = members
         .iter()
         .map(|(host, entry)| (host.name(), entry.id.kind.as_str(), &entry.id.key));
@@ -49,7 +49,7 @@ fn dependency_edges(members: &[Member<'_>]) -> Vec<Wire> {
             local
                 .chain(remote)
                 .filter_map(|key| indices.get(&key))
-                .map(|&first| Wire {
+                .map(|&first| OrderEdge {
                     first,
                     then,
                     reason: Reason::Value,
@@ -61,7 +61,7 @@ fn dependency_edges(members: &[Member<'_>]) -> Vec<Wire> {
 
 /// Returns the shortest cycle in `group`. The indices in `group` must be sorted. Each member of the result depends on
 /// the next.
-fn shortest_cycle(group: &[usize], members: &[Member<'_>], wires: &[Wire]) -> Vec<usize> {
+fn shortest_cycle(group: &[usize], members: &[HostEntry<'_>], wires: &[OrderEdge]) -> Vec<usize> {
     // To find a cycle, search for the shortest path from a node to a copy of that node. The copy of node `n` has the
     // index `n + copy`.
     let copy = members.len();
@@ -79,11 +79,11 @@ fn shortest_cycle(group: &[usize], members: &[Member<'_>], wires: &[Wire]) -> Ve
     shortest
 }
 
-fn cycle_problem<'c>(cycle: impl Iterator<Item = Member<'c>>) -> Problem {
-    let steps: Vec<Member<'c>> = cycle
+fn cycle_problem<'c>(cycle: impl Iterator<Item = HostEntry<'c>>) -> Problem {
+    let steps: Vec<HostEntry<'c>> = cycle
         .filter(|(_, entry)| !entry.is_anchor() && entry.as_kind::<RemoteValue>().is_none())
         .collect();
-    let name = |(host, entry): &Member<'c>| format!("{} on {}", entry.id, host.name());
+    let name = |(host, entry): &HostEntry<'c>| format!("{} on {}", entry.id, host.name());
     let names: Vec<String> = steps.iter().chain(steps.first()).map(name).collect();
     let mut problem = Problem::new(
         Code::Cycle,

@@ -13,11 +13,11 @@ pub(super) struct Node {
     /// `draft`.
     pub(super) alternatives: Vec<Branch>,
     /// Description of an anchor. `None` for a resource.
-    pub(super) anchor: Option<Label>,
+    pub(super) anchor: Option<AnchorLabel>,
 }
 
 /// Description of an anchor in messages.
-pub(super) struct Label {
+pub(super) struct AnchorLabel {
     /// Name of the anchor in error messages about cycles. `None` hides the anchor in these messages.
     pub(super) called: Option<String>,
     /// Label of the anchor's source location in error messages.
@@ -43,7 +43,7 @@ impl Node {
 
 /// Edge between two nodes: `first` comes before `then`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Wire {
+pub(super) struct OrderEdge {
     pub(super) first: usize,
     pub(super) then: usize,
     pub(super) reason: Reason,

@@ -1,4 +1,4 @@
-use super::node::{Node, Wire};
+use super::node::{Node, OrderEdge};
 use crate::model::{Code, Problem, Problems};
 use crate::words::HostName;
 use petgraph::algo::tarjan_scc;
@@ -15,7 +15,7 @@ pub(super) const VALUE_CYCLE_HINT: &str = "by default, an exposed value is read 
 ///
 /// # Errors
 /// Returns one problem per group of resources that depend on each other. The problem shows a cycle in that group.
-pub(super) fn check_cycles(nodes: &[Node], declared: &[Wire], host: &HostName) -> Result<(), Problems> {
+pub(super) fn check_cycles(nodes: &[Node], declared: &[OrderEdge], host: &HostName) -> Result<(), Problems> {
     let mut problems = Problems::new();
     for group in cyclic_groups(nodes.len(), declared.iter()) {
         problems.push(cycle_problem(nodes, &shortest_cycle(&group, declared), host));
@@ -51,8 +51,8 @@ fn cycle_problem(nodes: &[Node], members: &[usize], host: &HostName) -> Problem 
 
 /// Automatic edge that was dropped to avoid a cycle.
 #[derive(Debug, PartialEq)]
-pub(super) struct Dropped {
-    pub(super) wire: Wire,
+pub(super) struct CyclicEdge {
+    pub(super) wire: OrderEdge,
     /// Rest of the cycle: the nodes that lead from `wire.then` back to `wire.first`.
     pub(super) path: Vec<usize>,
 }
@@ -62,7 +62,11 @@ pub(super) struct Dropped {
 /// Takes linear time if there are no cycles. Otherwise, removes the automatic edges of each cycle, then adds each one
 /// back unless it closes a cycle. Edges guessed from a package's contents are tried last, so they are the most likely
 /// to be dropped.
-pub(super) fn drop_cycles(count: usize, declared: &[Wire], automatic: Vec<Wire>) -> (Vec<Wire>, Vec<Dropped>) {
+pub(super) fn break_cycles(
+    count: usize,
+    declared: &[OrderEdge],
+    automatic: Vec<OrderEdge>,
+) -> (Vec<OrderEdge>, Vec<CyclicEdge>) {
     let knots = cyclic_groups(count, declared.iter().chain(&automatic));
     if knots.is_empty() {
         return (automatic, Vec::new());
@@ -71,8 +75,8 @@ pub(super) fn drop_cycles(count: usize, declared: &[Wire], automatic: Vec<Wire>)
     for (number, members) in knots.iter().enumerate() {
         members.iter().for_each(|member| knot_of[*member] = Some(number));
     }
-    let inside = |wire: &Wire| knot_of[wire.first].is_some() && knot_of[wire.first] == knot_of[wire.then];
-    let (mut doubtful, mut remaining): (Vec<Wire>, Vec<Wire>) = automatic.into_iter().partition(inside);
+    let inside = |wire: &OrderEdge| knot_of[wire.first].is_some() && knot_of[wire.first] == knot_of[wire.then];
+    let (mut doubtful, mut remaining): (Vec<OrderEdge>, Vec<OrderEdge>) = automatic.into_iter().partition(inside);
     doubtful.sort_by_key(|wire| (is_guess(wire), *wire));
     let mut next = HashMap::<usize, Vec<usize>>::new();
     for wire in declared.iter().filter(|wire| inside(wire)) {
@@ -81,7 +85,7 @@ pub(super) fn drop_cycles(count: usize, declared: &[Wire], automatic: Vec<Wire>)
     let mut dropped = Vec::new();
     for wire in doubtful {
         if let Some(path) = shortest_path(&next, wire.then, wire.first) {
-            dropped.push(Dropped { wire, path });
+            dropped.push(CyclicEdge { wire, path });
         } else {
             next.entry(wire.first).or_default().push(wire.then);
             remaining.push(wire);
@@ -92,7 +96,7 @@ pub(super) fn drop_cycles(count: usize, declared: &[Wire], automatic: Vec<Wire>)
     (remaining, dropped)
 }
 
-fn is_guess(wire: &Wire) -> bool {
+fn is_guess(wire: &OrderEdge) -> bool {
     wire.reason == crate::model::Reason::Provider
 }
 
@@ -122,7 +126,7 @@ pub(super) fn shortest_path(next: &HashMap<usize, Vec<usize>>, from: usize, to: 
 pub(super) fn sort_topologically<'a>(
     count: usize,
     resources: usize,
-    wires: impl Iterator<Item = &'a Wire>,
+    wires: impl Iterator<Item = &'a OrderEdge>,
 ) -> Vec<usize> {
     let rank = |index: usize| Reverse((index < resources, index));
     let mut next = vec![Vec::new(); count];
@@ -146,7 +150,7 @@ pub(super) fn sort_topologically<'a>(
 }
 
 /// Returns the groups of nodes that depend on each other. The groups and their members are sorted.
-pub(super) fn cyclic_groups<'a>(count: usize, wires: impl Iterator<Item = &'a Wire>) -> Vec<Vec<usize>> {
+pub(super) fn cyclic_groups<'a>(count: usize, wires: impl Iterator<Item = &'a OrderEdge>) -> Vec<Vec<usize>> {
     let mut graph = DiGraph::<(), ()>::with_capacity(count, 0);
     for _ in 0..count {
         graph.add_node(());
@@ -174,7 +178,7 @@ pub(super) fn cyclic_groups<'a>(count: usize, wires: impl Iterator<Item = &'a Wi
 }
 
 /// Returns the shortest cycle through the first member of the group. Each node of the result depends on the next.
-fn shortest_cycle(group: &[usize], wires: &[Wire]) -> Vec<usize> {
+fn shortest_cycle(group: &[usize], wires: &[OrderEdge]) -> Vec<usize> {
     let Some(&start) = group.first() else {
         return Vec::new();
     };
@@ -211,29 +215,29 @@ mod tests {
     use super::*;
     use crate::model::Reason;
 
-    fn wire(first: usize, then: usize, reason: Reason) -> Wire {
-        Wire { first, then, reason }
+    fn edge(first: usize, then: usize, reason: Reason) -> OrderEdge {
+        OrderEdge { first, then, reason }
     }
 
     #[test]
     fn unrelated_resources_keep_declared_order() {
-        let wires = [wire(3, 0, Reason::Declared)];
+        let wires = [edge(3, 0, Reason::Declared)];
         assert_eq!(sort_topologically(4, 4, wires.iter()), [1, 2, 3, 0]);
     }
 
     #[test]
-    fn drops_guessed_edges_of_cycles_first() {
-        let declared = [wire(0, 1, Reason::Declared)];
+    fn guessed_edge_is_dropped_to_break_cycle() {
+        let declared = [edge(0, 1, Reason::Declared)];
         let automatic = vec![
-            wire(1, 2, Reason::Directory),
-            wire(2, 0, Reason::Provider),
-            wire(2, 3, Reason::User),
+            edge(1, 2, Reason::Directory),
+            edge(2, 0, Reason::Provider),
+            edge(2, 3, Reason::User),
         ];
-        let (remaining, dropped) = drop_cycles(4, &declared, automatic);
-        let wire = wire(2, 0, Reason::Provider);
+        let (remaining, dropped) = break_cycles(4, &declared, automatic);
+        let wire = edge(2, 0, Reason::Provider);
         assert_eq!(
             dropped,
-            [Dropped {
+            [CyclicEdge {
                 wire,
                 path: vec![0, 1, 2]
             }]
@@ -244,10 +248,10 @@ mod tests {
     #[test]
     fn finds_shortest_cycle() {
         let wires = [
-            wire(0, 1, Reason::Declared),
-            wire(1, 2, Reason::Declared),
-            wire(2, 0, Reason::Declared),
-            wire(1, 0, Reason::Declared),
+            edge(0, 1, Reason::Declared),
+            edge(1, 2, Reason::Declared),
+            edge(2, 0, Reason::Declared),
+            edge(1, 0, Reason::Declared),
         ];
         assert_eq!(cyclic_groups(3, wires.iter()), [vec![0, 1, 2]]);
         assert_eq!(shortest_cycle(&[0, 1, 2], &wires), [0, 1]);

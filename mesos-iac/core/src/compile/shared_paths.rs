@@ -1,7 +1,7 @@
 //! Detects `Acl` and `KnownHost` resources that conflict with the resource that manages the whole file or directory.
 
-use super::conflicts::conflict;
-use super::edits::may_coincide;
+use super::conflicts::conflict_error;
+use super::edits::may_both_apply;
 use super::node::Node;
 use crate::kinds::{Acl, Directory, Edit, File, KnownHost, PrivateKey};
 use crate::model::{Effect, Problems};
@@ -19,7 +19,7 @@ pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             continue;
         };
         let effect = Effect::Path(path.clone());
-        let is_owner = |owner: &&Node| owner.effects.writes.contains(&effect) && may_coincide(node, owner);
+        let is_owner = |owner: &&Node| owner.effects.writes.contains(&effect) && may_both_apply(node, owner);
         for owner in nodes.iter().filter(is_owner) {
             let whole: &dyn Any = &*owner.draft.parts.resource;
             let attributes = whole.downcast_ref().map(File::attributes);
@@ -29,11 +29,11 @@ pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             if let Some(required) = acl.zip(mode).and_then(|(acl, mode)| acl.required_mode(mode)) {
                 let message = format!("needs permissions that the mode of {} removes", owner.id());
                 let hint = format!("set the mode {required}, because its group bits limit all ACL entries");
-                problems.push(conflict(node, owner, message, host).hint(hint));
+                problems.push(conflict_error(node, owner, message, host).hint(hint));
             } else if known.is_some() && Edit::is_excluded_by(&*owner.draft.parts.resource) {
                 let message = format!("edits {path}, but {} manages the whole file", owner.id());
                 let hint = "make the change in that resource, or declare the file without content";
-                problems.push(conflict(node, owner, message, host).hint(hint));
+                problems.push(conflict_error(node, owner, message, host).hint(hint));
             }
         }
     }

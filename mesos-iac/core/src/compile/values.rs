@@ -1,10 +1,10 @@
 //! Adds the observed values and conditions of one host to its dependency graph.
 
 use super::graph::Graph;
-use super::node::{Label, Node, Wire};
+use super::node::{AnchorLabel, Node, OrderEdge};
 use crate::model::{
     Branch, Branches, Code, Dependency, Draft, Effects, Expression, Kind as _, Parts, Problem, Reason, RemoteValue,
-    Resource, ValueReader, Wait, observed_references, placeholders, placeholders_in_json,
+    Resource, ValueReader, Wait, find_placeholders, observed_references, placeholders_in_json,
 };
 use crate::words::{HostName, Location, ResourceId, ValueRef, visible};
 use std::any::Any;
@@ -19,7 +19,10 @@ impl KnownValues {
     pub(super) fn extend<'d>(&mut self, host: &HostName, drafts: impl IntoIterator<Item = &'d Draft>) {
         for draft in drafts {
             let resource: &dyn Any = &*draft.parts.resource;
-            if let Some(value) = resource.downcast_ref::<ValueReader>().map(|reader| reader.value(host)) {
+            if let Some(value) = resource
+                .downcast_ref::<ValueReader>()
+                .map(|reader| reader.value_ref(host))
+            {
                 self.0.insert(value.placeholder(), value.clone());
                 self.0.insert(value.to_string(), value);
             }
@@ -50,7 +53,7 @@ pub(super) fn merge_branch(node: &mut Node, draft: &Draft, is_identical: bool) -
         }
         return true;
     }
-    if draft.parts.id.is_value() || !first.excludes(condition) {
+    if draft.parts.id.is_observed_value() || !first.excludes(condition) {
         return false;
     }
     let effects = draft.parts.resource.behavior().effects();
@@ -67,13 +70,17 @@ pub(super) fn merge_branch(node: &mut Node, draft: &Draft, is_identical: bool) -
 
 /// Adds the nodes for conditions and for the values of other hosts. Returns the edges from values and conditions to the
 /// resources that use them.
-pub(super) fn connect(graph: &mut Graph<'_>, waits: &[Wait], exposed: &KnownValues) -> Vec<Wire> {
+pub(super) fn connect_values_and_conditions(
+    graph: &mut Graph<'_>,
+    waits: &[Wait],
+    exposed: &KnownValues,
+) -> Vec<OrderEdge> {
     let mut own = KnownValues::default();
     own.extend(graph.host.name(), graph.nodes.iter().map(|node| &node.draft));
     if own.0.is_empty() && exposed.0.is_empty() && graph.nodes.iter().all(|node| node.draft.guard.is_none()) {
         return Vec::new();
     }
-    let mut edges = ValueEdges {
+    let mut edges = ValueEdgeBuilder {
         graph,
         known: [&own, exposed],
         wires: Vec::new(),
@@ -95,14 +102,14 @@ pub(super) fn connect(graph: &mut Graph<'_>, waits: &[Wait], exposed: &KnownValu
 /// Role and location of a declaration.
 type Origin = (&'static str, Location);
 
-struct ValueEdges<'g, 'w> {
+struct ValueEdgeBuilder<'g, 'w> {
     graph: &'g mut Graph<'w>,
     known: [&'g KnownValues; 2],
-    wires: Vec<Wire>,
+    wires: Vec<OrderEdge>,
 }
 
-impl<'g> ValueEdges<'g, '_> {
-    fn find(&self, text: &str) -> Option<&'g ValueRef> {
+impl<'g> ValueEdgeBuilder<'g, '_> {
+    fn find_value(&self, text: &str) -> Option<&'g ValueRef> {
         self.known.iter().find_map(|known| known.0.get(text))
     }
 
@@ -114,21 +121,21 @@ impl<'g> ValueEdges<'g, '_> {
     fn reject_invalid_uses(&mut self, user: usize) {
         let node = &mut self.graph.nodes[user];
         let mut owned = node.effects.writes.iter().map(ToString::to_string);
-        let has_observed_name = owned.any(|part| placeholders(&part).next().is_some());
+        let has_observed_name = owned.any(|part| find_placeholders(&part).next().is_some());
         let triggers = node
             .draft
             .parts
             .triggers
             .extract_if(.., |trigger| value_name(&trigger.on).is_some());
         if triggers.count() > 0 {
-            self.reject(
+            self.report_invalid_value(
                 user,
                 "an observed value cannot trigger a restart, reload or rerun: values are not stored between runs",
                 "write the value to a file, and use that file as the trigger",
             );
         }
         if has_observed_name {
-            self.reject(
+            self.report_invalid_value(
                 user,
                 "the name or path of a resource cannot contain an observed value",
                 "use a fixed name, or declare each candidate in `cx.when_observed`",
@@ -155,13 +162,13 @@ impl<'g> ValueEdges<'g, '_> {
             return;
         };
         if first == count {
-            self.graph.nodes[first].anchor = Some(Label {
+            self.graph.nodes[first].anchor = Some(AnchorLabel {
                 called: None,
                 description: "conditional resource declared".to_owned(),
             });
             self.add_value_edges(first);
         }
-        self.wires.push(Wire {
+        self.wires.push(OrderEdge {
             first,
             then: user,
             reason: Reason::Condition,
@@ -174,13 +181,13 @@ impl<'g> ValueEdges<'g, '_> {
         let references: Vec<String> = observed_references(&json).map(|value| value.to_string()).collect();
         let in_strings = BTreeSet::from_iter(placeholders_in_json(&json));
         for text in references.iter().map(String::as_str).chain(in_strings.iter().copied()) {
-            match self.find(text) {
-                None => self.reject(
+            match self.find_value(text) {
+                None => self.report_invalid_value(
                     user,
                     &format!("unknown observed value {text:.120}"),
                     "do not transform the placeholder of a value; pass values to other hosts in endpoints",
                 ),
-                Some(value) if value.is_secret && in_strings.contains(text) => self.reject(
+                Some(value) if value.is_secret && in_strings.contains(text) => self.report_invalid_value(
                     user,
                     &format!(
                         "cannot format the secret {} as a string",
@@ -190,7 +197,7 @@ impl<'g> ValueEdges<'g, '_> {
                 ),
                 Some(value) => {
                     let first = self.find_or_add_provider(value, &self.origin(user));
-                    self.wires.extend(first.map(|first| Wire {
+                    self.wires.extend(first.map(|first| OrderEdge {
                         first,
                         then: user,
                         reason: Reason::Value,
@@ -203,7 +210,7 @@ impl<'g> ValueEdges<'g, '_> {
     /// Adds a node for each observed value that one of the explicit `dependencies` refers to.
     fn add_value_nodes(&mut self, dependencies: &[Dependency], origin: &Origin) {
         for name in dependencies.iter().filter_map(value_name) {
-            if let Some(value) = self.find(name) {
+            if let Some(value) = self.find_value(name) {
                 self.find_or_add_provider(value, origin);
             }
         }
@@ -244,7 +251,7 @@ impl<'g> ValueEdges<'g, '_> {
         }))
     }
 
-    fn reject(&mut self, user: usize, message: &str, hint: &str) {
+    fn report_invalid_value(&mut self, user: usize, message: &str, hint: &str) {
         let node = &self.graph.nodes[user];
         let problem = Problem::new(Code::InvalidValue, message)
             .on(self.graph.host.name())
@@ -257,7 +264,7 @@ impl<'g> ValueEdges<'g, '_> {
 
 fn value_name(dependency: &Dependency) -> Option<&str> {
     match dependency {
-        Dependency::Id(Ok(id)) if id.is_value() => Some(&id.key),
+        Dependency::Id(Ok(id)) if id.is_observed_value() => Some(&id.key),
         _ => None,
     }
 }

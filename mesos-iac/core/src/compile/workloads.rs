@@ -21,7 +21,11 @@ pub(super) fn compile(world: &World<'_>, problems: &mut Problems) -> Vec<Deploym
         match catch_panic(|| scheduler.compile(&workloads, &cx)) {
             Ok(Ok(scheduled)) => deployments.push(Deployment {
                 scheduler: name.to_owned(),
-                catalogs: scheduled.hosts.into_iter().map(|host| catalog(world, host)).collect(),
+                catalogs: scheduled
+                    .hosts
+                    .into_iter()
+                    .map(|host| build_deployment_catalog(world, host))
+                    .collect(),
                 workloads: scheduled.workloads,
             }),
             Ok(Err(errors)) => problems.extend(errors),
@@ -38,7 +42,7 @@ pub(super) fn compile(world: &World<'_>, problems: &mut Problems) -> Vec<Deploym
     deployments
 }
 
-fn catalog(world: &World<'_>, scheduled: ScheduledHost) -> DeploymentCatalog {
+fn build_deployment_catalog(world: &World<'_>, scheduled: ScheduledHost) -> DeploymentCatalog {
     let host = HostView::new(world.cluster, scheduled.host);
     DeploymentCatalog {
         catalog: Catalog {

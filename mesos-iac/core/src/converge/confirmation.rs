@@ -63,14 +63,14 @@ impl Run<'_, '_> {
         if let Some(why) = unreadable.first() {
             return Err(Error::message(format!("cannot read the undo log: {why}")));
         }
-        let ledger = self.keep_untested(catalog);
+        let ledger = self.retain_untested_changes(catalog);
         steps.retain(|step| self.undo_index.contains(step));
         let is_complete = steps.is_empty();
         if is_complete {
             log.confirm(&armed.token).map_err(state_error)?;
             self.preparation = None;
         } else {
-            log.replace(&steps, &ledger).map_err(state_error)?;
+            log.replace_steps_and_ledger(&steps, &ledger).map_err(state_error)?;
         }
         self.emit(Event::TurnConfirmed { is_complete });
         Ok(())
@@ -83,10 +83,10 @@ impl Run<'_, '_> {
     /// A revert must not refresh a role that has a rolling update, because all hosts of the role would be refreshed at
     /// once. Instead, the returned ledger marks the refresh as pending. The next run then performs it during the host's
     /// turn.
-    fn keep_untested(&mut self, catalog: &Catalog) -> Ledger {
+    fn retain_untested_changes(&mut self, catalog: &Catalog) -> Ledger {
         let mut ledger = self.store.ledger().clone();
         let pending = &self.store.ledger().owed;
-        let is_rolling = |entry: &Entry| !self.turns.gate.owners(entry).is_empty();
+        let is_rolling = |entry: &Entry| !self.turns.gate.owning_roles(entry).is_empty();
         let targets = catalog.entries.iter().filter(|entry| !is_rolling(entry));
         let mut untested = BTreeSet::new();
         for (target, refresh) in targets.filter_map(|entry| pending.get_key_value(&entry.id)) {
@@ -97,7 +97,7 @@ impl Run<'_, '_> {
                     id: id.clone(),
                     before: None,
                 };
-                for (subscriber, record) in self.subscribers.new_refreshes(&cause, self.boot.as_deref()) {
+                for (subscriber, record) in self.subscribers.triggered_refreshes(&cause, self.boot.as_deref()) {
                     if catalog.entry(subscriber).is_some_and(is_rolling) {
                         ledger.apply_record(&record);
                     } else {

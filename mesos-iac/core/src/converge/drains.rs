@@ -4,22 +4,23 @@
 use super::coordination::Drain;
 use super::event::{Event, Outcome, RefreshOutcome};
 use super::executor::{Run, check, error_outcome};
-use super::packages::change_one;
+use super::packages::apply_single_change;
 use crate::model::updates::{DrainRule, DrainTarget, strongest_triggered_refresh};
 use crate::model::{
     Check, Entry, Error, ReadSystem, RefreshAction, RefreshCause, Refreshed, Result, Step, SystemError, short_role_name,
 };
-use crate::plan::{call_kind, describe_answer};
+use crate::plan::{call_kind, describe_unsatisfied_wait};
 use crate::words::HumanDuration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 impl<'c> Run<'c, '_> {
-    /// Finds and records the drains that earlier runs left in place. These drains stay in place until the scheduler ends them.
-    pub(super) fn find_drains(&mut self) {
+    /// Finds and records the drains that earlier runs left in place. These drains stay in place until the scheduler
+    /// ends them.
+    pub(super) fn record_leftover_drains(&mut self) {
         for rule in self.turns.drain_rules {
             let is_managed = self.store.ledger().owned.contains_key(&rule.normal.id);
-            if is_managed && is_in_place(rule, self.system) {
+            if is_managed && is_drain_in_place(rule, self.system) {
                 self.record_drain(&rule.target);
             }
         }
@@ -61,7 +62,7 @@ impl<'c> Run<'c, '_> {
 
     /// Applies the drained state of a rule. Returns whether that succeeded.
     fn start_drain(&mut self, rule: &'c DrainRule) -> bool {
-        if self.has_held_refresh(rule) {
+        if self.has_blocked_refresh(rule) {
             return false;
         }
         // Record the drain before applying it: even a failed drain may be partly in place, and must be ended later.
@@ -71,7 +72,7 @@ impl<'c> Run<'c, '_> {
 
     /// Applies the normal state of a rule. Returns whether that succeeded.
     fn end_drain(&mut self, rule: &'c DrainRule) -> bool {
-        if self.has_held_refresh(rule) {
+        if self.has_blocked_refresh(rule) {
             return false;
         }
         let is_ended = self.switch_state(rule, &rule.normal);
@@ -86,7 +87,7 @@ impl<'c> Run<'c, '_> {
 
     /// Returns whether a failed dependency blocks a pending refresh of one of the rule's subscribers. Starting or
     /// ending the drain would refresh that subscriber and make it load incomplete files.
-    fn has_held_refresh(&self, rule: &DrainRule) -> bool {
+    fn has_blocked_refresh(&self, rule: &DrainRule) -> bool {
         rule.subscribers.iter().any(|target| {
             let root = self.root_failure(target);
             root.is_some_and(|root| !self.turns.postponed.contains_key(root))
@@ -125,7 +126,7 @@ impl<'c> Run<'c, '_> {
         let is_pending = |target: &Entry| self.store.ledger().owes(&target.id, &state.id);
         let is_stale =
             self.turns.status.failed_drains.contains(&rule.target) || rule.subscribers.iter().any(is_pending);
-        let records = self.subscribers.new_refreshes(&cause, self.boot.as_deref());
+        let records = self.subscribers.triggered_refreshes(&cause, self.boot.as_deref());
         let records = records.map(|(_, record)| record).collect();
         self.store
             .promise(records)
@@ -134,7 +135,7 @@ impl<'c> Run<'c, '_> {
             let mut changed = BTreeSet::from([&state.id]);
             for target in &rule.subscribers {
                 if let Some(action) = strongest_triggered_refresh(target, &changed)
-                    && self.refresh_after_switch(target, action, state)?
+                    && self.refresh_drain_subscriber(target, action, state)?
                     && target.resource.behavior().is_changed_by(action)
                 {
                     changed.insert(&target.id);
@@ -148,11 +149,11 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Refreshes a subscriber after a drain has started or ended. Returns `false` if there was nothing to do.
-    fn refresh_after_switch(&mut self, target: &'c Entry, action: RefreshAction, cause: &Entry) -> Result<bool> {
+    fn refresh_drain_subscriber(&mut self, target: &'c Entry, action: RefreshAction, cause: &Entry) -> Result<bool> {
         self.reload_changed_units();
         let system = self.system;
         let refresh = || call_kind("refresh", || target.resource.behavior().refresh(system, action));
-        let (outcome, result) = match self.retry_refresh(target, refresh) {
+        let (outcome, result) = match self.call_with_retries(target, refresh) {
             Ok(Refreshed::Done) => (RefreshOutcome::Done, Ok(true)),
             Ok(Refreshed::Needless) | Err(Error::System(SystemError::Unknowable { .. })) => return Ok(false),
             Err(error) => (RefreshOutcome::Failed(error.to_string()), Err(error)),
@@ -196,19 +197,21 @@ impl<'c> Run<'c, '_> {
                 Check::Change(diff) => Err(Error::message(format!(
                     "timed out after {}: {}",
                     HumanDuration(timeout),
-                    describe_answer(&diff)
+                    describe_unsatisfied_wait(&diff)
                 ))),
             });
         }
-        self.retry_refresh(entry, || match inspect()? {
+        self.call_with_retries(entry, || match inspect()? {
             Check::NoChange => Ok(Outcome::NoChange),
-            Check::Change(diff) => change_one(system, entry, &diff, &BTreeMap::new()).map(|()| Outcome::Changed(diff)),
+            Check::Change(diff) => {
+                apply_single_change(system, entry, &diff, &BTreeMap::new()).map(|()| Outcome::Changed(diff))
+            }
         })
     }
 }
 
 /// Returns whether the resource of a drain rule is in its drained state instead of its normal state.
-pub(crate) fn is_in_place(rule: &DrainRule, system: &dyn ReadSystem) -> bool {
+pub(crate) fn is_drain_in_place(rule: &DrainRule, system: &dyn ReadSystem) -> bool {
     let matches = |entry: &Entry| {
         matches!(
             call_kind("check", || entry.resource.behavior().check(system)),

@@ -22,7 +22,7 @@ pub(super) struct TurnGate<'c> {
 }
 
 /// A turn that the host could request.
-pub(super) struct Request {
+pub(super) struct TurnRequest {
     pub(super) roles: BTreeSet<usize>,
     /// True if a resource of these roles still waits for a value from another host. The roles may then remain
     /// unfinished after the turn.
@@ -45,20 +45,20 @@ impl<'c> TurnGate<'c> {
         }
     }
 
-    pub(super) fn owners(&self, entry: &Entry) -> &[usize] {
+    pub(super) fn owning_roles(&self, entry: &Entry) -> &[usize] {
         self.owners.get(&entry.id).map_or(&[], Vec::as_slice)
     }
 
     /// Returns whether the resource may be changed or refreshed now.
     pub(super) fn permits(&self, entry: &Entry) -> bool {
-        self.is_covered(entry, &self.granted)
+        self.may_change_during(entry, &self.granted)
     }
 
     /// Returns whether the resource may change during a turn of `roles`. If several roles share a service, the turn
     /// must include all of them. For other shared resources, such as packages, one of the roles is enough, because a
     /// role is affected only when its own service restarts.
-    fn is_covered(&self, entry: &Entry, roles: &BTreeSet<usize>) -> bool {
-        let owners = self.owners(entry);
+    fn may_change_during(&self, entry: &Entry, roles: &BTreeSet<usize>) -> bool {
+        let owners = self.owning_roles(entry);
         let is_service = |role: &usize| self.updates[*role].services.iter().any(|(id, _)| *id == entry.id);
         match owners.is_empty() || entry.is_reboot() || !entry.refresh_on.is_empty() || owners.iter().any(is_service) {
             true => owners.iter().all(|role| roles.contains(role)),
@@ -66,19 +66,21 @@ impl<'c> TurnGate<'c> {
         }
     }
 
-    pub(super) fn has_deferred(&self, role: usize) -> bool {
-        self.deferred.values().any(|entry| self.owners(entry).contains(&role))
+    pub(super) fn has_deferred_resources(&self, role: usize) -> bool {
+        self.deferred
+            .values()
+            .any(|entry| self.owning_roles(entry).contains(&role))
     }
 
     /// Builds the request for the turn that `role` needs. The request also includes the roles that `role` must wait
     /// for, and no others. As a result, a host never has to request a second turn during the first.
-    pub(super) fn request(
+    pub(super) fn build_request(
         &self,
         role: usize,
         status: &[RoleStatus],
         catalog: &Catalog,
         schedule: &Schedule,
-    ) -> Request {
+    ) -> TurnRequest {
         let is_pending = |role: &usize| !status[*role].is_new && status[*role].progress == RoleProgress::Pending;
         let mut roles = BTreeSet::from([role]);
         loop {
@@ -86,21 +88,21 @@ impl<'c> TurnGate<'c> {
             let foreign = work
                 .iter()
                 .map(|index| &catalog.entries[*index])
-                .filter(|entry| !self.is_covered(entry, &roles));
+                .filter(|entry| !self.may_change_during(entry, &roles));
             let precedes = |other: &usize| {
                 roles
                     .iter()
                     .any(|role| self.updates[*role].after.contains(&self.updates[*other].role))
             };
             let needed = foreign
-                .flat_map(|entry| self.owners(entry))
+                .flat_map(|entry| self.owning_roles(entry))
                 .copied()
                 .chain((0..status.len()).filter(precedes));
             let Some(missing) = needed.filter(is_pending).find(|role| !roles.contains(role)) else {
                 let is_partial = work
                     .iter()
                     .any(|index| catalog.entries[*index].as_kind::<RemoteValue>().is_some());
-                return Request { roles, is_partial };
+                return TurnRequest { roles, is_partial };
             };
             roles.insert(missing);
         }

@@ -3,7 +3,7 @@
 
 use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
 use crate::model::updates::{HealthTest, HostUpdates, RoleUpdate};
-use crate::model::{Check, Error, HttpQuestion, Ledger, Part, ReadSystem, Result, SystemError, full_unit_name};
+use crate::model::{CatalogPart, Check, Error, HttpQuestion, Ledger, ReadSystem, Result, SystemError, full_unit_name};
 use crate::plan::{Plan, call_kind};
 use crate::state::UnfinishedRoles;
 use std::net::{IpAddr, Ipv4Addr};
@@ -12,13 +12,13 @@ use std::time::Duration;
 const HTTP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Reads the status and health of one role on this host.
-pub(super) struct Inspector<'i> {
+pub(super) struct RoleInspector<'i> {
     pub(super) update: &'i RoleUpdate,
     pub(super) system: &'i dyn ReadSystem,
     pub(super) ledger: &'i Ledger,
 }
 
-impl Inspector<'_> {
+impl RoleInspector<'_> {
     /// Returns the status of the role at the start of a run.
     pub(super) fn initial_status(&self, unfinished: &UnfinishedRoles) -> RoleStatus {
         let mut managed = self
@@ -47,12 +47,12 @@ impl Inspector<'_> {
             && services
                 .iter()
                 .all(|(_, unit)| check_unit_is_active(self.system, unit).is_ok())
-            && self.test_health().is_ok()
+            && self.run_health_checks().is_ok()
     }
 
     /// Runs each health check once, and stops at the first failure. A check whose result cannot be determined, as in a
     /// sandbox, counts as passed.
-    pub(super) fn test_health(&self) -> Result<()> {
+    pub(super) fn run_health_checks(&self) -> Result<()> {
         if self.update.rules.health_checks.is_empty() && self.is_stopped() {
             return Err(Error::message("no service of the role is running"));
         }
@@ -63,7 +63,7 @@ impl Inspector<'_> {
         })
     }
 
-    /// Returns the health of the role. `is_passed` is true if [`Inspector::test_health`] succeeded.
+    /// Returns the health of the role. `is_passed` is true if [`Inspector::run_health_checks`] succeeded.
     pub(super) fn health(&self, is_passed: bool) -> Health {
         match is_passed {
             true => Health::Healthy,
@@ -94,18 +94,18 @@ impl Inspector<'_> {
 pub(crate) fn planned_status(
     updates: &HostUpdates,
     plan: &Plan,
-    part: &Part,
+    part: &CatalogPart,
     system: &dyn ReadSystem,
     ledger: &Ledger,
     unfinished: &UnfinishedRoles,
 ) -> TurnStatus {
     let mut status = TurnStatus::default();
     for (index, update) in updates.roles.iter().enumerate() {
-        let inspector = Inspector { update, system, ledger };
+        let inspector = RoleInspector { update, system, ledger };
         let mut role = inspector.initial_status(unfinished);
         let is_interrupted = role.is_open && part.affects(&update.resources);
         if !role.is_new && (is_interrupted || plan.may_change_any_of(&update.resources)) {
-            role.health = inspector.health(inspector.test_health().is_ok());
+            role.health = inspector.health(inspector.run_health_checks().is_ok());
             role.is_leader = inspector.is_leader();
             status.requested.push(index);
         } else {

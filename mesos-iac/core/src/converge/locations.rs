@@ -4,7 +4,7 @@ use super::event::Outcome;
 use super::executor::Run;
 use super::pool;
 use crate::model::{Catalog, Entry, System};
-use crate::plan::{Linked, Locations, location};
+use crate::plan::{Locations, PlannedLinksView, resolve_location};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::HashMap;
 use std::time::Duration;
@@ -44,11 +44,11 @@ impl<'c> RunLocations<'c> {
     }
 
     /// Resolves the path of every resource, assuming that the symbolic links in the catalog already exist.
-    pub(super) fn forecast(&mut self, system: &dyn System) {
-        let linked = Linked::new(self.catalog, system);
-        let locations = Locations::all(self.catalog, linked.system());
-        self.conflicts = locations.shared(linked.system());
-        self.is_forecast = !linked.is_unchanged();
+    pub(super) fn predict_paths(&mut self, system: &dyn System) {
+        let linked = PlannedLinksView::new(self.catalog, system);
+        let locations = Locations::resolve_all(self.catalog, linked.system());
+        self.conflicts = locations.find_conflicts(linked.system());
+        self.is_forecast = !linked.all_links_are_in_place();
         self.initial = locations.paths();
     }
 
@@ -67,7 +67,7 @@ impl<'c> Run<'c, '_> {
             locations.is_stale = false;
             locations.current.clear();
             for entry in &locations.processed {
-                if let Some(path) = location(entry, system) {
+                if let Some(path) = resolve_location(entry, system) {
                     locations.current.add(&entry.id, path);
                 }
             }
@@ -75,7 +75,7 @@ impl<'c> Run<'c, '_> {
         let may_have_moved = self.has_changes || locations.is_forecast;
         let located: Vec<_> = if may_have_moved {
             pool::map(self.options.workers, ready, |(index, entry): (usize, &'c Entry)| {
-                (index, entry, location(entry, system))
+                (index, entry, resolve_location(entry, system))
             })
         } else {
             let locate = |(index, entry): (usize, &'c Entry)| (index, entry, locations.initial.remove(&entry.id));

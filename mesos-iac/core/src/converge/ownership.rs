@@ -1,7 +1,7 @@
 //! Determines whether a resource was created by a run or existed before.
 
 use super::executor::{Change, Run, check};
-use crate::kinds::{CopiedPath, File, HttpRequest, Package, is_maintenance};
+use crate::kinds::{CopiedPath, File, HttpRequest, Package, is_package_maintenance};
 use crate::model::{
     Check, Diff, Entry, Error, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result, SystemError,
 };
@@ -9,12 +9,12 @@ use crate::plan::call_kind;
 
 impl<'c> Run<'c, '_> {
     /// Returns whether the change creates the resource, or modifies one that an earlier run created.
-    pub(super) fn creates(&self, entry: &Entry, diff: &Diff) -> Result<bool> {
+    pub(super) fn counts_as_created(&self, entry: &Entry, diff: &Diff) -> Result<bool> {
         match self.store.ledger().owned.get(&entry.id) {
             Some(owned) => Ok(owned.ownership == Ownership::Created),
             None => {
-                let is_provider_created = self.is_provider_created(entry);
-                let system = &self.answers.share(self.system);
+                let is_provider_created = self.was_provider_created_by_run(entry);
+                let system = &self.answers.wrap_system(self.system);
                 call_kind("check", || {
                     entry.resource.behavior().creates(system, diff, is_provider_created)
                 })
@@ -23,7 +23,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Returns whether a run created the package or unit file that provides this resource.
-    fn is_provider_created(&self, entry: &Entry) -> bool {
+    fn was_provider_created_by_run(&self, entry: &Entry) -> bool {
         let owned = &self.store.ledger().owned;
         entry.after.iter().any(|edge| {
             let is_provider = match edge.because {
@@ -42,9 +42,9 @@ impl<'c> Run<'c, '_> {
 
     /// Clears the stored inverse of a file or copy that is declared with `.only_if_missing()`, so that pruning keeps
     /// the file. The inverse is the resource that pruning would apply to remove the file.
-    pub(super) fn clear_inverse_if_kept(&mut self, place: usize, entry: &Entry) {
+    pub(super) fn clear_inverse_if_only_if_missing(&mut self, place: usize, entry: &Entry) {
         let is_kept = entry.as_kind().is_some_and(File::is_only_if_missing)
-            || entry.as_kind().is_some_and(CopiedPath::is_only_if_missing);
+            || entry.as_kind().is_some_and(CopiedPath::keeps_existing_content);
         let owned = self.store.ledger().owned.get(&entry.id);
         let Some(ownership) = owned
             .filter(|owned| is_kept && owned.inverse.is_some())
@@ -54,8 +54,8 @@ impl<'c> Run<'c, '_> {
         };
         // Forget the resource first, and then record it again without the inverse. Without the first step, the store
         // would skip the new record, because the ledger already contains the resource.
-        self.record(vec![LedgerRecord::Forgotten { id: entry.id.clone() }]);
-        self.record(vec![LedgerRecord::Changing {
+        self.record_in_journal(vec![LedgerRecord::Forgotten { id: entry.id.clone() }]);
+        self.record_in_journal(vec![LedgerRecord::Changing {
             id: entry.id.clone(),
             ownership,
             place,
@@ -64,7 +64,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Calls [`Self::forget_unmade_change`] if the change has failed.
-    pub(super) fn forget_if_untouched(&mut self, change: &Change<'c>, result: &Result<()>) {
+    pub(super) fn forget_failed_change(&mut self, change: &Change<'c>, result: &Result<()>) {
         // `Unknowable` is not a failure. It means that the system cannot determine the result.
         let has_failed = !matches!(result, Ok(()) | Err(Error::System(SystemError::Unknowable { .. })));
         if has_failed {
@@ -78,7 +78,7 @@ impl<'c> Run<'c, '_> {
     pub(super) fn forget_unmade_change(&mut self, change: &Change<'c>) {
         if matches!(self.is_untouched(change), Ok(true)) {
             let id = change.entry.id.clone();
-            self.record(vec![LedgerRecord::Forgotten { id }]);
+            self.record_in_journal(vec![LedgerRecord::Forgotten { id }]);
         }
     }
 
@@ -104,21 +104,21 @@ impl<'c> Run<'c, '_> {
         }
         // Forgetting the resource makes the next run determine its ownership again. Count the resource as untouched
         // only if the result would match the ownership in the ledger.
-        let is_provider_created = self.is_provider_created(entry);
+        let is_provider_created = self.was_provider_created_by_run(entry);
         let creates = call_kind("check", || {
             entry
                 .resource
                 .behavior()
                 .creates(system, &change.diff, is_provider_created)
         })?;
-        Ok(ownership(entry, creates) == owned.ownership)
+        Ok(initial_ownership(entry, creates) == owned.ownership)
     }
 
     /// Returns the journal record for a change that is about to be made.
-    pub(super) fn change_record(change: &Change<'c>) -> LedgerRecord {
+    pub(super) fn journal_record_for(change: &Change<'c>) -> LedgerRecord {
         LedgerRecord::Changing {
             id: change.entry.id.clone(),
-            ownership: ownership(change.entry, change.creates),
+            ownership: initial_ownership(change.entry, change.creates),
             place: change.index,
             inverse: change.creates.then(|| Inverse::of(change.entry)).flatten(),
         }
@@ -126,12 +126,12 @@ impl<'c> Run<'c, '_> {
 }
 
 /// Returns the ownership of a resource that was not managed before.
-pub(super) fn ownership(entry: &Entry, creates: bool) -> Ownership {
+pub(super) fn initial_ownership(entry: &Entry, creates: bool) -> Ownership {
     let behavior = entry.resource.behavior();
     // An HTTP request writes nothing on the host. Track the request anyway if it has an undo request, because pruning
     // must send the undo request.
     let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
-    if is_maintenance(&entry.id) {
+    if is_package_maintenance(&entry.id) {
         // Track resources that maintain all packages of the host, so that pruning can later explain why it does not
         // undo them.
         Ownership::Created

@@ -16,7 +16,7 @@ use std::time::Instant;
 /// A transaction can fail even though its packages succeeded, because dpkg also fails when it cannot configure an
 /// unrelated package. Each package's result is therefore read from the package database. If all packages reach the
 /// desired state despite an error, that error is returned as the second value.
-pub(super) fn transact<'c>(
+pub(super) fn apply_package_changes<'c>(
     system: &dyn System,
     changes: Vec<Change<'c>>,
     versions: &BTreeMap<ResourceId, String>,
@@ -35,7 +35,7 @@ pub(super) fn transact<'c>(
         let transaction = run_transaction(system, &group, versions);
         let mut remaining = Vec::new();
         for change in &group {
-            let error = match (&transaction, is_as_desired(system, change)) {
+            let error = match (&transaction, is_in_desired_state(system, change)) {
                 (_, Ok(true)) => continue,
                 (Ok(()), Ok(false)) => still_differs_error(),
                 (Err(error), Ok(false)) if group.len() == 1 || affects_all_packages(error) => error.clone().into(),
@@ -65,13 +65,13 @@ pub(super) fn transact<'c>(
 }
 
 /// Applies a single change to any kind of resource, including a package.
-pub(super) fn change_one(
+pub(super) fn apply_single_change(
     system: &dyn System,
     entry: &Entry,
     diff: &Diff,
     versions: &BTreeMap<ResourceId, String>,
 ) -> Result<()> {
-    let options = Package::options_of([entry]);
+    let options = Package::collect_options([entry]);
     match work_with_planned_version(entry, diff, versions) {
         Work::Install(request) => Ok(system.install_packages_with(&[request], &options)?),
         Work::Remove(name) => Ok(system.remove_packages_with(&[name], &options)?),
@@ -123,7 +123,7 @@ fn run_transaction(
             Work::Alone | Work::Beside => {}
         }
     }
-    let options = Package::options_of(changes.iter().map(|change| change.entry));
+    let options = Package::collect_options(changes.iter().map(|change| change.entry));
     if !removed.is_empty() {
         system.remove_packages_with(&removed, &options)?;
     }
@@ -133,7 +133,7 @@ fn run_transaction(
     Ok(())
 }
 
-fn is_as_desired(system: &dyn System, change: &Change<'_>) -> Result<bool> {
+fn is_in_desired_state(system: &dyn System, change: &Change<'_>) -> Result<bool> {
     let behavior = change.entry.resource.behavior();
     Ok(call_kind("check", || behavior.check(system))? == Check::NoChange)
 }
@@ -146,7 +146,7 @@ fn still_differs_error() -> Error {
 
 /// Returns whether an error affects all packages. After such an error, a retry with fewer packages would fail too.
 fn affects_all_packages(error: &SystemError) -> bool {
-    if let Some(cause) = PackageFailure::of(error) {
+    if let Some(cause) = PackageFailure::from_error(error) {
         return cause.affects_all_packages();
     }
     match error {

@@ -6,11 +6,11 @@ use crate::model::{Entry, OwedRefresh, Timing};
 impl<'c> Run<'c, '_> {
     /// Marks an unselected entry as finished without checking it. A change to a selected resource may still refresh the
     /// entry.
-    pub(super) fn pass_unselected(&mut self, index: usize, entry: &'c Entry) {
+    pub(super) fn skip_unselected(&mut self, index: usize, entry: &'c Entry) {
         self.propagate_failure(entry);
         if self.part.may_refresh(&entry.id) {
-            let is_active = !entry.depends_on_values() || self.resolve_for_refresh(index, entry);
-            if is_active && !self.failed.contains_key(&entry.id) && self.defer(index, entry, false) {
+            let is_active = !entry.depends_on_observed_values() || self.resolve_for_refresh(index, entry);
+            if is_active && !self.failed.contains_key(&entry.id) && self.defer_if_turn_needed(index, entry, false) {
                 return;
             }
         }

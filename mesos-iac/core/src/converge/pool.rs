@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// Smallest number of items that is worth processing on several threads.
-const MIN_ITEMS: usize = 8;
+const MIN_PARALLEL_ITEMS: usize = 8;
 
 /// Time for which the calling thread works alone before more threads start. For shorter work, starting threads costs
 /// more time than it saves.
@@ -15,9 +15,9 @@ const WORKER_START_DELAY: Duration = Duration::from_millis(5);
 ///
 /// Separate ranges keep the workers far apart in the list. Neighboring resources often need the output of the same
 /// program, so workers that check them at the same time would wait for each other.
-struct Shares(Vec<Range<usize>>);
+struct WorkShares(Vec<Range<usize>>);
 
-impl Shares {
+impl WorkShares {
     /// Gives all items to the first worker.
     fn new(workers: usize, items: usize) -> Self {
         let mut shares = vec![0..0; workers];
@@ -39,13 +39,13 @@ impl Shares {
 
 /// Applies `work` to each item on up to `workers` threads. Returns the results in the order of the items.
 pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
-    let workers = workers.get().min(items.len() / (MIN_ITEMS / 2)).max(1);
-    if workers == 1 || items.len() < MIN_ITEMS {
+    let workers = workers.get().min(items.len() / (MIN_PARALLEL_ITEMS / 2)).max(1);
+    if workers == 1 || items.len() < MIN_PARALLEL_ITEMS {
         return items.into_iter().map(work).collect();
     }
     let slots: Vec<Mutex<(Option<T>, Option<R>)>> =
         items.into_iter().map(|item| Mutex::new((Some(item), None))).collect();
-    let shares = Mutex::new(Shares::new(workers, slots.len()));
+    let shares = Mutex::new(WorkShares::new(workers, slots.len()));
     let process_next = |worker| {
         let index = shares.lock().unwrap_or_else(PoisonError::into_inner).next(worker)?;
         // Locking never blocks, because only one worker gets each index.
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn idle_worker_takes_half_of_the_largest_share() {
-        let mut shares = Shares::new(2, 6);
+        let mut shares = WorkShares::new(2, 6);
         let indices = [0, 1, 1, 1, 1, 0, 0, 1].map(|worker| shares.next(worker));
         assert_eq!(indices[..6], [0, 3, 4, 5, 2, 1].map(Some));
         assert_eq!(indices[6..], [None, None]);

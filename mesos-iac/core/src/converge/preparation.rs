@@ -18,13 +18,13 @@ impl<'c> Run<'c, '_> {
             return result.clone();
         }
         self.system.enclose();
-        let result = self.arm_rollback();
+        let result = self.start_revert_guard();
         self.preparation = Some(result.clone());
         result
     }
 
     /// With `--confirm`, starts the process that reverts the run if no confirmation arrives.
-    fn arm_rollback(&mut self) -> Result<(), String> {
+    fn start_revert_guard(&mut self) -> Result<(), String> {
         let Some(armed) = &self.options.confirm else {
             return Ok(());
         };
@@ -84,9 +84,9 @@ impl<'c> Run<'c, '_> {
             self.irreversible.push(id.clone());
         }
         self.undo_index.add(id, &steps);
-        for (target, action) in self.subscribers.of(id) {
-            if !target.depends_on_values() {
-                steps.extend(self.refresh_undo_steps(target, action)?);
+        for (target, action) in self.subscribers.targets_of(id) {
+            if !target.depends_on_observed_values() {
+                steps.extend(self.collect_refresh_undo_steps(target, action)?);
             }
         }
         log.remember(&steps).map_err(|error| error.to_string())
@@ -97,14 +97,14 @@ impl<'c> Run<'c, '_> {
     /// that point.
     pub(super) fn record_late_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
         match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
-            Some(log) if target.depends_on_values() => log
-                .remember(&self.refresh_undo_steps(target, action)?)
+            Some(log) if target.depends_on_observed_values() => log
+                .remember(&self.collect_refresh_undo_steps(target, action)?)
                 .map_err(|error| error.to_string()),
             _ => Ok(()),
         }
     }
 
-    fn refresh_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<Vec<UndoStep>, String> {
+    fn collect_refresh_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<Vec<UndoStep>, String> {
         // Save the current state of the target too, because a failed restart may leave its unit stopped.
         let mut steps = undo_steps(self.system, &*target.resource, None).map_err(|error| error.to_string())?;
         steps.push(UndoStep::Refresh {

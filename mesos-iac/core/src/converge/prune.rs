@@ -51,7 +51,7 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
 }
 
 /// Message for an orphan that is kept because the saved plan does not include its removal.
-const NOT_PLANNED: &str = "its removal is not part of the plan";
+const NOT_PLANNED_MESSAGE: &str = "its removal is not part of the plan";
 
 /// Removes an orphan, or stops managing it if there is nothing to remove.
 fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
@@ -65,13 +65,13 @@ fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed
         Ok(inverse) => inverse,
         Err(reason) => return OrphanOutcome::Failed(reason),
     };
-    if let Some(successor) = Edit::successor(&*inverse, catalog, system) {
+    if let Some(successor) = Edit::find_successor(&*inverse, catalog, system) {
         return OrphanOutcome::Released(format!("{successor} manages its lines now"));
     }
     let remove = || -> Result<OrphanOutcome> {
         Ok(match inverse.behavior().check(system)? {
             Check::NoChange => OrphanOutcome::Released("it no longer exists".to_owned()),
-            Check::Change(_) if !may_be_removed => OrphanOutcome::Kept(NOT_PLANNED.to_owned()),
+            Check::Change(_) if !may_be_removed => OrphanOutcome::Kept(NOT_PLANNED_MESSAGE.to_owned()),
             Check::Change(diff) => match inverse.behavior().apply(system, &diff) {
                 Ok(()) => OrphanOutcome::Removed(diff),
                 // Despite the error, count the removal as successful if the resource is gone. For example, dpkg removes
@@ -101,7 +101,7 @@ struct RemainingPaths {
 
 impl RemainingPaths {
     fn add(&mut self, orphan: &Orphan, system: &dyn System) {
-        for effect in owned_effects(orphan) {
+        for effect in objects_owned_by(orphan) {
             let Effect::Path(path) = effect else { continue };
             // Record the owner and group only if they are known. A sandbox may not know them.
             if let Ok(Some(entry)) = system.entry(&path) {
@@ -118,7 +118,7 @@ impl RemainingPaths {
         if orphan.ownership == Ownership::Adopted || self.paths.is_empty() {
             return None;
         }
-        let path = owned_effects(orphan).into_iter().find_map(|effect| match effect {
+        let path = objects_owned_by(orphan).into_iter().find_map(|effect| match effect {
             Effect::User(name) => self
                 .users
                 .get(&name)
@@ -136,7 +136,7 @@ impl RemainingPaths {
     }
 }
 
-fn owned_effects(orphan: &Orphan) -> Vec<Effect> {
+fn objects_owned_by(orphan: &Orphan) -> Vec<Effect> {
     let inverse = orphan.inverse.as_ref().and_then(|inverse| inverse.resource().ok());
     inverse
         .map(|inverse| inverse.behavior().effects().writes)
@@ -149,7 +149,7 @@ impl Run<'_, '_> {
     /// key file.
     fn prune_and_restore(&mut self, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
         let system = self.system;
-        let owns_object = owned_effects(orphan)
+        let owns_object = objects_owned_by(orphan)
             .iter()
             .any(|effect| matches!(effect, Effect::Object(..)));
         let inverse = orphan.inverse.as_ref().and_then(|inverse| inverse.resource().ok());
@@ -161,7 +161,7 @@ impl Run<'_, '_> {
             .filter(|entry| {
                 owns_object && entry.id.kind == orphan.id.kind || share_key_file(&*inverse, &*entry.resource, system)
             })
-            .filter_map(|entry| match entry.depends_on_values() {
+            .filter_map(|entry| match entry.depends_on_observed_values() {
                 true => self.values.resolved.get(&entry.id).copied(),
                 false => Some(entry),
             })
@@ -211,7 +211,7 @@ impl Run<'_, '_> {
             let outcome = if !self.options.prune {
                 OrphanOutcome::Kept("it is no longer in the definition".to_owned())
             } else if !is_planned {
-                OrphanOutcome::Kept(NOT_PLANNED.to_owned())
+                OrphanOutcome::Kept(NOT_PLANNED_MESSAGE.to_owned())
             } else if !self.store.ledger().damage.is_none() {
                 OrphanOutcome::Kept("nothing is removed while the stored state is damaged".to_owned())
             } else if self.options.control.is_stopped() {
@@ -238,7 +238,7 @@ impl Run<'_, '_> {
             }
             if matches!(outcome, OrphanOutcome::Removed(_) | OrphanOutcome::Released(_)) {
                 self.has_changes = true;
-                self.record(vec![LedgerRecord::Forgotten { id: orphan.id.clone() }]);
+                self.record_in_journal(vec![LedgerRecord::Forgotten { id: orphan.id.clone() }]);
             }
             self.emit(Event::OrphanFinished {
                 id: orphan.id,

@@ -2,7 +2,7 @@
 
 use super::event::{Event, RefreshOutcome};
 use super::executor::Run;
-use super::refreshes::refresh_event;
+use super::refreshes::refresh_finished_event;
 use super::undo::{UndoOptions, undo_log};
 use crate::model::{Catalog, Effect};
 use crate::plan::evaluate_refreshes;
@@ -24,12 +24,17 @@ impl<'c> Run<'c, '_> {
             return;
         }
         let evaluated = evaluate_refreshes(catalog, self.system, self.store.ledger(), self.boot.as_deref());
-        self.record(evaluated.records);
+        self.record_in_journal(evaluated.records);
         for note in evaluated.notes {
             self.emit(Event::Noted(note));
         }
         for (target, refresh) in evaluated.satisfied {
-            self.emit(refresh_event(&target, &refresh, true, RefreshOutcome::Satisfied));
+            self.emit(refresh_finished_event(
+                &target,
+                &refresh,
+                true,
+                RefreshOutcome::Satisfied,
+            ));
         }
         self.recovered = self.store.ledger().owed.keys().cloned().collect();
     }

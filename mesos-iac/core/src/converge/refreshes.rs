@@ -27,12 +27,12 @@ impl<'c> Subscribers<'c> {
     }
 
     /// Returns whether any resource must be refreshed when `cause` changes.
-    pub(super) fn has(&self, cause: &ResourceId) -> bool {
+    pub(super) fn exist_for(&self, cause: &ResourceId) -> bool {
         self.0.contains_key(cause)
     }
 
     /// Returns the targets to refresh after a change of `cause`.
-    pub(super) fn of(&self, cause: &ResourceId) -> Vec<(&'c Entry, RefreshAction)> {
+    pub(super) fn targets_of(&self, cause: &ResourceId) -> Vec<(&'c Entry, RefreshAction)> {
         let subscribers = self.0.get(cause).into_iter().flatten();
         subscribers
             .map(|(target, subscription)| (*target, subscription.action))
@@ -41,7 +41,7 @@ impl<'c> Subscribers<'c> {
 
     /// Returns the refreshes that a change of `cause` triggers. Each item pairs the target's ID with a journal record
     /// that marks the refresh as pending.
-    pub(super) fn new_refreshes(
+    pub(super) fn triggered_refreshes(
         &self,
         cause: &RefreshCause,
         boot: Option<&str>,
@@ -87,14 +87,14 @@ impl<'c> Run<'c, '_> {
             // Skip entries that depend on observed values, because they cannot be checked until the values are known.
             // Their journal records are written later.
             refresh.is_some_and(|refresh| {
-                !entry.depends_on_values()
+                !entry.depends_on_observed_values()
                     && self.is_refresh_selected(entry, refresh)
                     && !self.is_refresh_excluded(entry, refresh.action_for(entry))
                     && self.blocking_failure(entry, refresh.after_failure).is_none()
             })
         };
         let due = catalog.entries.iter().filter(is_due);
-        let records = due.map(|entry| reading_record(&entry.id)).collect();
+        let records = due.map(|entry| refresh_start_record(&entry.id)).collect();
         // Ignore errors here. Each refresh writes its record again before it runs, and reports any error then.
         self.store.promise(records).ok();
     }
@@ -114,7 +114,7 @@ impl<'c> Run<'c, '_> {
         pending.action = pending.action_for(entry);
         let is_recovered = self.recovered.contains(&entry.id);
         if !self.is_refresh_selected(entry, &pending) {
-            return self.emit(refresh_event(
+            return self.emit(refresh_finished_event(
                 &entry.id,
                 &pending,
                 is_recovered,
@@ -151,7 +151,7 @@ impl<'c> Run<'c, '_> {
             let system = self.system;
             let refresh = || call_kind("refresh", || behavior.refresh(system, pending.action));
             let (result, caused) = match preparation {
-                Ok(caused) => (self.retry_refresh(entry, refresh), caused),
+                Ok(caused) => (self.call_with_retries(entry, refresh), caused),
                 Err(reason) => (Err(Error::message(reason)), Vec::new()),
             };
             match result {
@@ -171,7 +171,7 @@ impl<'c> Run<'c, '_> {
             }
         };
         // Report the outcome, but leave the refresh pending for the next run.
-        self.emit(refresh_event(&entry.id, &pending, is_recovered, outcome));
+        self.emit(refresh_finished_event(&entry.id, &pending, is_recovered, outcome));
     }
 
     /// Records an upcoming refresh in the journal, together with the follow-up refreshes that it triggers. Returns the
@@ -186,9 +186,9 @@ impl<'c> Run<'c, '_> {
             id: entry.id.clone(),
             before: None,
         };
-        let (mut records, mut caused) = (vec![reading_record(&entry.id)], Vec::new());
+        let (mut records, mut caused) = (vec![refresh_start_record(&entry.id)], Vec::new());
         let is_change = entry.resource.behavior().is_changed_by(action);
-        let required = self.subscribers.new_refreshes(&cause, self.boot.as_deref());
+        let required = self.subscribers.triggered_refreshes(&cause, self.boot.as_deref());
         for (target, mut record) in required.filter(|_| is_change) {
             if !self.store.ledger().owes(target, &entry.id) {
                 caused.push(target.clone());
@@ -213,7 +213,7 @@ impl<'c> Run<'c, '_> {
             target: target.clone(),
             cause: cause.clone(),
         });
-        self.record(canceled.collect());
+        self.record_in_journal(canceled.collect());
     }
 
     /// Returns whether the saved plan forbids this refresh. A refresh that would do nothing is always allowed, because
@@ -248,17 +248,17 @@ impl<'c> Run<'c, '_> {
     /// Records that a refresh is no longer pending, and reports its outcome.
     pub(super) fn finish_refresh(&mut self, entry: &Entry, refresh: &OwedRefresh, outcome: RefreshOutcome) {
         let target = entry.id.clone();
-        self.record(vec![LedgerRecord::Cleared { target }]);
+        self.record_in_journal(vec![LedgerRecord::Cleared { target }]);
         let is_recovered = self.recovered.remove(&entry.id);
-        self.emit(refresh_event(&entry.id, refresh, is_recovered, outcome));
+        self.emit(refresh_finished_event(&entry.id, refresh, is_recovered, outcome));
     }
 }
 
-fn reading_record(target: &ResourceId) -> LedgerRecord {
+fn refresh_start_record(target: &ResourceId) -> LedgerRecord {
     LedgerRecord::Reading { target: target.clone() }
 }
 
-pub(super) fn refresh_event(
+pub(super) fn refresh_finished_event(
     target: &ResourceId,
     refresh: &OwedRefresh,
     is_recovered: bool,

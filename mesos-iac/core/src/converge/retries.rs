@@ -2,8 +2,8 @@
 //! a running daemon.
 
 use super::event::Event;
-use super::executor::{Change, Checked, Run, check};
-use super::packages::{change_one, transact};
+use super::executor::{Change, Run, TimedCheck, check};
+use super::packages::{apply_package_changes, apply_single_change};
 use crate::model::{Check, Entry, Error, Result, RunContext, System, SystemError};
 use crate::plan::call_kind;
 use crate::words::ResourceId;
@@ -16,8 +16,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl<'c> Run<'c, '_> {
     /// If the check has failed, retries it as configured for the resource. Returns the last result.
-    pub(super) fn retry_check(&mut self, entry: &'c Entry, mut checked: Checked) -> Checked {
-        let has_subscribers = self.subscribers.has(&entry.id);
+    pub(super) fn retry_check(&mut self, entry: &'c Entry, mut checked: TimedCheck) -> TimedCheck {
+        let has_subscribers = self.subscribers.exist_for(&entry.id);
         for attempt in 1..=max_retries(entry) {
             let Err(error) = &checked.result else { break };
             if !self.wait_before_retry(entry, attempt, error) {
@@ -42,15 +42,15 @@ impl<'c> Run<'c, '_> {
             result = apply_remaining(self.system, change.entry, &context, &self.options.versions);
             change.elapsed += started.elapsed();
         }
-        self.forget_if_untouched(change, &result);
+        self.forget_failed_change(change, &result);
         result
     }
 
     /// Installs and removes packages. Failed packages are retried together, as often as each package's retry setting
     /// allows.
-    pub(super) fn retry_transaction(&mut self, changes: Vec<Change<'c>>) -> Vec<(Change<'c>, Result<()>)> {
+    pub(super) fn change_packages_with_retries(&mut self, changes: Vec<Change<'c>>) -> Vec<(Change<'c>, Result<()>)> {
         let mut finished = Vec::with_capacity(changes.len());
-        let mut results = self.transact_once(changes);
+        let mut results = self.change_packages_once(changes);
         for attempt in 1.. {
             let is_final =
                 |(change, result): &(Change<'c>, Result<()>)| result.is_ok() || attempt > max_retries(change.entry);
@@ -66,16 +66,16 @@ impl<'c> Run<'c, '_> {
                 break;
             }
             let failed = failed.into_iter().map(|(change, _)| change).collect();
-            results = self.transact_once(failed);
+            results = self.change_packages_once(failed);
         }
         for (change, result) in &finished {
-            self.forget_if_untouched(change, result);
+            self.forget_failed_change(change, result);
         }
         finished
     }
 
-    fn transact_once(&mut self, changes: Vec<Change<'c>>) -> Vec<(Change<'c>, Result<()>)> {
-        let (results, transaction_error) = transact(self.system, changes, &self.options.versions);
+    fn change_packages_once(&mut self, changes: Vec<Change<'c>>) -> Vec<(Change<'c>, Result<()>)> {
+        let (results, transaction_error) = apply_package_changes(self.system, changes, &self.options.versions);
         if let Some(error) = transaction_error {
             self.emit(Event::Noted(format!(
                 "all packages are in the desired state, although their transaction failed: {error}"
@@ -85,7 +85,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Calls `refresh`, and retries it after a failure as configured for the resource.
-    pub(super) fn retry_refresh<T>(&mut self, entry: &'c Entry, refresh: impl Fn() -> Result<T>) -> Result<T> {
+    pub(super) fn call_with_retries<T>(&mut self, entry: &'c Entry, refresh: impl Fn() -> Result<T>) -> Result<T> {
         let mut result = refresh();
         for attempt in 1..=max_retries(entry) {
             let Err(error) = &result else { break };
@@ -147,6 +147,6 @@ fn apply_remaining(
     let behavior = entry.resource.behavior();
     match call_kind("check", || behavior.check_in_run(system, context))? {
         Check::NoChange => Ok(()),
-        Check::Change(diff) => change_one(system, entry, &diff, versions),
+        Check::Change(diff) => apply_single_change(system, entry, &diff, versions),
     }
 }

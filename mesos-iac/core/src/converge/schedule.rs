@@ -45,12 +45,12 @@ impl Schedule {
     }
 
     /// Marks an unfinished entry as ready again, so that the run processes it again.
-    pub(super) fn repeat(&mut self, index: usize) {
+    pub(super) fn requeue(&mut self, index: usize) {
         self.ready.insert(index);
     }
 
     /// Removes the entry at `index` from the set of ready entries.
-    pub(super) fn take(&mut self, index: usize) {
+    pub(super) fn remove_from_ready(&mut self, index: usize) {
         self.ready.remove(&index);
     }
 

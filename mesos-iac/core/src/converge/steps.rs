@@ -5,7 +5,7 @@ use super::event::{Event, Outcome};
 use super::executor::{Run, check, error_outcome};
 use crate::kinds::Reboot;
 use crate::model::{Catalog, Check, Entry, Error, Result, Step};
-use crate::plan::{call_kind, describe_answer};
+use crate::plan::{call_kind, describe_unsatisfied_wait};
 use crate::words::HumanDuration;
 use std::time::{Duration, Instant};
 
@@ -59,7 +59,7 @@ impl<'c> Run<'c, '_> {
     /// Makes one attempt at each queued step that is due. A waiting step must not block the other steps, because its
     /// condition may become true only after another step has finished.
     pub(super) fn advance_steps(&mut self, catalog: &'c Catalog) {
-        if self.advance_reboot(catalog) {
+        if self.handle_queued_reboot(catalog) {
             return;
         }
         let pauses = self.steps.iter().map(PendingStep::remaining_pause);
@@ -79,7 +79,7 @@ impl<'c> Run<'c, '_> {
 
     /// Handles a queued reboot, and returns whether it did so. The reboot is put off until every other queued step has
     /// been tried and is waiting for its condition.
-    fn advance_reboot(&mut self, catalog: &'c Catalog) -> bool {
+    fn handle_queued_reboot(&mut self, catalog: &'c Catalog) -> bool {
         let is_reboot = |pending: &PendingStep<'_>| pending.step == Step::Reboot;
         let is_due = self
             .steps
@@ -127,7 +127,7 @@ impl<'c> Run<'c, '_> {
             Step::Wait { .. } if !pending.remaining_pause().is_zero() => None,
             Step::Wait { timeout, interval } => self.attempt_wait(pending, timeout, interval),
             Step::EveryApply { .. } => Some(
-                self.apply_uncounted(pending.entry)
+                self.apply_without_journal(pending.entry)
                     .map_or_else(error_outcome, |()| Outcome::NoChange),
             ),
         }
@@ -150,7 +150,7 @@ impl<'c> Run<'c, '_> {
             Err(error) => return Some(error_outcome(error)),
         };
         if pending.elapsed() >= timeout || self.system.is_simulated() {
-            let (limit, answer) = (HumanDuration(timeout), describe_answer(&diff));
+            let (limit, answer) = (HumanDuration(timeout), describe_unsatisfied_wait(&diff));
             return Some(Outcome::Failed(format!("timed out after {limit}: {answer}")));
         }
         if !pending.has_waited() {
@@ -161,12 +161,12 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Applies a resource without writing to the journal, so that the change triggers no refresh.
-    fn apply_uncounted(&mut self, entry: &'c Entry) -> Result<(), Error> {
+    fn apply_without_journal(&mut self, entry: &'c Entry) -> Result<(), Error> {
         let Check::Change(diff) = self.check_step(entry)? else {
             return Ok(());
         };
         self.set_phase(&entry.id.to_string());
         let (system, behavior) = (self.system, entry.resource.behavior());
-        self.retry_refresh(entry, || call_kind("apply", || behavior.apply(system, &diff)))
+        self.call_with_retries(entry, || call_kind("apply", || behavior.apply(system, &diff)))
     }
 }

@@ -7,8 +7,8 @@
 use super::coordination::{Turn, TurnOutcome, TurnResult, Wait, WaitReason};
 use super::event::{Event, Outcome};
 use super::executor::Run;
-use super::gate::{Request, TurnGate};
-use super::health::Inspector;
+use super::gate::{TurnGate, TurnRequest};
+use super::health::RoleInspector;
 use crate::model::turns::{Denial, RoleProgress, TurnReply, TurnStatus};
 use crate::model::updates::{DrainRule, HostUpdates, RoleUpdate};
 use crate::model::{AfterFailure, Catalog, Entry, Error, Ownership, Result, Timing, short_role_name};
@@ -76,7 +76,7 @@ impl Turns<'_> {
             .collect()
     }
 
-    fn name(&self, role: usize) -> String {
+    fn role_name(&self, role: usize) -> String {
         short_role_name(&self.updates[role].role).to_owned()
     }
 
@@ -85,7 +85,7 @@ impl Turns<'_> {
         let own = self.updates.iter().map(|update| &update.role);
         let mut roles = self.drain_rules.iter().map(|rule| &rule.target.role).chain(own);
         let reason = match self.status.requested.first() {
-            Some(role) => WaitReason::Turn(self.name(*role)),
+            Some(role) => WaitReason::Turn(self.role_name(*role)),
             None => WaitReason::Update(short_role_name(roles.next()?).to_owned()),
         };
         self.is_active.then(|| Wait::new(reason))
@@ -95,7 +95,12 @@ impl Turns<'_> {
 impl<'c> Run<'c, '_> {
     /// Initializes the host's rolling updates. Determines which roles need turns, and finds the turns and drains that
     /// earlier runs left unfinished. After a reboot, restores this state from `saved` instead.
-    pub(super) fn join_updates(&mut self, updates: &'c HostUpdates, catalog: &'c Catalog, saved: Option<SavedTurns>) {
+    pub(super) fn init_rolling_updates(
+        &mut self,
+        updates: &'c HostUpdates,
+        catalog: &'c Catalog,
+        saved: Option<SavedTurns>,
+    ) {
         self.turns.updates = &updates.roles;
         let all = 0..updates.roles.len();
         let roles: Vec<_> = all
@@ -133,12 +138,12 @@ impl<'c> Run<'c, '_> {
                     .to_owned(),
             ));
         }
-        self.save_installations();
-        self.find_drains();
+        self.save_unfinished_roles_or_warn();
+        self.record_leftover_drains();
     }
 
     /// Defers a resource if its change or its refresh needs a turn. Returns whether the resource was deferred.
-    pub(super) fn defer(&mut self, index: usize, entry: &'c Entry, has_change: bool) -> bool {
+    pub(super) fn defer_if_turn_needed(&mut self, index: usize, entry: &'c Entry, has_change: bool) -> bool {
         let must_wait = !self.turns.gate.permits(entry) && (has_change || self.expects_refresh(entry));
         if must_wait {
             self.turns.gate.deferred.insert(index, entry);
@@ -183,38 +188,38 @@ impl<'c> Run<'c, '_> {
     /// [`Turns::is_active`] is set, the caller must wait for the scheduler.
     pub(super) fn advance_turns(&mut self, catalog: &'c Catalog) -> bool {
         if self.options.control.is_stopped() || !self.turns.is_active {
-            return self.leave_updates();
+            return self.end_rolling_updates();
         }
         if let Some(reply) = self.exchange.take_turn_reply() {
             self.handle_reply(reply, catalog);
             return true;
         }
-        self.complete_finished_resources(catalog);
+        self.run_delayed_refreshes_and_prune(catalog);
         if !self.turns.gate.granted.is_empty() {
             self.end_turn(catalog);
             return true;
         }
         self.update_progress(catalog);
-        if self.postpone_abandoned() {
+        if self.postpone_abandoned_resources() {
             return true;
         }
         let request = self.next_request(catalog);
         self.turns.status.is_partial = request.as_ref().is_some_and(|request| request.is_partial);
         self.turns.status.requested = request.into_iter().flat_map(|request| request.roles).collect();
-        self.exchange.send_turn(self.turns.status.clone());
+        self.exchange.send_turn_status(self.turns.status.clone());
         false
     }
 
     /// Ends the rolling updates on this host, and postpones the deferred resources to a later run. Returns whether any
     /// resource was postponed. An unfinished turn stays recorded, so that the next run continues it.
-    fn leave_updates(&mut self) -> bool {
+    fn end_rolling_updates(&mut self) -> bool {
         self.turns.is_active = false;
         for role in 0..self.turns.updates.len() {
-            if self.turns.gate.has_deferred(role) && !self.turns.abandoned.contains_key(&role) {
-                self.abandon(role, TurnOutcome::Stopped("the run ended before this turn".to_owned()));
+            if self.turns.gate.has_deferred_resources(role) && !self.turns.abandoned.contains_key(&role) {
+                self.abandon_role(role, TurnOutcome::Stopped("the run ended before this turn".to_owned()));
             }
         }
-        self.postpone_abandoned()
+        self.postpone_abandoned_resources()
     }
 
     fn handle_reply(&mut self, reply: TurnReply, catalog: &Catalog) {
@@ -231,7 +236,10 @@ impl<'c> Run<'c, '_> {
                 if let Err(error) = self.check_health(role, retries)
                     && previous.health != self.turns.status.roles[role].health
                 {
-                    self.emit(Event::Noted(format!("{} is unhealthy: {error}", self.turns.name(role))));
+                    self.emit(Event::Noted(format!(
+                        "{} is unhealthy: {error}",
+                        self.turns.role_name(role)
+                    )));
                 }
                 self.turns.status.roles[role].is_leader = self.inspector(role).is_leader();
             }
@@ -244,7 +252,7 @@ impl<'c> Run<'c, '_> {
                     Denial::Paused => TurnOutcome::Paused,
                 };
                 for role in std::mem::take(&mut self.turns.status.requested) {
-                    self.abandon(role, outcome.clone());
+                    self.abandon_role(role, outcome.clone());
                 }
             }
             TurnReply::Finish => self.turns.is_active = false,
@@ -254,11 +262,12 @@ impl<'c> Run<'c, '_> {
     fn start_turn(&mut self, batches: &[usize], catalog: &Catalog) {
         let roles = std::mem::take(&mut self.turns.status.requested);
         for (role, batch) in roles.iter().zip(batches) {
-            self.emit(Event::TurnStarted(Turn::new(self.turns.name(*role), *batch)));
+            self.emit(Event::TurnStarted(Turn::new(self.turns.role_name(*role), *batch)));
         }
         // Skip the `before_turn` steps if the turn has no changes to make. For example, a turn that was interrupted
         // earlier may need only its health check.
-        let has_work = roles.iter().any(|role| self.turns.gate.has_deferred(*role)) || self.prune_needs_turn(catalog);
+        let has_work =
+            roles.iter().any(|role| self.turns.gate.has_deferred_resources(*role)) || self.prune_needs_turn(catalog);
         let updates = self.turns.updates;
         let mut preparations = roles
             .iter()
@@ -275,25 +284,25 @@ impl<'c> Run<'c, '_> {
         for (index, entry) in self.turns.gate.deferred.clone() {
             if self.turns.gate.permits(entry) {
                 self.turns.gate.deferred.remove(&index);
-                self.schedule.repeat(index);
+                self.schedule.requeue(index);
             }
         }
     }
 
     fn end_turn(&mut self, catalog: &Catalog) {
         let roles: Vec<usize> = std::mem::take(&mut self.turns.gate.granted).into_iter().collect();
-        if let Err(error) = self.close_turn(&roles, catalog) {
+        if let Err(error) = self.verify_and_close_turn(&roles, catalog) {
             return self.fail_turn(&roles, &error);
         }
         for role in roles {
             self.emit(Event::TurnFinished(TurnResult::new(
-                self.turns.name(role),
+                self.turns.role_name(role),
                 TurnOutcome::Healthy,
             )));
         }
     }
 
-    fn close_turn(&mut self, roles: &[usize], catalog: &Catalog) -> Result<()> {
+    fn verify_and_close_turn(&mut self, roles: &[usize], catalog: &Catalog) -> Result<()> {
         let updates = self.turns.updates;
         if self.options.control.is_stopped() {
             return Err(Error::message("the run was stopped"));
@@ -321,13 +330,13 @@ impl<'c> Run<'c, '_> {
             return;
         }
         for role in roles {
-            self.abandon(*role, TurnOutcome::Failed(error.to_string()));
+            self.abandon_role(*role, TurnOutcome::Failed(error.to_string()));
         }
     }
 
     /// Gives up on a role, so that it gets no further turn in this run. Reports `outcome` as the result of the role's
     /// turn.
-    fn abandon(&mut self, role: usize, outcome: TurnOutcome) {
+    fn abandon_role(&mut self, role: usize, outcome: TurnOutcome) {
         let is_failure = matches!(outcome, TurnOutcome::Failed(_));
         self.turns.status.roles[role].progress = if is_failure {
             RoleProgress::Failed
@@ -335,7 +344,10 @@ impl<'c> Run<'c, '_> {
             RoleProgress::Skipped
         };
         self.turns.abandoned.insert(role, outcome.clone());
-        self.emit(Event::TurnFinished(TurnResult::new(self.turns.name(role), outcome)));
+        self.emit(Event::TurnFinished(TurnResult::new(
+            self.turns.role_name(role),
+            outcome,
+        )));
         if is_failure && self.options.fail_fast {
             self.options.control.stop();
         }
@@ -343,13 +355,13 @@ impl<'c> Run<'c, '_> {
 
     /// Postpones the deferred resources of all abandoned roles (roles that get no further turn) to a later run. Returns
     /// whether any resource was postponed.
-    fn postpone_abandoned(&mut self) -> bool {
+    fn postpone_abandoned_resources(&mut self) -> bool {
         let deferred = self.turns.gate.deferred.clone();
         for (&index, &entry) in &deferred {
             let Some(&role) = self
                 .turns
                 .gate
-                .owners(entry)
+                .owning_roles(entry)
                 .iter()
                 .find(|role| self.turns.abandoned.contains_key(role))
             else {
@@ -357,7 +369,7 @@ impl<'c> Run<'c, '_> {
             };
             let outcome = match self.turns.abandoned[&role] {
                 TurnOutcome::Paused => TurnOutcome::Paused,
-                _ => TurnOutcome::Stopped(format!("{} was not updated on this host", self.turns.name(role))),
+                _ => TurnOutcome::Stopped(format!("{} was not updated on this host", self.turns.role_name(role))),
             };
             self.turns.gate.deferred.remove(&index);
             self.turns.postponed.insert(&entry.id, outcome);
@@ -369,7 +381,7 @@ impl<'c> Run<'c, '_> {
     /// Performs the delayed refreshes of the finished resources. Also handles the orphans if all resources are
     /// finished. Call this before ending a turn or reporting the host's status, because other hosts then rely on this
     /// host's services.
-    fn complete_finished_resources(&mut self, catalog: &'c Catalog) {
+    fn run_delayed_refreshes_and_prune(&mut self, catalog: &'c Catalog) {
         let is_last = self.schedule.is_complete();
         if is_last && !self.prune_needs_turn(catalog) {
             self.finish_catalog(catalog);
@@ -378,7 +390,7 @@ impl<'c> Run<'c, '_> {
             let pending = self.store.ledger().owed.get(&entry.id);
             let awaits_end = pending.is_some_and(|pending| pending.after_failure == AfterFailure::Hold)
                 && !is_last
-                && self.turns.gate.owners(entry).is_empty();
+                && self.turns.gate.owning_roles(entry).is_empty();
             if !self.schedule.is_finished(index) || awaits_end {
                 continue;
             }
@@ -402,7 +414,7 @@ impl<'c> Run<'c, '_> {
         let is_interrupted = status.is_open
             && !self.exchange.extras().is_supporting
             && self.part.affects(&self.turns.updates[role].resources);
-        status.progress == RoleProgress::Pending && (is_interrupted || self.turns.gate.has_deferred(role))
+        status.progress == RoleProgress::Pending && (is_interrupted || self.turns.gate.has_deferred_resources(role))
     }
 
     fn update_progress(&mut self, catalog: &Catalog) {
@@ -420,32 +432,32 @@ impl<'c> Run<'c, '_> {
                 continue;
             };
             if let Some(outcome) = self.turns.postponed.get(root) {
-                self.abandon(role, outcome.clone());
+                self.abandon_role(role, outcome.clone());
             } else if has_work && !self.turns.status.roles[role].is_new {
                 // A resource that the role needs has already failed, so the turn cannot succeed. Give up the turn
                 // instead of taking the host out of service for nothing.
-                self.abandon(role, TurnOutcome::Failed(format!("{root} failed before the turn")));
+                self.abandon_role(role, TurnOutcome::Failed(format!("{root} failed before the turn")));
             } else {
                 self.turns.status.roles[role].progress = RoleProgress::Failed;
             }
         }
-        self.save_installations();
+        self.save_unfinished_roles_or_warn();
     }
 
-    fn next_request(&self, catalog: &Catalog) -> Option<Request> {
+    fn next_request(&self, catalog: &Catalog) -> Option<TurnRequest> {
         let roles = (0..self.turns.updates.len()).filter(|role| self.needs_turn(*role));
         let requests = roles.map(|role| {
             self.turns
                 .gate
-                .request(role, &self.turns.status.roles, catalog, &self.schedule)
+                .build_request(role, &self.turns.status.roles, catalog, &self.schedule)
         });
-        let is_open = |request: &Request| request.roles.iter().any(|role| self.turns.status.roles[*role].is_open);
+        let is_open = |request: &TurnRequest| request.roles.iter().any(|role| self.turns.status.roles[*role].is_open);
         requests
             .min_by_key(|request| (request.is_partial, request.roles.len(), !is_open(request)))
             .or_else(|| {
                 let is_intact = self.failed.is_empty() && self.turns.abandoned.is_empty();
                 let is_due = self.schedule.is_complete() && self.is_complete.is_none();
-                (is_intact && is_due).then(|| Request {
+                (is_intact && is_due).then(|| TurnRequest {
                     roles: self.turns.installed_roles(),
                     is_partial: false,
                 })
@@ -462,7 +474,7 @@ impl<'c> Run<'c, '_> {
 
     /// Saves the list of roles whose installation or update is unfinished. A write error is reported as a note and does
     /// not fail the run.
-    fn save_installations(&mut self) {
+    fn save_unfinished_roles_or_warn(&mut self) {
         if let Err(error) = self.save_unfinished_roles() {
             self.emit(Event::Noted(format!(
                 "{error}; the next run may mistake a first installation for an update"
@@ -486,8 +498,8 @@ impl<'c> Run<'c, '_> {
             .map_err(|error| Error::message(error.to_string()))
     }
 
-    fn inspector(&self, role: usize) -> Inspector<'_> {
-        Inspector {
+    fn inspector(&self, role: usize) -> RoleInspector<'_> {
+        RoleInspector {
             update: &self.turns.updates[role],
             system: self.system,
             ledger: self.store.ledger(),
@@ -497,13 +509,13 @@ impl<'c> Run<'c, '_> {
     /// Runs the health checks of a role and records its health. If `retries` is set, repeats failed checks until the
     /// role's timeout.
     fn check_health(&mut self, role: usize, retries: bool) -> Result<()> {
-        let mut result = self.inspector(role).test_health();
+        let mut result = self.inspector(role).run_health_checks();
         if result.is_err() && retries {
             self.emit(Event::Waiting(Wait::new(WaitReason::HealthCheck(
-                self.turns.name(role),
+                self.turns.role_name(role),
             ))));
             result = self.poll(self.turns.updates[role].rules.timeout.0, || {
-                self.inspector(role).test_health()
+                self.inspector(role).run_health_checks()
             });
             self.emit(Event::Resumed);
         }

@@ -212,10 +212,10 @@ pub fn undo_log(
 }
 
 /// Saved states of systemd units, as `(name, was running, state of the unit file)`.
-type Units<'s> = Vec<(&'s str, bool, &'s str)>;
+type SavedUnitStates<'s> = Vec<(&'s str, bool, &'s str)>;
 
 /// Returns the state of each path and unit before its first change, in the order of the changes.
-fn initial_states(steps: &[UndoStep]) -> (Vec<(&AbsPath, &PathBefore)>, Units<'_>) {
+fn initial_states(steps: &[UndoStep]) -> (Vec<(&AbsPath, &PathBefore)>, SavedUnitStates<'_>) {
     let (mut paths, mut units) = (Vec::new(), Vec::new());
     let (mut seen_paths, mut seen_units) = (BTreeSet::new(), BTreeSet::new());
     for step in steps {
@@ -233,7 +233,7 @@ fn initial_states(steps: &[UndoStep]) -> (Vec<(&AbsPath, &PathBefore)>, Units<'_
 }
 
 /// Two forms of a verb for the report: the past tense for successes, and the infinitive for errors.
-type Verb = (&'static str, &'static str);
+type VerbForms = (&'static str, &'static str);
 
 struct Rollback<'a> {
     system: &'a dyn System,
@@ -254,24 +254,24 @@ impl Rollback<'_> {
             // During boot, let an enabled unit start as usual, even if it was stopped before the run.
             let starts_at_boot = self.is_boot && *file_state == "enabled";
             if !was_running && !starts_at_boot {
-                self.stop(name);
+                self.stop_unit_and_report(name);
             }
             if file_state.is_empty() {
-                self.disable_new(name);
+                self.disable_new_unit(name);
             }
         }
         for (path, before) in paths.iter().rev() {
-            self.restore(path, before);
+            self.restore_path_and_report(path, before);
         }
         if self.needs_unit_reload {
             let result = self.system.reload_units().map(|()| false);
             self.needs_unit_reload = result.is_err();
-            self.record(("reloaded", "reload"), "the unit files", result.map_err(Error::from));
+            self.record_result(("reloaded", "reload"), "the unit files", result.map_err(Error::from));
         }
         for (name, was_running, file_state) in &units {
-            let is_due = self.enable(name, file_state);
+            let is_due = self.restore_unit_file_state(name, file_state);
             if self.is_boot && is_due && *was_running {
-                self.start(name);
+                self.start_unit_and_report(name);
             }
         }
         if self.is_boot {
@@ -279,17 +279,17 @@ impl Rollback<'_> {
         }
         let stopped = units.iter().filter(|(_, was_running, _)| !was_running);
         let stopped: BTreeSet<&str> = stopped.map(|(name, ..)| *name).collect();
-        self.refresh(steps, &stopped);
+        self.refresh_targets(steps, &stopped);
         for (name, was_running, _) in &units {
             if *was_running {
-                self.start(name);
+                self.start_unit_and_report(name);
             }
         }
     }
 
     /// Adds the result of an action to the report. `Ok(false)` means that nothing had to be done. Returns whether
     /// something was done.
-    fn record(&mut self, (past, infinitive): Verb, object: &str, result: Result<bool>) -> bool {
+    fn record_result(&mut self, (past, infinitive): VerbForms, object: &str, result: Result<bool>) -> bool {
         match result {
             Ok(false) => false,
             Ok(true) => {
@@ -306,38 +306,38 @@ impl Rollback<'_> {
         }
     }
 
-    fn restore(&mut self, path: &AbsPath, before: &PathBefore) {
-        let result = restore(self.system, path, before);
+    fn restore_path_and_report(&mut self, path: &AbsPath, before: &PathBefore) {
+        let result = restore_path(self.system, path, before);
         // During boot, any restored file requires a reload of the units. The reason is that systemd has already
         // generated units (such as `ssh.socket` on Ubuntu) from the files as they were before the revert.
         let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
-        self.needs_unit_reload |= self.record(("restored", "restore"), path.as_str(), result) && affects_units;
+        self.needs_unit_reload |= self.record_result(("restored", "restore"), path.as_str(), result) && affects_units;
     }
 
-    fn stop(&mut self, name: &str) {
-        let result = stop(self.system, name, self.is_boot);
-        self.record(("stopped", "stop"), name, result);
+    fn stop_unit_and_report(&mut self, name: &str) {
+        let result = ensure_unit_stopped(self.system, name, self.is_boot);
+        self.record_result(("stopped", "stop"), name, result);
     }
 
-    fn start(&mut self, name: &str) {
-        let result = start(self.system, name, self.is_boot);
-        self.record(("started", "start"), name, result);
+    fn start_unit_and_report(&mut self, name: &str) {
+        let result = ensure_unit_started(self.system, name, self.is_boot);
+        self.record_result(("started", "start"), name, result);
     }
 
-    fn enable(&mut self, name: &str, file_state: &str) -> bool {
-        let result = enable(self.system, name, file_state);
-        self.record(("set", "set"), &format!("{name} to {file_state}"), result)
+    fn restore_unit_file_state(&mut self, name: &str, file_state: &str) -> bool {
+        let result = set_unit_file_state(self.system, name, file_state);
+        self.record_result(("set", "set"), &format!("{name} to {file_state}"), result)
     }
 
     /// Disables a unit that did not exist before the run. Removing the unit file alone could leave the unit enabled.
-    fn disable_new(&mut self, name: &str) {
-        let result = enable(self.system, name, "disabled");
-        self.record(("disabled", "disable"), name, result);
+    fn disable_new_unit(&mut self, name: &str) {
+        let result = set_unit_file_state(self.system, name, "disabled");
+        self.record_result(("disabled", "disable"), name, result);
     }
 
     /// Restarts, reloads or reruns each resource that a refresh step names. Refreshes each resource only once, and
     /// skips the units in `stopped`.
-    fn refresh(&mut self, steps: &[UndoStep], stopped: &BTreeSet<&str>) {
+    fn refresh_targets(&mut self, steps: &[UndoStep], stopped: &BTreeSet<&str>) {
         let mut targets = BTreeMap::<ResourceId, (&dyn Resource, RefreshAction)>::new();
         for step in steps {
             if let UndoStep::Refresh { target, action } = step
@@ -361,7 +361,7 @@ impl Rollback<'_> {
                     RefreshAction::Rerun => ("reran", "rerun"),
                     RefreshAction::Restart => ("restarted", "restart"),
                 };
-                if self.record(verb, &id.to_string(), result.map(|_| true)) {
+                if self.record_result(verb, &id.to_string(), result.map(|_| true)) {
                     self.refreshed.insert(id);
                 }
             }
@@ -371,7 +371,7 @@ impl Rollback<'_> {
 
 // Each of the following functions returns whether it changed anything.
 
-fn stop(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
+fn ensure_unit_stopped(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
     let state = system.unit(name)?;
     // During boot, stop even an inactive unit, because its start may already be queued.
     let is_due = state.exists && (is_boot || is_running(&state.active));
@@ -386,7 +386,7 @@ fn stop(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
     Ok(is_due)
 }
 
-fn start(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
+fn ensure_unit_started(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
     let is_due = !is_running(&system.unit(name)?.active);
     if is_due {
         let action = if is_boot {
@@ -399,7 +399,7 @@ fn start(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
     Ok(is_due)
 }
 
-fn enable(system: &dyn System, name: &str, file_state: &str) -> Result<bool> {
+fn set_unit_file_state(system: &dyn System, name: &str, file_state: &str) -> Result<bool> {
     let state = system.unit(name)?;
     let current = state.file_state;
     if !state.exists || current == file_state {
@@ -427,7 +427,7 @@ fn enable(system: &dyn System, name: &str, file_state: &str) -> Result<bool> {
     Ok(true)
 }
 
-fn restore(system: &dyn System, path: &AbsPath, before: &PathBefore) -> Result<bool> {
+fn restore_path(system: &dyn System, path: &AbsPath, before: &PathBefore) -> Result<bool> {
     if read_path_state(system, path)? == *before {
         return Ok(false);
     }

@@ -3,12 +3,12 @@
 use super::coordination::{MissingValue, Wait, WaitReason};
 use super::event::{Event, Outcome, RefreshOutcome};
 use super::executor::Run;
-use super::refreshes::refresh_event;
+use super::refreshes::refresh_finished_event;
 use crate::model::exchange::{Exchange, WaitError};
 use crate::model::{
     Catalog, Entry, OwedRefresh, Readings, RemoteValue, Resolution, Resource, Timing, Unavailable, ValueReader,
 };
-use crate::plan::{Plan, value_seal};
+use crate::plan::{Plan, observed_value_digest};
 use crate::words::{ResourceId, SecretText, ValueRef};
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -45,7 +45,7 @@ impl<'c> RunValues<'c> {
             resolved: HashMap::new(),
             inactive: HashSet::new(),
             awaited: Vec::new(),
-            approved: saved.map(|plan| plan.bound_values(catalog)).unwrap_or_default(),
+            approved: saved.map(|plan| plan.pinned_value_digests(catalog)).unwrap_or_default(),
             refreshed_early: HashSet::new(),
         }
     }
@@ -53,7 +53,7 @@ impl<'c> RunValues<'c> {
     /// Inserts the observed values into an entry again after a reboot. Returns the entry unchanged if it uses no
     /// values.
     pub(super) fn restore_entry(&mut self, index: usize, entry: &'c Entry) -> &'c Entry {
-        match entry.depends_on_values().then(|| self.readings.resolve(entry)) {
+        match entry.depends_on_observed_values().then(|| self.readings.resolve(entry)) {
             Some(Resolution::Resolved(resource)) => self.store_resolved(index, entry, resource),
             Some(Resolution::ConditionFalse(_)) => {
                 self.inactive.insert(&entry.id);
@@ -99,7 +99,7 @@ impl<'c> Run<'c, '_> {
             self.values.awaited.push((index, entry, value));
             return None;
         }
-        if self.values.readings.is_unused() || !entry.depends_on_values() {
+        if self.values.readings.has_nothing_to_resolve() || !entry.depends_on_observed_values() {
             return Some(entry);
         }
         let outcome = match (self.values.readings.resolve(entry), self.root_failure(entry)) {
@@ -153,7 +153,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Finishes all entries that still wait for a value from another host. Call this when no more values can arrive.
-    pub(super) fn abandon_values(&mut self, error: &WaitError) {
+    pub(super) fn abandon_awaited_values(&mut self, error: &WaitError) {
         for (index, entry, _) in std::mem::take(&mut self.values.awaited) {
             let outcome = match error {
                 WaitError::Stopped => Outcome::NotReached,
@@ -165,7 +165,7 @@ impl<'c> Run<'c, '_> {
 
     /// Runs the value readers among `resources`, and records the values that they observe. Returns the remaining
     /// resources.
-    pub(super) fn observe(&mut self, mut resources: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
+    pub(super) fn run_value_readers(&mut self, mut resources: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
         resources.retain(|&(index, entry)| {
             let Some(reader) = entry.as_kind::<ValueReader>() else {
                 return true;
@@ -173,7 +173,7 @@ impl<'c> Run<'c, '_> {
             let obstacle = self.refresh_ancestors(entry);
             let (system, started) = (self.system, Instant::now());
             let outcome = obstacle.unwrap_or_else(|| {
-                let result = self.retry_refresh(entry, || reader.read(system));
+                let result = self.call_with_retries(entry, || reader.read(system));
                 self.accept_value(entry, result.map_err(Unavailable::from))
             });
             self.finish_resource(index, entry, outcome, started.elapsed());
@@ -218,7 +218,7 @@ impl<'c> Run<'c, '_> {
         };
         if let Some(approved) = self.values.approved.get(&entry.id)
             && let Some(value) = self.values.readings.value_of(&entry.id)
-            && value_seal(value, &bytes, self.store.key()).as_deref() != Some(approved)
+            && observed_value_digest(value, &bytes, self.store.key()).as_deref() != Some(approved)
         {
             return Outcome::Failed("the value differs from the saved plan; create a new plan".to_owned());
         }
@@ -229,7 +229,7 @@ impl<'c> Run<'c, '_> {
     /// Records why an observed value could not be read, so that no host keeps waiting for the value. Does nothing if
     /// the entry is not an observed value.
     pub(super) fn record_missing_value(&mut self, entry: &Entry, outcome: &Outcome) {
-        if !entry.id.is_value() {
+        if !entry.id.is_observed_value() {
             return;
         }
         let reason = match outcome {
@@ -238,7 +238,7 @@ impl<'c> Run<'c, '_> {
             Outcome::Failed(reason) => Unavailable::Failed(reason.clone()),
             Outcome::Skipped { because } => Unavailable::Failed(format!("{because} failed")),
             Outcome::MissingValue(missing) => Unavailable::Failed(format!("value[{}] is missing", missing.value)),
-            Outcome::ConditionFalse(condition) => Unavailable::inactive(condition),
+            Outcome::ConditionFalse(condition) => Unavailable::condition_false(condition),
             Outcome::NotReached => Unavailable::Failed(WaitError::Stopped.to_string()),
         };
         self.values.readings.record(&entry.id, Err(reason), self.system);
@@ -250,7 +250,7 @@ impl<'c> Run<'c, '_> {
         if self.values.refreshed_early.contains(&entry.id) {
             return None;
         }
-        if !entry.depends_on_values() {
+        if !entry.depends_on_observed_values() {
             return Some(entry);
         }
         if let Some(resolved) = self.values.resolved.get(&entry.id) {
@@ -261,7 +261,7 @@ impl<'c> Run<'c, '_> {
         } else if let Some(&root) = self.failed.get(&entry.id) {
             let outcome = RefreshOutcome::Held { because: root.clone() };
             let is_recovered = self.recovered.contains(&entry.id);
-            self.emit(refresh_event(&entry.id, pending, is_recovered, outcome));
+            self.emit(refresh_finished_event(&entry.id, pending, is_recovered, outcome));
         } else {
             let outcome = RefreshOutcome::Unknown("an observed value is unknown".to_owned());
             self.finish_refresh(entry, pending, outcome);
@@ -272,10 +272,10 @@ impl<'c> Run<'c, '_> {
     /// Returns whether the `blocked` entries should keep waiting for their missing programs to be installed. Returns
     /// `true` while this host expects a value from another host, because the resource that installs a program may need
     /// that value. As an exception, returns `false` if the wait would delay a value that this host exports.
-    pub(super) fn may_receive_programs(&self, blocked: &[(usize, &'c Entry)]) -> bool {
+    pub(super) fn should_wait_for_programs(&self, blocked: &[(usize, &'c Entry)]) -> bool {
         let catalog = self.values.catalog;
         let is_exported =
-            |entry: &&Entry| entry.id.is_value() && self.exchange.extras().exports.contains(&entry.id.key);
+            |entry: &&Entry| entry.id.is_observed_value() && self.exchange.extras().exports.contains(&entry.id.key);
         let is_blocked = |entry: &Entry| blocked.iter().any(|(_, other)| other.id == entry.id);
         let is_delayed =
             |entry: &Entry| is_blocked(entry) || catalog.ancestors(entry, |_| true).into_iter().any(is_blocked);

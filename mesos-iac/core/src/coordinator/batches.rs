@@ -74,7 +74,7 @@ impl UpdateGroup {
     }
 
     /// Returns the number of hosts that may be unavailable. `batches` is the number of successful batches so far.
-    pub(super) fn limit(&self, batches: usize) -> usize {
+    pub(super) fn max_unavailable(&self, batches: usize) -> usize {
         let limits = self
             .limits
             .iter()
@@ -111,7 +111,8 @@ enum Relaxation {
 #[derive(Debug)]
 struct Capacity {
     limit: usize,
-    /// Number of unavailable members of each rank. An unavailable member without a pending update counts as `Rank::Down`.
+    /// Number of unavailable members of each rank. An unavailable member without a pending update counts as
+    /// `Rank::Down`.
     unavailable: BTreeMap<Rank, usize>,
     /// Number of healthy members that can go down without breaking the quorum.
     spare: usize,
@@ -120,7 +121,7 @@ struct Capacity {
 }
 
 impl Capacity {
-    fn admits(&self, rank: Rank, relaxation: Relaxation, allowed_down: usize) -> bool {
+    fn has_room_for(&self, rank: Rank, relaxation: Relaxation, allowed_down: usize) -> bool {
         // Count only the unavailable members whose rank is lower (worse) than `rank`. Otherwise, several unhealthy
         // members could use up the limit and block each other from receiving a fix.
         let unavailable: usize = self.unavailable.range(..rank).map(|(_, count)| count).sum();
@@ -264,7 +265,8 @@ impl UpdateState {
     /// Returns the indices of all groups, sorted so that each group comes after its predecessors.
     pub(super) fn groups_in_order(&self) -> Vec<usize> {
         let mut groups: Vec<usize> = (0..self.groups.len()).collect();
-        // Sorting by the number of predecessors gives a topological order, because `predecessors` includes indirect ones.
+        // Sorting by the number of predecessors gives a topological order, because `predecessors` includes indirect
+        // ones.
         groups.sort_by_key(|group| self.groups[*group].predecessors.len());
         groups
     }
@@ -292,7 +294,7 @@ impl UpdateState {
             .collect()
     }
 
-    pub(super) fn requesters(&self) -> impl Iterator<Item = usize> {
+    pub(super) fn hosts_requesting_turns(&self) -> impl Iterator<Item = usize> {
         (0..self.hosts.len())
             .filter(|host| self.hosts[*host].is_present && self.requested_members(*host).next().is_some())
     }
@@ -359,7 +361,7 @@ impl UpdateState {
         }
         let serving = members.filter(|member| self.rank(*member) >= Rank::Interrupted).count();
         Capacity {
-            limit: group.limit(group.successful_batches),
+            limit: group.max_unavailable(group.successful_batches),
             unavailable,
             spare: match group.needs_quorum() && group.members.len() > 2 && installed.len() > 1 {
                 true => serving.saturating_sub(installed.len() / 2 + 1),
@@ -375,10 +377,10 @@ impl UpdateState {
     /// Returns the hosts that request a turn and do not have to wait for a preceding update. If there are none, returns
     /// all hosts that request a turn, because the preceding updates must then be waiting for values from a later
     /// update.
-    pub(super) fn candidates(&self) -> Vec<usize> {
+    pub(super) fn batch_candidates(&self) -> Vec<usize> {
         let is_pending = |group: &UpdateGroup| group.members.iter().any(|member| self.is_pending(*member));
         let pending: Vec<bool> = self.groups.iter().map(is_pending).collect();
-        let (due, early): (Vec<usize>, Vec<usize>) = self.requesters().partition(|host| {
+        let (due, early): (Vec<usize>, Vec<usize>) = self.hosts_requesting_turns().partition(|host| {
             let own = self.requested_groups(*host);
             let mut earlier = own
                 .iter()
@@ -388,7 +390,8 @@ impl UpdateState {
         if due.is_empty() { early } else { due }
     }
 
-    /// Returns the candidates that may start their turns together. The result is empty if too many hosts are unavailable.
+    /// Returns the candidates that may start their turns together. The result is empty if too many hosts are
+    /// unavailable.
     pub(super) fn next_batch(&self, mut candidates: Vec<usize>) -> Vec<usize> {
         candidates.sort_by_cached_key(|host| {
             let ranks = self.requested_members(*host).map(|member| self.rank(member));
@@ -421,7 +424,7 @@ impl UpdateState {
                 let group = self.role(member).group;
                 let mut neighbors = self.groups[group].neighbors.difference(&own);
                 neighbors.all(|other| capacities[*other].taken.is_empty())
-                    && capacities[group].admits(self.rank(member), relaxation, self.options.allowed_down)
+                    && capacities[group].has_room_for(self.rank(member), relaxation, self.options.allowed_down)
             };
             let is_ready = !self.hosts[host].status.is_partial || relaxation == Relaxation::PartialTurn;
             if is_ready && self.requested_members(host).all(fits) {
@@ -464,11 +467,11 @@ impl UpdateState {
 
     /// Returns an error message that explains why `host` cannot join any batch. The message names the unavailable hosts
     /// that block the update.
-    pub(super) fn describe_shortage(&self, host: usize) -> String {
+    pub(super) fn describe_blocked_turn(&self, host: usize) -> String {
         let describe = |member: Member| {
             let group = &self.groups[self.role(member).group];
             let capacity = self.capacity(group);
-            if capacity.admits(self.rank(member), Relaxation::PartialTurn, self.options.allowed_down) {
+            if capacity.has_room_for(self.rank(member), Relaxation::PartialTurn, self.options.allowed_down) {
                 return None;
             }
             let (name, down) = (&group.name, self.describe_unavailable_hosts(group));

@@ -28,7 +28,8 @@ pub(crate) enum Action {
 /// Outgoing messages and events. The value relay and the turn scheduler add them, and the coordinator dispatches them.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
-    /// Messages with their recipients. A message is queued if its host has not started, and dropped if its host has ended.
+    /// Messages with their recipients. A message is queued if its host has not started, and dropped if its host has
+    /// ended.
     pub(super) messages: Vec<(HostName, CoordinatorMessage)>,
     pub(super) events: Vec<(HostName, Event)>,
 }
@@ -48,7 +49,7 @@ enum Status {
 }
 
 #[derive(Debug)]
-struct Member {
+struct TrackedHost {
     name: HostName,
     status: Status,
     is_started: bool,
@@ -56,11 +57,11 @@ struct Member {
     delivered: usize,
 }
 
-/// The state of a run on many hosts. Call [`Coordinator::actions`] at the start of the run, and again whenever a host
-/// sends a message or changes its state.
+/// The state of a run on many hosts. Call [`Coordinator::compute_next_actions`] at the start of the run, and again
+/// whenever a host sends a message or changes its state.
 #[derive(Debug)]
 pub(crate) struct Coordinator {
-    members: Vec<Member>,
+    members: Vec<TrackedHost>,
     indices: BTreeMap<HostName, usize>,
     free_slots: usize,
     slots: usize,
@@ -78,14 +79,14 @@ pub(crate) struct Coordinator {
 impl Coordinator {
     /// Creates a coordinator for hosts that exchange no messages. At most `parallel` hosts work at once.
     pub(crate) fn new(hosts: impl IntoIterator<Item = HostName>, parallel: usize) -> Self {
-        let member = |name| Member {
+        let member = |name| TrackedHost {
             name,
             status: Status::Queued,
             is_started: false,
             undelivered: Vec::new(),
             delivered: 0,
         };
-        let members: Vec<Member> = hosts.into_iter().map(member).collect();
+        let members: Vec<TrackedHost> = hosts.into_iter().map(member).collect();
         Self {
             indices: members.iter().map(|member| member.name.clone()).zip(0..).collect(),
             free_slots: parallel.max(1),
@@ -118,7 +119,7 @@ impl Coordinator {
     /// Delays the start of a host until each of its mirror servers is ready or has ended its run. Ignores servers that
     /// are not part of this run.
     #[cfg(feature = "controller")]
-    pub(crate) fn hold<'h>(&mut self, host: usize, servers: impl Iterator<Item = &'h HostName>) {
+    pub(crate) fn hold_until_mirrors_ready<'h>(&mut self, host: usize, servers: impl Iterator<Item = &'h HostName>) {
         let mut servers: BTreeSet<usize> = servers.filter_map(|name| self.indices.get(name).copied()).collect();
         servers.retain(|server| self.members[*server].status != Status::Standby);
         if !servers.is_empty() {
@@ -129,7 +130,7 @@ impl Coordinator {
     }
 
     /// Marks a mirror server as ready, and queues the held hosts that have no other server left to wait for.
-    pub(crate) fn release(&mut self, server: usize) {
+    pub(crate) fn mark_mirror_ready(&mut self, server: usize) {
         self.held.retain(|host, servers| {
             servers.remove(&server);
             if servers.is_empty() {
@@ -148,7 +149,7 @@ impl Coordinator {
                 self.values
                     .publish(&member.name, &key, phase, &reading, &mut self.outbox);
             }
-            HostMessage::Turn(status) => self.turns.receive(&member.name, status),
+            HostMessage::Turn(status) => self.turns.receive_status(&member.name, status),
             HostMessage::Waiting { received } if is_working && received == member.delivered => {
                 self.set_status(host, Status::Waiting);
             }
@@ -171,18 +172,19 @@ impl Coordinator {
     }
 
     /// Handles the end of a host's run.
-    pub(crate) fn end(&mut self, host: usize, failure: Option<&impl HostFailure>) {
+    pub(crate) fn on_host_ended(&mut self, host: usize, failure: Option<&impl HostFailure>) {
         self.set_status(host, Status::Ended);
-        self.release(host);
+        self.mark_mirror_ready(host);
         let name = &self.members[host].name;
         let error = failure.map(ToString::to_string);
-        self.values.end(name, error.as_deref(), &mut self.outbox);
-        self.turns.end(name, failure.map(HostFailure::cause), &mut self.outbox);
+        self.values.on_host_ended(name, error.as_deref(), &mut self.outbox);
+        self.turns
+            .on_host_ended(name, failure.map(HostFailure::cause), &mut self.outbox);
     }
 
     /// Advances the run, and returns the actions that the caller must execute next. After these actions, either at
     /// least one host is working or all hosts have ended.
-    pub(crate) fn actions(&mut self) -> Vec<Action> {
+    pub(crate) fn compute_next_actions(&mut self) -> Vec<Action> {
         let mut actions = Vec::new();
         self.dispatch(&mut actions);
         for remedy in [
@@ -196,7 +198,7 @@ impl Coordinator {
                 self.dispatch(&mut actions);
             }
         }
-        let is_idle = |member: &Member| matches!(member.status, Status::Standby | Status::Ended);
+        let is_idle = |member: &TrackedHost| matches!(member.status, Status::Standby | Status::Ended);
         if self.free_slots == self.slots && self.members.iter().all(is_idle) {
             for host in self.standby_hosts() {
                 self.set_status(host, Status::Ended);
@@ -215,14 +217,15 @@ impl Coordinator {
 
     fn start_needed_standby_hosts(&mut self) {
         for host in self.standby_hosts() {
-            if self.turns.needs(&self.members[host].name) {
+            if self.turns.needs_host(&self.members[host].name) {
                 self.set_status(host, Status::Queued);
                 self.queue.push_back(host);
             }
         }
     }
 
-    /// Queues all hosts that wait for a mirror server. This resolves a deadlock in which a server waits for its own clients.
+    /// Queues all hosts that wait for a mirror server. This resolves a deadlock in which a server waits for its own
+    /// clients.
     fn release_held_hosts(&mut self) {
         for host in std::mem::take(&mut self.held).into_keys() {
             self.set_status(host, Status::Queued);
@@ -231,7 +234,7 @@ impl Coordinator {
     }
 
     fn unblock_turns(&mut self) {
-        self.turns.unblock(&mut self.outbox);
+        self.turns.advance_until_message(&mut self.outbox);
     }
 
     fn report_deadlock(&mut self) {
@@ -338,7 +341,7 @@ mod tests {
         }
     }
 
-    fn actions(run: &mut Coordinator) -> Vec<String> {
+    fn describe_next_actions(run: &mut Coordinator) -> Vec<String> {
         let describe = |action: &Action| match action {
             Action::Deliver(host, messages) => match messages.as_slice() {
                 [CoordinatorMessage::Value { reading, .. }] => format!("{host}: {reading:?}"),
@@ -346,68 +349,74 @@ mod tests {
             },
             action => format!("{action:?}"),
         };
-        run.actions().iter().map(describe).collect()
+        run.compute_next_actions().iter().map(describe).collect()
     }
 
-    fn send(run: &mut Coordinator, host: usize, message: HostMessage) -> Vec<String> {
+    fn send_and_describe_actions(run: &mut Coordinator, host: usize, message: HostMessage) -> Vec<String> {
         run.receive(host, message);
-        actions(run)
+        describe_next_actions(run)
     }
 
     #[test]
-    fn value_reaches_only_its_consumers_once() {
+    fn value_is_sent_once_and_only_to_consumers() {
         let mut run = new_coordinator(3, &[(2, 0)]);
-        assert_eq!(actions(&mut run), ["Start(2)", "Start(0)", "Start(1)"]);
-        assert!(send(&mut run, 1, token_message(Phase::Apply)).is_empty());
-        assert!(send(&mut run, 2, token_message(Phase::Plan)).is_empty());
+        assert_eq!(describe_next_actions(&mut run), ["Start(2)", "Start(0)", "Start(1)"]);
+        assert!(send_and_describe_actions(&mut run, 1, token_message(Phase::Apply)).is_empty());
+        assert!(send_and_describe_actions(&mut run, 2, token_message(Phase::Plan)).is_empty());
         assert_eq!(
-            send(&mut run, 2, token_message(Phase::Apply)),
+            send_and_describe_actions(&mut run, 2, token_message(Phase::Apply)),
             ["0: Value(SecretText(…))"]
         );
-        run.end(2, Some(&Disconnected));
-        assert!(actions(&mut run).is_empty());
+        run.on_host_ended(2, Some(&Disconnected));
+        assert!(describe_next_actions(&mut run).is_empty());
     }
 
     #[test]
     fn woken_host_waits_for_a_free_slot() {
         let mut run = new_coordinator(1, &[(0, 1), (1, 0)]);
-        assert_eq!(actions(&mut run), ["Start(0)"]);
-        assert_eq!(send(&mut run, 0, WAITING), ["Start(1)"]);
-        assert!(send(&mut run, 1, token_message(Phase::Apply)).is_empty());
-        assert_eq!(send(&mut run, 1, WAITING), ["0: Value(SecretText(…))"]);
-        run.end(0, Some(&Disconnected));
-        assert_eq!(actions(&mut run), [r#"1: Failed("disconnected")"#]);
+        assert_eq!(describe_next_actions(&mut run), ["Start(0)"]);
+        assert_eq!(send_and_describe_actions(&mut run, 0, WAITING), ["Start(1)"]);
+        assert!(send_and_describe_actions(&mut run, 1, token_message(Phase::Apply)).is_empty());
+        assert_eq!(
+            send_and_describe_actions(&mut run, 1, WAITING),
+            ["0: Value(SecretText(…))"]
+        );
+        run.on_host_ended(0, Some(&Disconnected));
+        assert_eq!(describe_next_actions(&mut run), [r#"1: Failed("disconnected")"#]);
     }
 
     #[test]
     fn message_in_transit_is_not_a_deadlock() {
         let mut run = new_coordinator(3, &[(0, 1)]);
-        run.actions();
-        send(&mut run, 0, token_message(Phase::Apply));
-        run.end(0, NO_FAILURE);
-        assert!(send(&mut run, 2, WAITING).is_empty());
-        assert!(send(&mut run, 1, WAITING).is_empty());
+        run.compute_next_actions();
+        send_and_describe_actions(&mut run, 0, token_message(Phase::Apply));
+        run.on_host_ended(0, NO_FAILURE);
+        assert!(send_and_describe_actions(&mut run, 2, WAITING).is_empty());
+        assert!(send_and_describe_actions(&mut run, 1, WAITING).is_empty());
         assert_eq!(
-            send(&mut run, 1, HostMessage::Waiting { received: 1 }),
+            send_and_describe_actions(&mut run, 1, HostMessage::Waiting { received: 1 }),
             [r#"1: [Deadlock("h[1-2]")]"#, r#"2: [Deadlock("h[1-2]")]"#]
         );
     }
 
     #[test]
-    fn yielding_host_resumes_after_the_queue() {
+    fn yielding_host_resumes_after_queued_hosts() {
         let mut run = new_coordinator(2, &[]);
-        run.actions();
-        assert_eq!(send(&mut run, 0, HostMessage::Yield), ["Start(2)"]);
-        assert_eq!(send(&mut run, 1, HostMessage::Yield), ["0: [Resume]"]);
+        run.compute_next_actions();
+        assert_eq!(send_and_describe_actions(&mut run, 0, HostMessage::Yield), ["Start(2)"]);
+        assert_eq!(
+            send_and_describe_actions(&mut run, 1, HostMessage::Yield),
+            ["0: [Resume]"]
+        );
     }
 
     #[test]
     fn client_starts_if_its_mirror_waits_for_it() {
         let mut run = new_coordinator(1, &[(0, 1)]);
-        run.hold(0, [host_name(1)].iter());
-        assert_eq!(actions(&mut run), ["Start(1)"]);
-        assert_eq!(send(&mut run, 1, WAITING), ["Start(2)"]);
-        run.end(2, NO_FAILURE);
-        assert_eq!(actions(&mut run), ["Start(0)"]);
+        run.hold_until_mirrors_ready(0, [host_name(1)].iter());
+        assert_eq!(describe_next_actions(&mut run), ["Start(1)"]);
+        assert_eq!(send_and_describe_actions(&mut run, 1, WAITING), ["Start(2)"]);
+        run.on_host_ended(2, NO_FAILURE);
+        assert_eq!(describe_next_actions(&mut run), ["Start(0)"]);
     }
 }

@@ -87,11 +87,11 @@ pub(crate) fn run_in_process<T: Send + 'static, E: HostFailure + Send + 'static>
         let result = catch_unwind(AssertUnwindSafe(|| run(&hosts[host], emit)));
         outputs.send((host, Output::Finished(result))).ok();
     };
-    let (mut coordinator, mut remaining) = (roster.coordinator(1), hosts.len());
+    let (mut coordinator, mut remaining) = (roster.build_coordinator(1), hosts.len());
     std::thread::scope(|scope| {
         let _stop = StopOnDrop(&hosts);
         loop {
-            for action in coordinator.actions() {
+            for action in coordinator.compute_next_actions() {
                 match action {
                     Action::Deliver(host, messages) => hosts[host].exchange.deliver(messages),
                     Action::Emit(name, event) => report(&name, Progress::Event(event)),
@@ -119,7 +119,7 @@ pub(crate) fn run_in_process<T: Send + 'static, E: HostFailure + Send + 'static>
                 Output::Finished(Err(panic)) => resume_unwind(panic),
                 Output::Finished(Ok(result)) => {
                     remaining -= 1;
-                    coordinator.end(host, result.as_ref().err());
+                    coordinator.on_host_ended(host, result.as_ref().err());
                     report(name, Progress::Finished(result));
                 }
             }

@@ -1,14 +1,14 @@
 //! Determines the hosts that take part in a run, and the data that each of them receives.
 
-use super::only::affects_updates;
+use super::only::affects_rolling_updates;
 use super::turns::{TurnOptions, TurnScheduler};
 use super::values::ValueRelay;
-use super::{Coordinator, Parts};
+use super::{Coordinator, SelectedResourcesByHost};
 use crate::agent::Mode;
 use crate::compile::{Compiled, CompiledHost};
 use crate::model::exchange::{Phase, RunExtras, ValueId};
 use crate::model::updates::HostUpdates;
-use crate::model::{Catalog, Ledger, Part};
+use crate::model::{Catalog, CatalogPart, Ledger};
 use crate::words::HostName;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct RunSettings {
     pub(crate) turns: TurnOptions,
     /// Resources that `--only` selects on each host. Empty without this option.
-    pub(crate) only: Parts,
+    pub(crate) only: SelectedResourcesByHost,
     /// True if `apply` creates a plan before it changes anything, because a saved plan or `--confirm` was given.
     pub(crate) plans_first: bool,
     /// True if the hosts revert their changes unless the controller confirms the run (`--confirm`).
@@ -28,7 +28,8 @@ pub(crate) struct RunSettings {
     pub(crate) is_deployment: bool,
 }
 
-/// A host in a run: either a selected host, or a supporting host that provides values or takes part in a rolling update.
+/// A host in a run: either a selected host, or a supporting host that provides values or takes part in a rolling
+/// update.
 #[derive(Debug)]
 pub(crate) struct Participant<'c> {
     pub(crate) catalog: Cow<'c, Catalog>,
@@ -56,7 +57,7 @@ impl Participant<'_> {
     /// Returns the host's catalog plus the extra resources that its rolling updates use. The host must also have the
     /// resource kinds and secrets for these extra resources.
     #[cfg(feature = "controller")]
-    pub(crate) fn all_resources(&self) -> Cow<'_, Catalog> {
+    pub(crate) fn catalog_with_update_resources(&self) -> Cow<'_, Catalog> {
         let mut catalog = Cow::Borrowed(&*self.catalog);
         for entry in self.extras.turns.iter().flat_map(HostUpdates::entries) {
             catalog.to_mut().entries.push(entry.clone());
@@ -78,22 +79,22 @@ impl<'c> Roster<'c> {
     /// Creates a roster of the selected hosts. Adds the supporting hosts that are needed for observed values and
     /// rolling updates.
     pub(crate) fn new(compiled: &Compiled, selected: &[&'c CompiledHost], mode: Mode, settings: &RunSettings) -> Self {
-        let mut roster = Self::without_exports(selected.iter().map(|host| &host.catalog), mode, settings);
+        let mut roster = Self::new_without_exports(selected.iter().map(|host| &host.catalog), mode, settings);
         if roster.phases.is_empty() || settings.is_deployment {
             roster.derive_exports();
             return roster;
         }
         let mut updated = selected.to_vec();
-        updated.retain(|host| affects_updates(compiled, host, &settings.only));
+        updated.retain(|host| affects_rolling_updates(compiled, host, &settings.only));
         let (scheduler, mut turns) = TurnScheduler::prepare(compiled, &updated, mode, &settings.turns);
         roster.turns = scheduler;
-        roster.add_supporting(compiled, turns.keys(), settings);
+        roster.add_supporting_hosts(compiled, turns.keys(), settings);
         for participant in &mut roster.participants {
             participant.extras.turns = turns.remove(participant.name());
             if let Some(updates) = &mut participant.extras.turns
                 && settings.needs_confirmation
             {
-                include_triggers(updates, &participant.catalog);
+                add_triggers_to_updates(updates, &participant.catalog);
             }
         }
         roster.derive_exports();
@@ -104,12 +105,12 @@ impl<'c> Roster<'c> {
     /// supporting hosts and no rolling updates.
     #[cfg(feature = "controller")]
     pub(crate) fn from_catalogs(catalogs: &'c [Catalog], mode: Mode, settings: &RunSettings) -> Self {
-        let mut roster = Self::without_exports(catalogs.iter(), mode, settings);
+        let mut roster = Self::new_without_exports(catalogs.iter(), mode, settings);
         roster.derive_exports();
         roster
     }
 
-    fn without_exports(catalogs: impl Iterator<Item = &'c Catalog>, mode: Mode, settings: &RunSettings) -> Self {
+    fn new_without_exports(catalogs: impl Iterator<Item = &'c Catalog>, mode: Mode, settings: &RunSettings) -> Self {
         let phases: &[Phase] = match mode {
             Mode::Plan => &[Phase::Plan],
             Mode::Apply if settings.plans_first => &[Phase::Plan, Phase::Apply],
@@ -122,8 +123,8 @@ impl<'c> Roster<'c> {
                 imports: if phases.is_empty() {
                     BTreeSet::new()
                 } else {
-                    let part = Part::new(catalog, settings.only.get(&catalog.host), &Ledger::default());
-                    part.of(catalog).imported_values()
+                    let part = CatalogPart::new(catalog, settings.only.get(&catalog.host), &Ledger::default());
+                    part.filter_catalog(catalog).imported_values()
                 },
                 only: settings.only.get(&catalog.host).cloned(),
                 may_reboot: mode == Mode::Apply && catalog.entries.iter().any(crate::model::Entry::is_reboot),
@@ -139,7 +140,7 @@ impl<'c> Roster<'c> {
 
     /// Adds supporting hosts to the roster. An unselected host is added if it is in `required`, or if the run needs one
     /// of its observed values, directly or indirectly.
-    fn add_supporting<'h>(
+    fn add_supporting_hosts<'h>(
         &mut self,
         compiled: &Compiled,
         required: impl Iterator<Item = &'h HostName>,
@@ -191,12 +192,12 @@ impl<'c> Roster<'c> {
     }
 
     #[cfg(feature = "controller")]
-    pub(crate) fn supporting(&self) -> impl Iterator<Item = &Participant<'c>> {
+    pub(crate) fn supporting_hosts(&self) -> impl Iterator<Item = &Participant<'c>> {
         self.participants.iter().filter(|host| host.extras.is_supporting)
     }
 
     /// Returns the coordinator of a run in which at most `parallel` hosts work at once.
-    pub(crate) fn coordinator(&self, parallel: usize) -> Coordinator {
+    pub(crate) fn build_coordinator(&self, parallel: usize) -> Coordinator {
         let mut values = ValueRelay::default();
         for participant in &self.participants {
             for id in &participant.extras.imports {
@@ -219,7 +220,7 @@ impl<'c> Roster<'c> {
 /// Adds each role's triggers to its rolling update, so that they change only during the role's turn. A trigger is a
 /// resource outside the role whose change restarts or reloads the role. Reverting a trigger has the same effect.
 /// Without turns, an unconfirmed run could therefore restart the role on all hosts at once.
-fn include_triggers(updates: &mut HostUpdates, catalog: &Catalog) {
+fn add_triggers_to_updates(updates: &mut HostUpdates, catalog: &Catalog) {
     let rolling: BTreeSet<_> = updates.roles.iter().flat_map(|role| role.resources.clone()).collect();
     for role in &mut updates.roles {
         let own = catalog

@@ -98,7 +98,7 @@ impl TurnScheduler {
         )
     }
 
-    pub(super) fn receive(&mut self, host: &HostName, status: TurnStatus) {
+    pub(super) fn receive_status(&mut self, host: &HostName, status: TurnStatus) {
         let Some(&host) = self.state.indices.get(host) else {
             return;
         };
@@ -111,7 +111,7 @@ impl TurnScheduler {
     }
 
     /// Handles the end of a host's run. `cause` is set if the run failed as a whole.
-    pub(super) fn end(&mut self, host: &HostName, cause: Option<&'static str>, outbox: &mut Outbox) {
+    pub(super) fn on_host_ended(&mut self, host: &HostName, cause: Option<&'static str>, outbox: &mut Outbox) {
         let Some(&host) = self.state.indices.get(host) else {
             return;
         };
@@ -129,19 +129,19 @@ impl TurnScheduler {
 
     /// Returns whether the rolling updates need this supporting host. A host that can drain other hosts is always
     /// needed. Any other host is needed only if some host requests a turn or has a drain in place.
-    pub(super) fn needs(&self, host: &HostName) -> bool {
+    pub(super) fn needs_host(&self, host: &HostName) -> bool {
         let state = &self.state;
         state
             .indices
             .get(host)
             .is_some_and(|host| !state.hosts[*host].drains.is_empty())
-            || state.requesters().next().is_some()
+            || state.hosts_requesting_turns().next().is_some()
             || state.hosts.iter().any(|host| !host.status.drains.is_empty())
     }
 
     /// Advances the updates until the scheduler has a message for a host. The coordinator calls this method when all
     /// remaining hosts are waiting. If the call produces no message, the coordinator reports a deadlock.
-    pub(super) fn unblock(&mut self, outbox: &mut Outbox) {
+    pub(super) fn advance_until_message(&mut self, outbox: &mut Outbox) {
         while outbox.messages.is_empty() && self.planning.is_empty() {
             self.step = match self.step {
                 Step::Conclude => self.conclude_batch(outbox),
@@ -203,7 +203,7 @@ impl TurnScheduler {
     }
 
     fn start_pauses(&mut self, outbox: &mut Outbox) {
-        let candidates = self.state.candidates().into_iter();
+        let candidates = self.state.batch_candidates().into_iter();
         for member in candidates
             .flat_map(|host| self.state.requested_members(host))
             .collect::<Vec<_>>()
@@ -216,7 +216,7 @@ impl TurnScheduler {
     }
 
     fn peers_of_candidates(&self) -> BTreeSet<Member> {
-        let candidates = self.state.candidates().into_iter();
+        let candidates = self.state.batch_candidates().into_iter();
         let groups: BTreeSet<usize> = candidates.flat_map(|host| self.state.requested_groups(host)).collect();
         groups
             .into_iter()
@@ -238,7 +238,7 @@ impl TurnScheduler {
         if !outbox.messages.is_empty() || has_unchecked {
             return Step::CheckHealth;
         }
-        let candidates = self.state.candidates();
+        let candidates = self.state.batch_candidates();
         if candidates.is_empty() {
             return self.finish(outbox);
         }
@@ -256,7 +256,7 @@ impl TurnScheduler {
             for host in candidates {
                 self.send(
                     host,
-                    TurnReply::Deny(Denial::Stopped(self.state.describe_shortage(host))),
+                    TurnReply::Deny(Denial::Stopped(self.state.describe_blocked_turn(host))),
                     outbox,
                 );
             }
@@ -278,7 +278,7 @@ impl TurnScheduler {
                 .get(host)
                 .is_some_and(|members| self.state.requested_members(*host).eq(members.iter().copied()))
         };
-        if self.state.requesters().filter(is_unchanged).count() < self.batch.len() || self.has_lost_host {
+        if self.state.hosts_requesting_turns().filter(is_unchanged).count() < self.batch.len() || self.has_lost_host {
             self.batch.clear();
             return Step::Conclude;
         }
@@ -356,7 +356,7 @@ impl TurnScheduler {
         // If the run is paused and no host has failed, give the pause as the reason for denying a turn. `reasons` may
         // mention an incomplete preceding update, but that is only a result of the pause.
         let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
-        for host in state.requesters() {
+        for host in state.hosts_requesting_turns() {
             let reason = state
                 .requested_groups(host)
                 .into_iter()
@@ -411,7 +411,7 @@ impl TurnScheduler {
                 .or_default()
                 .push(member.host);
         }
-        for host in self.state.requesters() {
+        for host in self.state.hosts_requesting_turns() {
             let Some(member) = self.state.requested_members(host).next() else {
                 continue;
             };
@@ -472,17 +472,18 @@ fn forecast_batches(mut state: UpdateState, group: usize, outbox: &mut Outbox) {
         }
     }
     loop {
-        let batch = state.next_batch(state.requesters().collect());
+        let batch = state.next_batch(state.hosts_requesting_turns().collect());
         let members: Vec<Member> = batch.iter().flat_map(|host| state.requested_members(*host)).collect();
         if members.is_empty() {
             break;
         }
-        let is_last = state.requesters().count() == batch.len();
+        let is_last = state.hosts_requesting_turns().count() == batch.len();
         for member in members {
             let group = &state.groups[group];
             let drainers = state.role(member).drainers.iter();
             let turn = PlannedTurn {
-                is_canary: !is_last && group.limit(group.successful_batches) < group.limit(usize::MAX),
+                is_canary: !is_last
+                    && group.max_unavailable(group.successful_batches) < group.max_unavailable(usize::MAX),
                 is_leader: state.status(member).is_leader,
                 drained_by: drainers.map(|host| state.hosts[*host].name.clone()).collect(),
                 ..PlannedTurn::new(&group.name, group.successful_batches + 1)
@@ -494,8 +495,11 @@ fn forecast_batches(mut state: UpdateState, group: usize, outbox: &mut Outbox) {
         }
         state.groups[group].successful_batches += 1;
     }
-    for host in state.requesters() {
-        let note = format!("`apply` would not update this host: {}", state.describe_shortage(host));
+    for host in state.hosts_requesting_turns() {
+        let note = format!(
+            "`apply` would not update this host: {}",
+            state.describe_blocked_turn(host)
+        );
         outbox.events.push((state.hosts[host].name.clone(), Event::Noted(note)));
     }
 }

@@ -43,7 +43,7 @@ impl ValueRelay {
     }
 
     /// Handles the end of a host's run: sends an error to the consumers of every value that the host has not sent.
-    pub(super) fn end(&mut self, host: &HostName, error: Option<&str>, outbox: &mut Outbox) {
+    pub(super) fn on_host_ended(&mut self, host: &HostName, error: Option<&str>, outbox: &mut Outbox) {
         let Some(values) = self.0.get(host) else { return };
         let reading = Reading::Failed(error.unwrap_or("the run ended before the observation").to_owned());
         for (phase, key) in values.keys().cloned().collect::<Vec<_>>() {

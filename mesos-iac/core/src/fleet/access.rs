@@ -37,7 +37,7 @@ impl Access {
             if needs_new_connection {
                 route.require_new_connection();
             }
-            Some(Session::connect_over(options.method, &route).await?)
+            Some(Session::connect_via_route(options.method, &route).await?)
         };
         Ok(Login {
             host: &task.host,
@@ -61,10 +61,10 @@ impl Login<'_> {
     /// Starts a POSIX shell script as root.
     pub(super) async fn run_as_root(&self, script: &str) -> Result<Channel, HostError> {
         let Some(password) = self.password else {
-            return self.exec(&bootstrap::as_root(script)).await;
+            return self.exec(&bootstrap::root_command_line(script)).await;
         };
-        let channel = self.exec(&bootstrap::as_root_with_password(script)).await?;
-        password.answer(channel, self.host, self.response_timeout).await
+        let channel = self.exec(&bootstrap::root_command_line_with_password(script)).await?;
+        password.answer_prompt(channel, self.host, self.response_timeout).await
     }
 
     async fn exec(&self, command: &str) -> Result<Channel, HostError> {

@@ -39,22 +39,22 @@ pub fn run_command(
     options: &FleetOptions,
     time_out: Duration,
 ) -> Result<Vec<CommandResult>, SshThreadError> {
-    run_command_with(tasks, command, options, Access::default(), time_out)
+    run_command_with_access(tasks, command, options, Access::default(), time_out)
 }
 
 /// Does the same as [`run_command`], but takes the SSH routes and the sudo password from `access`.
-pub(crate) fn run_command_with(
+pub(crate) fn run_command_with_access(
     tasks: Vec<HostTask>,
     command: &CommandLine,
     options: &FleetOptions,
     access: Access,
     time_out: Duration,
 ) -> Result<Vec<CommandResult>, SshThreadError> {
-    capture_command(tasks, command, options, access, time_out, MAX_OUTPUT)
+    run_command_with_output_limit(tasks, command, options, access, time_out, MAX_OUTPUT)
 }
 
-/// Does the same as [`run_command_with`], but captures up to `max_output` bytes per output stream.
-pub(crate) fn capture_command(
+/// Does the same as [`run_command_with_access`], but captures up to `max_output` bytes per output stream.
+pub(crate) fn run_command_with_output_limit(
     tasks: Vec<HostTask>,
     command: &CommandLine,
     options: &FleetOptions,
@@ -104,7 +104,7 @@ async fn run_on_host(
     max_output: usize,
 ) -> Result<(Captured, bool), HostError> {
     let login = access.log_in(task, options, false).await?;
-    let channel = login.run_as_root(&wrap_to_stop_at_end_of_input(line)).await?;
+    let channel = login.run_as_root(&wrap_with_kill_on_eof(line)).await?;
     let captured = channel.capture_within(time_out, GRACE_PERIOD, max_output).await?;
     captured.ok_or(HostError::NotEnded(HumanDuration(time_out)))
 }
@@ -115,7 +115,7 @@ async fn run_on_host(
 /// The script uses `kill -s SIGNAL -- -GROUP`, because not all shells support `kill -SIGNAL -- -GROUP`. The script also
 /// unsets `TMOUT`. Many hosts export that variable to end idle logins, and it would make `read` time out in bash and
 /// ksh.
-fn wrap_to_stop_at_end_of_input(line: &str) -> String {
+fn wrap_with_kill_on_eof(line: &str) -> String {
     format!(
         "exec 3<&0; setsid {line} </dev/null 3<&- & p=$!; \
          {{ unset TMOUT; read -r _ <&3; trap '' TERM; kill -s TERM -- -$p || kill $p; \
@@ -147,7 +147,7 @@ mod tests {
 
     fn spawn_wrapped(words: &[&str]) -> std::process::Child {
         use std::process::Stdio;
-        let script = wrap_to_stop_at_end_of_input(&quote_command(&CommandLine::new(words.to_vec()).unwrap()));
+        let script = wrap_with_kill_on_eof(&quote_command(&CommandLine::new(words.to_vec()).unwrap()));
         std::process::Command::new("sh")
             .args(["-c", &script])
             .stdin(Stdio::piped())

@@ -4,38 +4,39 @@
 /// Directories in which agents are installed, in order of preference. The scripts skip directories on `noexec` file
 /// systems. For safety, each of these directories has a parent that only root or root's group can write to. The scripts
 /// also execute only files that root owns.
-const DIRECTORIES: &str =
+const AGENT_DIRECTORIES: &str =
     "/var/lib/mesos-iac/agents /opt/mesos-iac/agents /usr/local/lib/mesos-iac/agents /root/.mesos-iac/agents";
 
 /// Marker that a host prints if the agent is not installed. The host's architecture follows on the same line.
-pub(super) const MISSING: &[u8] = b"\n\0mesos-iac missing\0 ";
+pub(super) const AGENT_MISSING_MARKER: &[u8] = b"\n\0mesos-iac missing\0 ";
 
 /// Marker that a host prints every two seconds during an upload. The marker is followed by the number of bytes unpacked
 /// so far.
-pub(super) const RECEIVED: &[u8] = b"mesos-iac received ";
+pub(super) const UPLOAD_PROGRESS_MARKER: &[u8] = b"mesos-iac received ";
 
 /// Marker that a host prints after installing an agent.
-pub(super) const UPLOADED: &[u8] = b"mesos-iac uploaded";
+pub(super) const UPLOAD_DONE_MARKER: &[u8] = b"mesos-iac uploaded";
 
 /// Password prompt that `sudo` is configured to print on standard error.
-pub(super) const PROMPT: &[u8] = b"mesos-iac%password:";
+pub(super) const SUDO_PROMPT: &[u8] = b"mesos-iac%password:";
 
 /// Marker that a script prints to standard error as soon as it runs as root. From then on, `sudo` reads no more input.
-pub(super) const IS_ROOT: &[u8] = b"mesos-iac is root\n";
+pub(super) const IS_ROOT_MARKER: &[u8] = b"mesos-iac is root\n";
 
 /// Returns a script that starts the agent with this digest. If that agent is not installed, the script prints
-/// [`MISSING`] and the host's architecture.
+/// [`AGENT_MISSING_MARKER`] and the host's architecture.
 ///
-/// In the script, the test `-O` ensures that root owns the file, and the test `-x` fails on file systems mounted `noexec`.
-pub(super) fn start(digest: &str) -> String {
+/// In the script, the test `-O` ensures that root owns the file, and the test `-x` fails on file systems mounted
+/// `noexec`.
+pub(super) fn agent_start_script(digest: &str) -> String {
     format!(
-        "for d in {DIRECTORIES}; do a=$d/{digest}; [ -x \"$a\" ] && [ -O \"$a\" ] && exec \"$a\" agent; done; \
+        "for d in {AGENT_DIRECTORIES}; do a=$d/{digest}; [ -x \"$a\" ] && [ -O \"$a\" ] && exec \"$a\" agent; done; \
          printf '\\n\\000mesos-iac missing\\000 %s\\n' \"$(uname -m)\""
     )
 }
 
-/// Strips the text of the [`start`] script from a shell error message. The script is passed as `$0`, so the shell
-/// prefixes its errors with the whole script.
+/// Strips the text of the [`agent_start_script`] script from a shell error message. The script is passed as `$0`, so
+/// the shell prefixes its errors with the whole script.
 pub(super) fn strip_script_prefix(line: &str) -> &str {
     line.split_once("\"$(uname -m)\": ")
         .map_or(line, |(_, message)| message)
@@ -45,11 +46,11 @@ pub(super) fn strip_script_prefix(line: &str) -> &str {
 ///
 /// The argument `unique` is used in the name of the temporary file, so that concurrent uploads don't collide. The
 /// script keeps the five newest agents.
-pub(super) fn upload(digest: &str, unique: &str) -> String {
-    upload_script(DIRECTORIES, digest, unique)
+pub(super) fn agent_upload_script(digest: &str, unique: &str) -> String {
+    upload_script_for_directories(AGENT_DIRECTORIES, digest, unique)
 }
 
-fn upload_script(directories: &str, digest: &str, unique: &str) -> String {
+fn upload_script_for_directories(directories: &str, digest: &str, unique: &str) -> String {
     format!(
         "umask 077; for d in {directories}; do \
          mkdir -p \"$d\" 2>/dev/null || continue; [ -O \"$d\" ] || continue; t=$d/.{digest}.{unique}; \
@@ -70,23 +71,24 @@ fn upload_script(directories: &str, digest: &str, unique: &str) -> String {
 ///
 /// The check for whether `sudo` is needed runs on the host. The controller cannot decide this, because the login user
 /// may be set in `ssh_config`.
-pub(super) fn as_root(script: &str) -> String {
+pub(super) fn root_command_line(script: &str) -> String {
     // With `-n`, `sudo` fails instead of asking for a password.
-    with_sudo_options("-n", script)
+    root_command_line_with_options("-n", script)
 }
 
-/// Does the same as [`as_root`], but `sudo` may print [`PROMPT`] and read a password. The script prints [`IS_ROOT`] first.
+/// Does the same as [`root_command_line`], but `sudo` may print [`SUDO_PROMPT`] and read a password. The script prints
+/// [`IS_ROOT_MARKER`] first.
 ///
 /// Neither marker appears literally in the command line, so an error message or shell trace that repeats the command
 /// line cannot be mistaken for a marker.
-pub(super) fn as_root_with_password(script: &str) -> String {
+pub(super) fn root_command_line_with_password(script: &str) -> String {
     let script = format!("echo mesos-iac is \"root\" >&2; {script}");
-    with_sudo_options("-S -p mesos-iac%%password:", &script)
+    root_command_line_with_options("-S -p mesos-iac%%password:", &script)
 }
 
 /// Returns a command line that runs `script` as root, passing `options` to `sudo`. Uses `doas` instead if `sudo` is
 /// missing, or if `sudo` needs a password and `doas` does not. The command line avoids `!`, which csh expands.
-fn with_sudo_options(options: &str, script: &str) -> String {
+fn root_command_line_with_options(options: &str, script: &str) -> String {
     // `[ -O / ]` tests whether the user owns `/`, and so detects root without starting a process.
     format!(
         "exec sh -c 'if [ -O / ]; then eval \"$0\"; exit; fi; r=sudo; \
@@ -120,15 +122,15 @@ mod tests {
     }
 
     #[test]
-    fn commands_are_valid_shell() {
-        assert!(has_valid_shell_syntax(&start(&"0".repeat(64))));
-        assert!(has_valid_shell_syntax(&upload(&"0".repeat(64), "1-2")));
+    fn scripts_have_valid_shell_syntax() {
+        assert!(has_valid_shell_syntax(&agent_start_script(&"0".repeat(64))));
+        assert!(has_valid_shell_syntax(&agent_upload_script(&"0".repeat(64), "1-2")));
     }
 
     #[test]
     fn command_line_contains_no_markers() {
-        let command = as_root_with_password("true");
-        for response in [PROMPT, IS_ROOT] {
+        let command = root_command_line_with_password("true");
+        for response in [SUDO_PROMPT, IS_ROOT_MARKER] {
             assert!(!command.contains(std::str::from_utf8(response).unwrap().trim()));
         }
     }
@@ -137,7 +139,7 @@ mod tests {
     /// that directory.
     fn run_upload(bytes: &[u8], digest: &str) -> (String, Vec<String>) {
         let directory = tempfile::tempdir().unwrap();
-        let script = upload_script(directory.path().to_str().unwrap(), digest, "1-2");
+        let script = upload_script_for_directories(directory.path().to_str().unwrap(), digest, "1-2");
         let mut shell = Command::new("sh")
             .args(["-c", &script])
             .stdin(Stdio::piped())
@@ -171,15 +173,19 @@ mod tests {
     }
 
     #[test]
-    fn start_reports_a_missing_agent() {
+    fn start_script_prints_marker_without_agent() {
         let output = Command::new("sh")
-            .args(["-c", &start(&"0".repeat(64))])
+            .args(["-c", &agent_start_script(&"0".repeat(64))])
             .output()
             .unwrap();
         let output = String::from_utf8(output.stdout).unwrap();
         assert_eq!(
             output,
-            format!("{}{}\n", std::str::from_utf8(MISSING).unwrap(), std::env::consts::ARCH)
+            format!(
+                "{}{}\n",
+                std::str::from_utf8(AGENT_MISSING_MARKER).unwrap(),
+                std::env::consts::ARCH
+            )
         );
     }
 }

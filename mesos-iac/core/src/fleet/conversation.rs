@@ -1,6 +1,6 @@
 //! Exchanges messages with the agent on one host.
 
-use super::bootstrap::MISSING;
+use super::bootstrap::AGENT_MISSING_MARKER;
 use super::error::HostError;
 use super::event::HostResult;
 use crate::agent::{Answer, Frame, FrameError, GREETING, decode_answer, decode_header, exchange};
@@ -17,7 +17,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 const MAX_BANNER_BYTES: usize = 64 * 1024;
 
 /// Maximum number of characters to quote from a host's output in an error message.
-const MAX_QUOTE: usize = 200;
+const MAX_QUOTED_CHARS: usize = 200;
 
 /// A host's response to the script that starts the agent.
 pub(super) enum StartResponse {
@@ -34,19 +34,19 @@ pub(super) trait Listener {
     fn on_welcome(&mut self, facts: Facts);
     fn on_event(&mut self, event: Event);
     fn on_heartbeat(&mut self);
-    fn on_message(&mut self, message: HostMessage);
+    fn on_host_message(&mut self, message: HostMessage);
     /// Starts the upload of a file. Returns `false` if the run has no file with this digest.
     fn on_file_request(&mut self, digest: &str) -> bool;
 }
 
 /// Reads the messages of an agent, with a timeout for each response.
-pub(super) struct Answers {
+pub(super) struct AgentReader {
     stdout: Pin<Box<dyn AsyncRead>>,
     buffer: Vec<u8>,
     response_timeout: Duration,
 }
 
-impl Answers {
+impl AgentReader {
     pub(super) const fn new(stdout: Pin<Box<dyn AsyncRead>>, response_timeout: Duration) -> Self {
         Self {
             stdout,
@@ -59,12 +59,12 @@ impl Answers {
     /// output, such as login banners.
     pub(super) async fn read_start_response(&mut self) -> Result<StartResponse, HostError> {
         loop {
-            if let Some(index) = find(&self.buffer, GREETING) {
+            if let Some(index) = find_subslice(&self.buffer, GREETING) {
                 self.buffer.drain(..index + GREETING.len());
                 return Ok(StartResponse::Agent);
             }
-            if let Some(index) = find(&self.buffer, MISSING) {
-                let rest = &self.buffer[index + MISSING.len()..];
+            if let Some(index) = find_subslice(&self.buffer, AGENT_MISSING_MARKER) {
+                let rest = &self.buffer[index + AGENT_MISSING_MARKER.len()..];
                 if let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
                     let machine = String::from_utf8_lossy(&rest[..end]).into_owned();
                     return Ok(StartResponse::Missing(parse_arch(machine.trim())?));
@@ -93,11 +93,11 @@ impl Answers {
     }
 
     /// Passes the agent's messages to `listener` until the run ends. Returns the result of the run.
-    pub(super) async fn follow(&mut self, listener: &mut dyn Listener) -> Result<HostResult, HostError> {
+    pub(super) async fn read_until_run_ends(&mut self, listener: &mut dyn Listener) -> Result<HostResult, HostError> {
         while let Some(frame) = self.read_frame().await? {
             let json = match frame {
                 Frame::Json(json) if json.starts_with(exchange::PREFIX) => {
-                    listener.on_message(exchange::decode_message(&json).map_err(HostError::Garbage)?);
+                    listener.on_host_message(exchange::decode_message(&json).map_err(HostError::Garbage)?);
                     continue;
                 }
                 Frame::Json(json) => json,
@@ -140,7 +140,7 @@ impl Answers {
         const HEADER_SIZE: usize = 5;
         loop {
             if let Some(header) = self.buffer.first_chunk::<HEADER_SIZE>() {
-                let (is_json, length) = decode_header(*header).map_err(|error| self.invalid_frame(&error))?;
+                let (is_json, length) = decode_header(*header).map_err(|error| self.invalid_frame_error(&error))?;
                 if self.buffer.len() >= HEADER_SIZE + length {
                     let frame = self.buffer[HEADER_SIZE..HEADER_SIZE + length].to_vec();
                     self.buffer.drain(..HEADER_SIZE + length);
@@ -162,7 +162,7 @@ impl Answers {
         }
     }
 
-    fn invalid_frame(&self, error: &FrameError) -> HostError {
+    fn invalid_frame_error(&self, error: &FrameError) -> HostError {
         HostError::Garbage(format!("{error}; received {}", quote_output(&self.buffer)))
     }
 
@@ -201,7 +201,7 @@ pub(super) async fn capture_failure(
     }
 }
 
-pub(super) fn find(haystack: &[u8], needle: &[u8]) -> Option<usize> {
+pub(super) fn find_subslice(haystack: &[u8], needle: &[u8]) -> Option<usize> {
     haystack.windows(needle.len()).position(|window| window == needle)
 }
 
@@ -222,10 +222,14 @@ fn parse_arch(machine: &str) -> Result<Arch, HostError> {
 /// Quotes the beginning of a host's output, with control characters escaped.
 fn quote_output(bytes: &[u8]) -> String {
     // Cut the output before the first `Exchange` message, because such a message may contain a secret.
-    let bytes = &bytes[..find(bytes, exchange::PREFIX).unwrap_or(bytes.len())];
+    let bytes = &bytes[..find_subslice(bytes, exchange::PREFIX).unwrap_or(bytes.len())];
     let text = String::from_utf8_lossy(bytes);
-    let start: String = text.chars().filter(|c| *c != '\0').take(MAX_QUOTE).collect();
-    let ellipsis = if text.chars().count() > MAX_QUOTE { " …" } else { "" };
+    let start: String = text.chars().filter(|c| *c != '\0').take(MAX_QUOTED_CHARS).collect();
+    let ellipsis = if text.chars().count() > MAX_QUOTED_CHARS {
+        " …"
+    } else {
+        ""
+    };
     format!("{start:?}{ellipsis}")
 }
 

@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_other_files() {
+    fn rejects_invalid_and_unsupported_files() {
         assert_eq!(Elf::parse(b"#!/bin/sh\n"), Err(ElfError::NotElf));
         assert_eq!(Elf::parse(b"\x7fELF\x01\x01"), Err(ElfError::OtherClass));
         let mut damaged = vec![0xff; 64];

@@ -38,7 +38,8 @@ pub enum FleetEvent {
         /// Name of the host.
         host: HostName,
     },
-    /// A run with `--confirm` was confirmed over a new connection, so the host will not revert it. Emitted at most once.
+    /// A run with `--confirm` was confirmed over a new connection, so the host will not revert it. Emitted at most
+    /// once.
     HostConfirmed {
         /// Name of the host.
         host: HostName,

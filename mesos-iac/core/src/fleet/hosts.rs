@@ -1,7 +1,7 @@
 use super::access::{Access, Login};
 use super::bootstrap;
 use super::confirmation::{retry_within, test_connection};
-use super::conversation::{Answers, Listener, StartResponse, capture_failure, send};
+use super::conversation::{AgentReader, Listener, StartResponse, capture_failure, send};
 use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
 use super::mirrors::{Mirrors, send_file};
@@ -94,11 +94,11 @@ pub fn run_hosts(
     options: &FleetOptions,
     events: &Sender<FleetEvent>,
 ) -> Result<(), SshThreadError> {
-    run_hosts_with(tasks, options, Access::default(), events)
+    run_hosts_with_access(tasks, options, Access::default(), events)
 }
 
 /// Does the same as [`run_hosts`], but takes the SSH routes and the sudo password from `access`.
-pub(crate) fn run_hosts_with(
+pub(crate) fn run_hosts_with_access(
     tasks: Vec<HostTask>,
     options: &FleetOptions,
     access: Access,
@@ -108,8 +108,8 @@ pub(crate) fn run_hosts_with(
     run_coordinated(tasks, coordinator, options, access, events)
 }
 
-/// Does the same as [`run_hosts_with`], but for hosts that exchange messages. `tasks` must be in the same order as the
-/// coordinator's hosts.
+/// Does the same as [`run_hosts_with_access`], but for hosts that exchange messages. `tasks` must be in the same order
+/// as the coordinator's hosts.
 pub(crate) fn run_coordinated(
     tasks: Vec<HostTask>,
     mut coordinator: Coordinator,
@@ -118,12 +118,12 @@ pub(crate) fn run_coordinated(
     events: &Sender<FleetEvent>,
 ) -> Result<(), SshThreadError> {
     for (index, task) in tasks.iter().enumerate() {
-        coordinator.hold(index, access.mirrors.servers(&task.host));
+        coordinator.hold_until_mirrors_ready(index, access.mirrors.servers(&task.host));
     }
     let (options, events) = (options.clone(), events.clone());
     run_on_ssh_thread(move || async move {
         let relay = Relay::new(coordinator, tasks.len(), events.clone());
-        let fleet = Rc::new(Fleet {
+        let fleet = Rc::new(FleetContext {
             options,
             access,
             events,
@@ -131,14 +131,14 @@ pub(crate) fn run_coordinated(
         });
         let mut running = JoinSet::new();
         for (index, task) in tasks.into_iter().enumerate() {
-            running.spawn_local(supervise(index, task, Rc::clone(&fleet)));
+            running.spawn_local(supervise_host(index, task, Rc::clone(&fleet)));
         }
         running.join_all().await;
     })
 }
 
 /// State shared by the async tasks of all hosts.
-struct Fleet {
+struct FleetContext {
     options: FleetOptions,
     access: Access,
     events: Sender<FleetEvent>,
@@ -146,7 +146,7 @@ struct Fleet {
 }
 
 /// Waits until the coordinator starts a host, executes the run on that host, and reports the result.
-async fn supervise(index: usize, task: HostTask, fleet: Rc<Fleet>) {
+async fn supervise_host(index: usize, task: HostTask, fleet: Rc<FleetContext>) {
     if !fleet.relay.await_start(index).await {
         return;
     }
@@ -160,7 +160,9 @@ async fn supervise(index: usize, task: HostTask, fleet: Rc<Fleet>) {
     // Record the result before freeing the host's slot, so that with `--fail-fast` a failure prevents the next host
     // from starting.
     fleet.options.stop.record(&host, &result);
-    fleet.relay.update(|coordinator| coordinator.end(index, result.error()));
+    fleet
+        .relay
+        .update(|coordinator| coordinator.on_host_ended(index, result.error()));
     let traffic = sent.traffic();
     emit(&fleet.events, FleetEvent::HostFinished { host, result, traffic });
 }
@@ -189,7 +191,7 @@ fn emit(events: &Sender<FleetEvent>, event: FleetEvent) {
 async fn run_host(
     index: usize,
     task: HostTask,
-    fleet: Rc<Fleet>,
+    fleet: Rc<FleetContext>,
     sent: Rc<SentBytes>,
 ) -> Result<HostResult, HostError> {
     let test_request = Notify::new();
@@ -270,8 +272,9 @@ impl Listener for HostRun<'_> {
         if self.is_confirming || self.suspension.is_some() {
             return;
         }
-        if Mirrors::releases_clients(&event, &self.options.stop) {
-            self.relay.update(|coordinator| coordinator.release(self.index));
+        if Mirrors::allows_clients_to_start(&event, &self.options.stop) {
+            self.relay
+                .update(|coordinator| coordinator.mark_mirror_ready(self.index));
         }
         self.has_report |= event.is_worth_keeping();
         match event {
@@ -284,12 +287,12 @@ impl Listener for HostRun<'_> {
     }
 
     fn on_file_request(&mut self, digest: &str) -> bool {
-        let file = self.access.mirrors.file(&self.task.host, digest);
+        let file = self.access.mirrors.package_path(&self.task.host, digest);
         file.zip(self.file_requests.as_ref())
             .is_some_and(|(file, queue)| queue.try_send(file.clone()).is_ok())
     }
 
-    fn on_message(&mut self, message: HostMessage) {
+    fn on_host_message(&mut self, message: HostMessage) {
         match message {
             HostMessage::Detach => self.relay.detach(self.index),
             HostMessage::Suspended(suspension) => self.suspension = Some(suspension),
@@ -308,7 +311,7 @@ impl Listener for HostRun<'_> {
 
 impl<'a> HostRun<'a> {
     async fn execute(&mut self) -> Result<HostResult, HostError> {
-        self.options.stop.check()?;
+        self.options.stop.check_not_stopped()?;
         let mut program = self.options.agents.choose(self.task.arch.as_ref())?;
         let mut login = self.access.log_in(self.task, self.options, false).await?;
         let mut requests = Cow::Borrowed(self.task.requests.as_slice());
@@ -317,9 +320,9 @@ impl<'a> HostRun<'a> {
             // Check once more whether the run was stopped. The agent has not started yet, so the host is still
             // untouched.
             if self.suspensions == 0 {
-                self.options.stop.check()?;
+                self.options.stop.check_not_stopped()?;
             }
-            let script = bootstrap::start(program.digest());
+            let script = bootstrap::agent_start_script(program.digest());
             let channel = login.run_as_root(&script).await?;
             match self.run_agent(channel, &program, &requests).await? {
                 AgentOutcome::Finished(result) => {
@@ -380,7 +383,7 @@ impl<'a> HostRun<'a> {
             self.on_event(Event::Waiting(Wait::new(WaitReason::Reboot)));
             // Limit the wait for the logout, because the host may already have shut down.
             let _closed = tokio::time::timeout(EXIT_TIMEOUT, login.close()).await;
-            login = reboot.await_return().await?;
+            login = reboot.wait_until_rebooted().await?;
             self.on_event(Event::Resumed);
         }
         let resumption = Resumption {
@@ -420,7 +423,7 @@ impl<'a> HostRun<'a> {
             Rc::clone(self.sent),
         );
         let mut sender = AbortOnDrop(tokio::task::spawn_local(sending));
-        let mut answers = Answers::new(stdout, self.options.silence);
+        let mut answers = AgentReader::new(stdout, self.options.silence);
         match answers.read_start_response().await? {
             StartResponse::Ended(error) => {
                 drop(sender);
@@ -439,7 +442,7 @@ impl<'a> HostRun<'a> {
                 if !self.is_confirming {
                     self.relay.connect(self.index, mailbox);
                 }
-                let (result, last_test) = self.follow(&mut answers).await?;
+                let (result, last_test) = self.follow_run_and_test_connections(&mut answers).await?;
                 if (self.has_report || self.suspension.is_some()) && last_request.send(Request::Heard).is_ok() {
                     answers.wait_for_exit(EXIT_TIMEOUT).await;
                     // Wait for the task that sends the requests. Use a timeout, because that task blocks if the host
@@ -455,7 +458,10 @@ impl<'a> HostRun<'a> {
 
     /// Reads the agent's messages until the run ends. Meanwhile, tests a new connection each time the host requests a
     /// test. Returns the result of the run, and the error of the first failed test, if any.
-    async fn follow(&mut self, answers: &mut Answers) -> Result<(HostResult, Result<(), String>), HostError> {
+    async fn follow_run_and_test_connections(
+        &mut self,
+        answers: &mut AgentReader,
+    ) -> Result<(HostResult, Result<(), String>), HostError> {
         let (index, task, options, access) = (self.index, self.task, self.options, self.access);
         let (relay, request) = (self.relay, self.test_request);
         let mut last_test = Ok(());
@@ -471,7 +477,7 @@ impl<'a> HostRun<'a> {
             }
         };
         let result = tokio::select! {
-            result = answers.follow(self) => result?,
+            result = answers.read_until_run_ends(self) => result?,
             never = tests => never,
         };
         Ok((result, last_test))
@@ -497,7 +503,9 @@ impl<'a> HostRun<'a> {
 
     async fn confirm_once(&mut self, confirmation: &Confirmation, program: &AgentProgram) -> Result<(), HostError> {
         let login = self.access.log_in(self.task, self.options, true).await?;
-        let channel = login.run_as_root(&bootstrap::start(program.digest())).await?;
+        let channel = login
+            .run_as_root(&bootstrap::agent_start_script(program.digest()))
+            .await?;
         match self.run_agent(channel, program, &confirmation.requests).await? {
             AgentOutcome::Finished(_) => Ok(()),
             AgentOutcome::Missing(_) => Err(HostError::Upload("the host has deleted the agent".into())),
@@ -511,7 +519,7 @@ impl<'a> HostRun<'a> {
             .map_err(|error| HostError::Panicked(error.to_string()))?
             .map_err(HostError::Upload)?;
         let unique = format!("{}-{:x}", std::process::id(), unique_number());
-        let script = bootstrap::upload(program.digest(), &unique);
+        let script = bootstrap::agent_upload_script(program.digest(), &unique);
         let channel = login.run_as_root(&script).await?;
         upload(channel, &compressed, self.options.silence).await?;
         self.sent.program.fetch_add(compressed.len() as u64, Ordering::Relaxed);
@@ -552,7 +560,7 @@ async fn send_requests(
             // Otherwise, this host could start its turn just because another host has stopped and freed that turn.
             biased;
             () = tokio::time::sleep(HEARTBEAT_INTERVAL) => (Request::Heartbeat, false),
-            () = stop.stopping(), if !has_stopped => (Request::Stop, false),
+            () = stop.wait_until_stopping(), if !has_stopped => (Request::Stop, false),
             Some(file) = files.recv() => {
                 send_file(&mut stdin, &file, &stop, &sent.messages).await;
                 continue;

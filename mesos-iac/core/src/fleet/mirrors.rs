@@ -1,11 +1,12 @@
-//! Supports package mirrors during a run: uploads packages on request, and starts each host after its mirror server is ready.
+//! Supports package mirrors during a run: uploads packages on request, and starts each host after its mirror server is
+//! ready.
 
 use super::stop::Stop;
-use crate::agent::uploads::{END, PART};
+use crate::agent::uploads::{END_TAG, PART_TAG};
 use crate::agent::{Frame, encode};
 use crate::converge::{Event, Outcome};
 use crate::mirror::directory::{DirectoryError, verify};
-use crate::mirror::{MirrorPackages, SOCKET};
+use crate::mirror::{MirrorPackages, SOCKET_UNIT};
 use crate::model::Catalog;
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,16 +68,16 @@ impl Mirrors {
     ///
     /// With `--fail-fast`, the clients of a failed server keep waiting until the server's run ends. The failure then
     /// stops the whole run, so these clients never start.
-    pub(super) fn releases_clients(event: &Event, stop: &Stop) -> bool {
+    pub(super) fn allows_clients_to_start(event: &Event, stop: &Stop) -> bool {
         let Event::ResourceFinished { id, outcome, .. } = event else {
             return false;
         };
-        id.key == SOCKET && !(stop.is_fail_fast && matches!(outcome, Outcome::Failed(_) | Outcome::Skipped { .. }))
+        id.key == SOCKET_UNIT && !(stop.is_fail_fast && matches!(outcome, Outcome::Failed(_) | Outcome::Skipped { .. }))
     }
 
     /// Returns the path of the package file with this digest, or `None` if the host's catalog does not contain the
     /// file.
-    pub(super) fn file(&self, host: &HostName, digest: &str) -> Option<&PathBuf> {
+    pub(super) fn package_path(&self, host: &HostName, digest: &str) -> Option<&PathBuf> {
         self.files.get(self.hosts.get(host)?.digests.get(digest)?)
     }
 }
@@ -89,7 +90,7 @@ pub(super) async fn send_file(stdin: &mut (impl AsyncWrite + Unpin), path: &Path
         .map(|error| format!("{}: {error}", path.display()))
         .unwrap_or_default();
     // Ignore write errors here. The task that reads the host's output reports why the connection broke.
-    send_blob(stdin, END, message.as_bytes()).await.ok();
+    send_blob(stdin, END_TAG, message.as_bytes()).await.ok();
 }
 
 async fn send_parts(
@@ -105,7 +106,7 @@ async fn send_parts(
         if stop.is_stopping() {
             return Err(io::Error::other("the run was stopped"));
         }
-        send_blob(stdin, PART, &part[..length]).await?;
+        send_blob(stdin, PART_TAG, &part[..length]).await?;
         sent.fetch_add(length as u64, Ordering::Relaxed);
         // Yield after each part, because the tasks of all hosts share this thread.
         tokio::task::yield_now().await;

@@ -25,13 +25,13 @@ mod upload;
 
 pub(crate) use access::Access;
 pub use adhoc::{CommandResult, run_command};
-pub(crate) use adhoc::{capture_command, run_command_with};
+pub(crate) use adhoc::{run_command_with_access, run_command_with_output_limit};
 pub(crate) use bootstrap::quote;
 pub use elf::{Elf, ElfError};
 pub use error::HostError;
 pub use event::{FleetEvent, HostResult, Traffic};
 pub use hosts::{Confirmation, FleetOptions, HostTask, run_hosts};
-pub(crate) use hosts::{run_coordinated, run_hosts_with};
+pub(crate) use hosts::{run_coordinated, run_hosts_with_access};
 pub(crate) use mirrors::Mirrors;
 pub use program::{AgentProgram, AgentPrograms, ProgramError};
 pub(crate) use sandboxes::SandboxRun;

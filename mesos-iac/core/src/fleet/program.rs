@@ -145,7 +145,8 @@ impl AgentProgram {
         false
     }
 
-    /// Returns the executable compressed with gzip. The first call compresses it, and concurrent calls wait for the result.
+    /// Returns the executable compressed with gzip. The first call compresses it, and concurrent calls wait for the
+    /// result.
     ///
     /// # Errors
     /// The file has changed or cannot be read, or memory runs out.

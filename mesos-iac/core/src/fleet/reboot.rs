@@ -11,17 +11,17 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 /// File with a random ID that changes at each boot. A container that boots its own init system has its own ID.
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+const BOOT_ID_PATH: &str = "/proc/sys/kernel/random/boot_id";
 
 /// Prefix of the output line that reports the boot ID and the state of systemd. The prefix distinguishes this line from
 /// anything else that is printed during login.
-const MARKER: &str = "mesos-iac boot ";
+const BOOT_STATE_PREFIX: &str = "mesos-iac boot ";
 
 /// Maximum number of output bytes to keep from a script.
 const MAX_OUTPUT: usize = 128 * 1024;
 
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(250);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 pub(super) struct HostReboot<'a, 's> {
     pub(super) task: &'a HostTask,
@@ -45,11 +45,11 @@ impl<'a> HostReboot<'a, '_> {
         // or rebooting a different machine that has the same address.
         let boot = quote(&self.suspension.boot);
         let script = format!(
-            "[ \"$(cat {BOOT_ID})\" = {boot} ] || exit 0; PATH=$PATH:/usr/sbin:/sbin; \
+            "[ \"$(cat {BOOT_ID_PATH})\" = {boot} ] || exit 0; PATH=$PATH:/usr/sbin:/sbin; \
              if [ -d /run/systemd/system ]; then exec systemctl --no-block reboot; else exec reboot; fi"
         );
-        match self.run(login, &script).await {
-            Ok(output) if matches!(output.status.code, Some(1..=127)) && !self.is_going_down(login).await => {
+        match self.run_script(login, &script).await {
+            Ok(output) if matches!(output.status.code, Some(1..=127)) && !self.is_shutting_down(login).await => {
                 Err(format!("cannot reboot: {}", last_lines(&output.stderr)))
             }
             // Assume that the reboot has started. The shutdown may kill the command or the connection, so an error does
@@ -59,12 +59,12 @@ impl<'a> HostReboot<'a, '_> {
     }
 
     /// Waits until the host has finished rebooting. Returns a new connection to the host.
-    pub(super) async fn await_return(&self) -> Result<Login<'a>, HostError> {
+    pub(super) async fn wait_until_rebooted(&self) -> Result<Login<'a>, HostError> {
         let mut last_answer = "none".to_owned();
         let limit = self.suspension.time_out;
         let result = tokio::select! {
             result = timeout(limit.0, self.retry_login(&mut last_answer)) => result,
-            () = self.options.stop.stopping() => return Err(HostError::Rebooting("the run was stopped".into())),
+            () = self.options.stop.wait_until_stopping() => return Err(HostError::Rebooting("the run was stopped".into())),
         };
         result.map_err(|_| HostError::Rebooting(format!("timed out after {limit}; last answer: {last_answer}")))?
     }
@@ -73,12 +73,12 @@ impl<'a> HostReboot<'a, '_> {
     /// connects to it over SSH.
     fn is_own_machine(&self) -> bool {
         self.access.local.as_ref() == Some(&self.task.host)
-            || std::fs::read_to_string(BOOT_ID).is_ok_and(|own| own.trim() == self.suspension.boot)
+            || std::fs::read_to_string(BOOT_ID_PATH).is_ok_and(|own| own.trim() == self.suspension.boot)
     }
 
     /// Returns whether the host has begun to shut down. `systemctl reboot` can report a failure even though the reboot
     /// has started, because the shutdown closes its D-Bus connection.
-    async fn is_going_down(&self, login: &Login<'_>) -> bool {
+    async fn is_shutting_down(&self, login: &Login<'_>) -> bool {
         !self
             .read_boot_state(login)
             .await
@@ -86,10 +86,10 @@ impl<'a> HostReboot<'a, '_> {
     }
 
     async fn retry_login(&self, last_answer: &mut String) -> Result<Login<'a>, HostError> {
-        let mut pause = FIRST_PAUSE;
+        let mut pause = FIRST_RETRY_DELAY;
         loop {
             sleep(pause).await;
-            pause = (pause * 3 / 2).min(LONGEST_PAUSE);
+            pause = (pause * 3 / 2).min(MAX_RETRY_DELAY);
             match self.log_in_after_boot().await {
                 Ok(login) => return Ok(login),
                 // Give up on a rejected password or host key. Waiting fixes neither, and retrying the password could
@@ -117,18 +117,21 @@ impl<'a> HostReboot<'a, '_> {
 
     /// Returns the boot ID and the state of systemd. The state is empty on a host without systemd.
     async fn read_boot_state(&self, login: &Login<'_>) -> Result<(String, String), HostError> {
-        let script = format!("b=$(cat {BOOT_ID}) && echo \"{MARKER}$b $(systemctl is-system-running 2>/dev/null)\"");
-        let output = self.run(login, &script).await?;
+        let script = format!(
+            "b=$(cat {BOOT_ID_PATH}) && echo \"{BOOT_STATE_PREFIX}$b $(systemctl is-system-running 2>/dev/null)\""
+        );
+        let output = self.run_script(login, &script).await?;
         let stdout = String::from_utf8_lossy(&output.stdout);
         let state = stdout
             .lines()
-            .find_map(|line| line.split_once(MARKER)?.1.split_once(' '));
-        let (boot, state) = state
-            .ok_or_else(|| HostError::Rebooting(format!("cannot read {BOOT_ID}: {}", last_lines(&output.stderr))))?;
+            .find_map(|line| line.split_once(BOOT_STATE_PREFIX)?.1.split_once(' '));
+        let (boot, state) = state.ok_or_else(|| {
+            HostError::Rebooting(format!("cannot read {BOOT_ID_PATH}: {}", last_lines(&output.stderr)))
+        })?;
         Ok((boot.to_owned(), state.to_owned()))
     }
 
-    async fn run(&self, login: &Login<'_>, script: &str) -> Result<Captured, HostError> {
+    async fn run_script(&self, login: &Login<'_>, script: &str) -> Result<Captured, HostError> {
         let channel = login.run_as_root(script).await?;
         let output = timeout(self.options.silence, channel.capture(&[], MAX_OUTPUT)).await;
         Ok(output.map_err(|_| HostError::Rebooting("the connection timed out".into()))??)

@@ -1,4 +1,5 @@
-//! Passes messages between the coordinator and the async tasks that communicate with the agents. All tasks share one thread.
+//! Passes messages between the coordinator and the async tasks that communicate with the agents. All tasks share one
+//! thread.
 
 use super::error::HostError;
 use super::event::FleetEvent;
@@ -70,7 +71,7 @@ impl Relay {
     pub(super) fn update(&self, input: impl FnOnce(&mut Coordinator)) {
         let mut coordinator = self.coordinator.borrow_mut();
         input(&mut coordinator);
-        for action in coordinator.actions() {
+        for action in coordinator.compute_next_actions() {
             match action {
                 Action::Start(host) => self.starts[host].notify_one(),
                 Action::Dismiss(host) => {

@@ -26,7 +26,7 @@ pub fn run_sandboxes(
         .map(|catalog| (&catalog.host, options(catalog)))
         .collect();
     let settings = RunSettings {
-        plans_first: options.values().any(RunOptions::plans_first),
+        plans_first: options.values().any(RunOptions::must_plan_first),
         ..RunSettings::default()
     };
     let run = SandboxRun {
@@ -54,13 +54,17 @@ impl SandboxRun<'_> {
         let redactor = Redactor::new(self.secrets);
         run_in_process(
             roster,
-            || self.stop.control(),
+            || self.stop.create_sandbox_control(),
             |host, emit| self.run_host(host, &redactor, emit),
-            |host, progress| emit(self.record(host.clone(), progress)),
+            |host, progress| emit(self.record_and_convert_progress(host.clone(), progress)),
         );
     }
 
-    fn record(&self, host: HostName, progress: Progress<Result<HostResult, HostError>>) -> FleetEvent {
+    fn record_and_convert_progress(
+        &self,
+        host: HostName,
+        progress: Progress<Result<HostResult, HostError>>,
+    ) -> FleetEvent {
         match progress {
             Progress::Started => FleetEvent::HostStarted { host },
             Progress::Event(event) => FleetEvent::Host { host, event },
@@ -78,7 +82,7 @@ impl SandboxRun<'_> {
         redactor: &Redactor,
         emit: &mut dyn FnMut(Event),
     ) -> Result<HostResult, HostError> {
-        self.stop.check()?;
+        self.stop.check_not_stopped()?;
         let catalog = &*host.participant.catalog;
         let options = &self.options[&catalog.host];
         let is_writable = !self.mode.only_looks() && !host.participant.is_read_only();

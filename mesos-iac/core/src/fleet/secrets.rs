@@ -12,7 +12,8 @@ const MAX_SIZE: u64 = 16 * 1024 * 1024;
 /// Time limit for reading a secret from a file. A pipe without a writer would otherwise block forever.
 const FILE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time limit for a command that prints a secret. The limit is long, because the user may have to unlock a password manager.
+/// Time limit for a command that prints a secret. The limit is long, because the user may have to unlock a password
+/// manager.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Error for a secret that cannot be read. The error never contains the value.
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_source() {
+    fn error_message_contains_the_secret_source() {
         assert!(
             resolve_one(SecretSource::Environment("NONE".into()))
                 .unwrap_err()

@@ -10,7 +10,8 @@ use tokio::sync::watch;
 /// are not started.
 #[derive(Debug, Clone)]
 pub struct Stop {
-    /// Stop handles of the sandboxes. Each sandbox has its own, so that it can stop without stopping the other sandboxes.
+    /// Stop handles of the sandboxes. Each sandbox has its own, so that it can stop without stopping the other
+    /// sandboxes.
     controls: Arc<Mutex<Vec<Control>>>,
     /// Broadcasts `true` when the hosts must stop, either on request or after a failure.
     sender: watch::Sender<bool>,
@@ -42,7 +43,7 @@ impl Stop {
         self
     }
 
-    pub(crate) fn with_supporting(mut self, hosts: BTreeSet<HostName>) -> Self {
+    pub(crate) fn with_supporting_hosts(mut self, hosts: BTreeSet<HostName>) -> Self {
         self.supporting = Arc::new(hosts);
         self
     }
@@ -74,7 +75,8 @@ impl Stop {
     /// `supporting`.
     pub(super) fn record(&self, host: &HostName, result: &HostResult) {
         if self.is_fail_fast && result.is_failure() && !self.supporting.contains(host) {
-            // Keep the first failed host, which is reported as the reason for the stop. Later calls to `set` have no effect.
+            // Keep the first failed host, which is reported as the reason for the stop. Later calls to `set` have no
+            // effect.
             let _first = self.first_failed.set(host.clone());
             self.stop_hosts();
         }
@@ -82,7 +84,7 @@ impl Stop {
 
     /// Returns an error if the run has been stopped, so that no further host starts. The error gives the reason for the
     /// stop.
-    pub(super) fn check(&self) -> Result<(), HostError> {
+    pub(super) fn check_not_stopped(&self) -> Result<(), HostError> {
         if self.is_requested() {
             return Err(HostError::Stopped);
         }
@@ -94,7 +96,7 @@ impl Stop {
 
     /// Returns a stop handle for one sandbox. Stopping the whole run also triggers this handle.
     #[must_use]
-    pub(super) fn control(&self) -> Control {
+    pub(super) fn create_sandbox_control(&self) -> Control {
         let control = Control::new();
         let mut controls = self.controls.lock().unwrap_or_else(PoisonError::into_inner);
         if self.is_stopping() {
@@ -105,7 +107,7 @@ impl Stop {
     }
 
     /// Waits until the hosts must stop.
-    pub(super) async fn stopping(&self) {
+    pub(super) async fn wait_until_stopping(&self) {
         let mut receiver = self.sender.subscribe();
         // Waiting cannot fail, because `self` keeps the sender alive.
         let _stopping = receiver.wait_for(|is_stopping| *is_stopping).await;

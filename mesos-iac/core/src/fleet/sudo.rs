@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hints_name_the_cause() {
+    fn each_sudo_error_gets_a_matching_hint() {
         for (output, part) in [
             ("sudo: sorry, you must have a tty to run sudo", "!requiretty"),
             (

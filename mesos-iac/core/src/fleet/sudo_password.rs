@@ -4,8 +4,8 @@
 //! and the script's input is sent only after the script has reported its start. This way, the script never reads the
 //! password, and `sudo` never reads the script's input.
 
-use super::bootstrap::{IS_ROOT, PROMPT};
-use super::conversation::{capture_failure, find, last_lines, send};
+use super::bootstrap::{IS_ROOT_MARKER, SUDO_PROMPT};
+use super::conversation::{capture_failure, find_subslice, last_lines, send};
 use super::error::HostError;
 use super::sudo::sudo_hint;
 use crate::transport::Channel;
@@ -66,7 +66,7 @@ impl SudoPassword {
 
     /// Answers the password prompt of `sudo`, if there is one. Sends the password at most once. Returns the channel as
     /// soon as the script is running as root.
-    pub(super) async fn answer(
+    pub(super) async fn answer_prompt(
         &self,
         mut channel: Channel,
         host: &HostName,
@@ -90,7 +90,12 @@ impl SudoPassword {
             response = read_response(&mut channel, &mut output, timeout).await?;
             let outcome = match response {
                 SudoResponse::IsRoot => Attempt::Accepted,
-                _ if NON_PASSWORD_ERRORS.iter().any(|cause| find(&output, cause).is_some()) => Attempt::Pending,
+                _ if NON_PASSWORD_ERRORS
+                    .iter()
+                    .any(|cause| find_subslice(&output, cause).is_some()) =>
+                {
+                    Attempt::Pending
+                }
                 // After a wrong password, `sudo` asks again, or exits if `passwd_tries=1` is set. So both a second
                 // prompt and the end of the output mean that the password was rejected.
                 SudoResponse::Prompt | SudoResponse::Ended => Attempt::RejectedBy(host.clone()),
@@ -125,12 +130,12 @@ async fn read_response(
 ) -> Result<SudoResponse, HostError> {
     let mut chunk = [0; 1024];
     loop {
-        if let Some(index) = find(output, IS_ROOT) {
-            output.drain(..index + IS_ROOT.len());
+        if let Some(index) = find_subslice(output, IS_ROOT_MARKER) {
+            output.drain(..index + IS_ROOT_MARKER.len());
             return Ok(SudoResponse::IsRoot);
         }
-        if let Some(index) = find(output, PROMPT) {
-            output.drain(index..index + PROMPT.len());
+        if let Some(index) = find_subslice(output, SUDO_PROMPT) {
+            output.drain(index..index + SUDO_PROMPT.len());
             return Ok(SudoResponse::Prompt);
         }
         if output.len() > MAX_OUTPUT {
@@ -169,7 +174,7 @@ mod tests {
     use super::*;
     use crate::transport::{exec_locally, run_on_ssh_thread};
 
-    const ASK: &str = "printf mesos-iac%%password: >&2; read -r password || exit";
+    const FAKE_PROMPT_SCRIPT: &str = "printf mesos-iac%%password: >&2; read -r password || exit";
     const FAKE_ROOT_SCRIPT: &str = "printf 'mesos-iac is root\\nlater' >&2; cat";
 
     fn password(text: &str) -> Result<SudoPassword, String> {
@@ -178,10 +183,10 @@ mod tests {
 
     /// Runs a script that simulates `sudo`. Returns the script's standard output followed by its standard error. If the
     /// password exchange fails, returns the error message instead.
-    async fn fake_sudo(password: &SudoPassword, host: &str, script: &str) -> String {
+    async fn run_fake_sudo(password: &SudoPassword, host: &str, script: &str) -> String {
         let channel = exec_locally(host, script).unwrap();
         match password
-            .answer(channel, &HostName::new(host).unwrap(), Duration::from_secs(60))
+            .answer_prompt(channel, &HostName::new(host).unwrap(), Duration::from_secs(60))
             .await
         {
             Ok(channel) => {
@@ -196,19 +201,27 @@ mod tests {
     fn script_never_reads_the_password() {
         let password = password("a b").unwrap();
         run_on_ssh_thread(async || {
-            assert_eq!(fake_sudo(&password, "a", FAKE_ROOT_SCRIPT).await, "input later");
-            let asking = format!("echo lecture >&2; {ASK}; [ \"$password\" = 'a b' ] || exit; {FAKE_ROOT_SCRIPT}");
-            assert_eq!(fake_sudo(&password, "a", &asking).await, "input later");
+            assert_eq!(run_fake_sudo(&password, "a", FAKE_ROOT_SCRIPT).await, "input later");
+            let asking = format!(
+                "echo lecture >&2; {FAKE_PROMPT_SCRIPT}; [ \"$password\" = 'a b' ] || exit; {FAKE_ROOT_SCRIPT}"
+            );
+            assert_eq!(run_fake_sudo(&password, "a", &asking).await, "input later");
         })
         .unwrap();
     }
 
     #[test]
-    fn wrong_password_reaches_one_host_once() {
+    fn wrong_password_is_sent_only_once() {
         let (password, log) = (password("wrong").unwrap(), tempfile::NamedTempFile::new().unwrap());
-        let script = format!("while :; do {ASK}; echo $password >>{}; done", log.path().display());
+        let script = format!(
+            "while :; do {FAKE_PROMPT_SCRIPT}; echo $password >>{}; done",
+            log.path().display()
+        );
         let (a, b) = run_on_ssh_thread(async || {
-            tokio::join!(fake_sudo(&password, "a", &script), fake_sudo(&password, "b", &script))
+            tokio::join!(
+                run_fake_sudo(&password, "a", &script),
+                run_fake_sudo(&password, "b", &script)
+            )
         })
         .unwrap();
         assert!(a == b && a.contains("rejected the password"), "{a}, {b}");
@@ -219,14 +232,14 @@ mod tests {
     fn non_english_rejection_stops_other_hosts() {
         let password = password("wrong").unwrap();
         run_on_ssh_thread(async || {
-            fake_sudo(
+            run_fake_sudo(
                 &password,
                 "a",
-                &format!("echo license expired >&2; {ASK}; echo Fehlversuch >&2"),
+                &format!("echo license expired >&2; {FAKE_PROMPT_SCRIPT}; echo Fehlversuch >&2"),
             )
             .await;
             assert!(
-                fake_sudo(&password, "b", &format!("{ASK}; {FAKE_ROOT_SCRIPT}"))
+                run_fake_sudo(&password, "b", &format!("{FAKE_PROMPT_SCRIPT}; {FAKE_ROOT_SCRIPT}"))
                     .await
                     .contains("on a rejected")
             );
@@ -235,13 +248,16 @@ mod tests {
     }
 
     #[test]
-    fn accepted_password_survives_a_later_rejection() {
+    fn accepted_password_is_reused_after_a_rejection() {
         let password = password("right").unwrap();
-        let (accepts, rejects) = (format!("{ASK}; {FAKE_ROOT_SCRIPT}"), format!("{ASK}; {ASK}"));
+        let (accepts, rejects) = (
+            format!("{FAKE_PROMPT_SCRIPT}; {FAKE_ROOT_SCRIPT}"),
+            format!("{FAKE_PROMPT_SCRIPT}; {FAKE_PROMPT_SCRIPT}"),
+        );
         run_on_ssh_thread(async || {
-            assert_eq!(fake_sudo(&password, "a", &accepts).await, "input later");
-            assert!(fake_sudo(&password, "b", &rejects).await.contains("on b rejected"));
-            assert_eq!(fake_sudo(&password, "c", &accepts).await, "input later");
+            assert_eq!(run_fake_sudo(&password, "a", &accepts).await, "input later");
+            assert!(run_fake_sudo(&password, "b", &rejects).await.contains("on b rejected"));
+            assert_eq!(run_fake_sudo(&password, "c", &accepts).await, "input later");
         })
         .unwrap();
     }

@@ -1,6 +1,6 @@
 //! Uploads agents to hosts. An upload times out if the file on the host does not grow within the response timeout.
 
-use super::bootstrap::{RECEIVED, UPLOADED};
+use super::bootstrap::{UPLOAD_DONE_MARKER, UPLOAD_PROGRESS_MARKER};
 use super::error::HostError;
 use crate::transport::Channel;
 use crate::words::HumanDuration;
@@ -41,7 +41,10 @@ pub(super) async fn upload(channel: Channel, compressed: &[u8], response_timeout
     };
     let (output, errors) = tokio::try_join!(watch, async { Ok(read_truncated(stderr, response_timeout).await) })?;
     timeout(response_timeout, exit.wait()).await.map_err(|_| stalled())??;
-    if output.windows(UPLOADED.len()).any(|window| window == UPLOADED) {
+    if output
+        .windows(UPLOAD_DONE_MARKER.len())
+        .any(|window| window == UPLOAD_DONE_MARKER)
+    {
         return Ok(());
     }
     let message = [output, errors].concat();
@@ -83,7 +86,7 @@ async fn read_script_output(mut stdout: impl AsyncRead + Unpin, response_timeout
 
 /// Parses a progress line of the upload script, and returns the current size of the file on the host.
 fn parse_progress(line: &[u8]) -> Option<u64> {
-    let number = line.strip_prefix(RECEIVED)?;
+    let number = line.strip_prefix(UPLOAD_PROGRESS_MARKER)?;
     std::str::from_utf8(number).ok()?.trim().parse().ok()
 }
 

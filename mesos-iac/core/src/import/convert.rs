@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 
 /// An imported value after conversion to the type of its attribute.
 #[derive(Clone)]
-pub(super) struct Converted {
+pub(super) struct ConvertedValue {
     pub(super) value: Value,
     /// Warning that Ansible reads the imported text as something other than `value`. `None` if both agree.
     pub(super) difference: Option<String>,
@@ -16,7 +16,7 @@ pub(super) struct Converted {
 
 /// Converts a variable to the type of an attribute. Tries three interpretations in order: the value as written, the
 /// value with the type that Ansible infers, and the value with its strings parsed as numbers or booleans.
-pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Converted, Problem> {
+pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<ConvertedValue, Problem> {
     let Variable { name, value: data, at } = variable;
     if let Some(content) = data.unsupported() {
         return Err(invalid(
@@ -40,15 +40,15 @@ pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Conve
         .hint("write the mode as octal text, such as \"0644\""));
     }
     if let Ok(value) = spec.from_json(data.map_leaves(&|leaf| leaf.text().into())) {
-        return Ok(Converted {
+        return Ok(ConvertedValue {
             value,
             difference: data.difference().filter(|_| !is_mode),
         });
     }
     let value = spec
         .from_json(data.to_json())
-        .or_else(|reason| spec.from_json(data.map_leaves(&parse_text)).map_err(|_| reason))
-        .or_else(|reason| spec.from_json(data.map_leaves(&parse_boolean)).map_err(|_| reason))
+        .or_else(|reason| spec.from_json(data.map_leaves(&parse_text_as_json)).map_err(|_| reason))
+        .or_else(|reason| spec.from_json(data.map_leaves(&coerce_to_boolean)).map_err(|_| reason))
         .map_err(|reason| {
             let message = format!(
                 "invalid value of variable `{name}` for attribute `{}` of type {}: {reason}",
@@ -62,13 +62,13 @@ pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Conve
                     "correct the value, or skip the variable with `.ignore([{name:?}])`"
                 ))
         })?;
-    Ok(Converted {
+    Ok(ConvertedValue {
         value,
         difference: None,
     })
 }
 
-fn parse_text(leaf: &Data) -> Json {
+fn parse_text_as_json(leaf: &Data) -> Json {
     let Data::Text(text) = leaf else {
         return leaf.to_json();
     };
@@ -77,15 +77,17 @@ fn parse_text(leaf: &Data) -> Json {
     let integer = text.parse::<i64>().map(Json::from);
     integer
         .or_else(|_| serde_json::from_str(text))
-        .unwrap_or_else(|_| parse_boolean(leaf))
+        .unwrap_or_else(|_| coerce_to_boolean(leaf))
 }
 
-fn parse_boolean(leaf: &Data) -> Json {
-    leaf.text().and_then(boolean).map_or_else(|| leaf.to_json(), Json::from)
+fn coerce_to_boolean(leaf: &Data) -> Json {
+    leaf.text()
+        .and_then(parse_boolean_word)
+        .map_or_else(|| leaf.to_json(), Json::from)
 }
 
 /// Parses the boolean spellings that are common in inventories and tables.
-pub(super) fn boolean(text: &str) -> Option<bool> {
+pub(super) fn parse_boolean_word(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "yes" | "y" | "on" | "1" => Some(true),
         "false" | "no" | "n" | "off" | "0" => Some(false),

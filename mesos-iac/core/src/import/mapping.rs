@@ -1,11 +1,11 @@
 //! Assigns imported variables to the attributes of a cluster.
 
 use super::Variable;
-use super::convert::{Converted, convert};
+use super::convert::{ConvertedValue, convert};
 use super::source::{invalid, report};
 use crate::model::{
-    Assignment, AttributeSpec, AttributeValue, Cluster, Code, Hosts, Key, Origin, Owner, Problem, Problems, Result,
-    UnappliedImport, nearest, registry,
+    Assignment, AttributeSpec, AttributeValue, Cluster, Code, Hosts, ImportTarget, Key, Origin, Problem, Problems,
+    Result, UnappliedImport, nearest, registry,
 };
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -22,14 +22,14 @@ pub(super) enum Target<'a> {
 
 /// The variables of one target, from lowest to highest precedence.
 #[derive(Debug, Clone)]
-pub(super) struct Section<'a> {
+pub(super) struct TargetVariables<'a> {
     pub(super) target: Target<'a>,
     pub(super) at: &'a Location,
     pub(super) variables: Vec<&'a Variable>,
 }
 
 /// Policy for an imported variable that is not mapped to an attribute.
-pub(super) enum Usage {
+pub(super) enum UnmappedPolicy {
     /// The variable must be mapped to an attribute, so a missing mapping is an error.
     Attribute,
     /// The variable needs no mapping. Either the importer handles it itself, or it has no effect on a run.
@@ -46,8 +46,8 @@ pub(super) enum Usage {
 #[derive(Debug, Clone)]
 #[must_use = "a mapping has no effect until `.apply_to(cluster)` is called"]
 pub struct Mapping<'a> {
-    sections: Vec<Section<'a>>,
-    usage: fn(&Variable) -> Usage,
+    sections: Vec<TargetVariables<'a>>,
+    usage: fn(&Variable) -> UnmappedPolicy,
     warnings: &'a Problems,
     encrypted_files: &'a [Location],
     named: BTreeMap<String, Vec<AttributeSpec>>,
@@ -60,8 +60,8 @@ pub struct Mapping<'a> {
 
 impl<'a> Mapping<'a> {
     pub(super) fn new(
-        sections: Vec<Section<'a>>,
-        usage: fn(&Variable) -> Usage,
+        sections: Vec<TargetVariables<'a>>,
+        usage: fn(&Variable) -> UnmappedPolicy,
         warnings: &'a Problems,
         encrypted_files: &'a [Location],
     ) -> Self {
@@ -83,7 +83,7 @@ impl<'a> Mapping<'a> {
     /// attributes.
     #[track_caller]
     pub fn named<T: AttributeValue>(mut self, variable: impl Into<String>, key: Key<T>) -> Self {
-        let spec = AttributeSpec::of(key, Location::caller());
+        let spec = AttributeSpec::from_key(key, Location::caller());
         self.named.entry(variable.into()).or_default().push(spec);
         self
     }
@@ -144,7 +144,7 @@ impl<'a> Mapping<'a> {
     /// cluster, a value of the wrong type, a Jinja template, and encrypted data.
     pub fn apply_to(self, cluster: Cluster) -> Result<Cluster> {
         let hosts = cluster.hosts().iter().zip(0..);
-        let mut import = Import {
+        let mut import = ImportState {
             hosts: hosts.map(|(host, index)| (host.name().to_string(), index)).collect(),
             cluster,
             mapping: &self,
@@ -163,7 +163,7 @@ impl<'a> Mapping<'a> {
         for section in &self.sections {
             import.mark_applied(section);
             match import.find_owner(section) {
-                Ok(Some(owner)) => import.apply(section, owner),
+                Ok(Some(owner)) => import.apply_section(section, owner),
                 Ok(None) => {}
                 Err(problem) => report(&mut import.problems, problem),
             }
@@ -177,7 +177,7 @@ impl<'a> Mapping<'a> {
     pub(super) fn mark_unapplied(&self, mut hosts: Hosts) -> Hosts {
         let mut variables = BTreeMap::new();
         for variable in self.sections.iter().flat_map(|section| &section.variables) {
-            if !variables.contains_key(&variable.name) && !matches!((self.usage)(variable), Usage::Builtin) {
+            if !variables.contains_key(&variable.name) && !matches!((self.usage)(variable), UnmappedPolicy::Builtin) {
                 variables.insert(variable.name.clone(), variable.at.clone());
             }
         }
@@ -198,23 +198,23 @@ impl<'a> Mapping<'a> {
 }
 
 /// Name of Ansible's built-in variable that contains the name of the host.
-const HOST_NAME: &str = "inventory_hostname";
+const HOST_NAME_VARIABLE: &str = "inventory_hostname";
 
 /// Working state of one call to [`Mapping::apply_to`].
-struct Import<'a> {
+struct ImportState<'a> {
     mapping: &'a Mapping<'a>,
     cluster: Cluster,
     hosts: HashMap<String, usize>,
     /// Cached conversion results, keyed by variable and attribute name. The cache avoids converting a group's variable
     /// again for each host in the group.
-    converted: HashMap<(*const Variable, String), Result<Converted, Problem>>,
+    converted: HashMap<(*const Variable, String), Result<ConvertedValue, Problem>>,
     /// Names of the unmapped variables that have already been reported.
     unused: BTreeSet<&'a str>,
     problems: Problems,
     warnings: Problems,
 }
 
-impl<'a> Import<'a> {
+impl<'a> ImportState<'a> {
     fn register_keys(&mut self) {
         for spec in self.mapping.named.values().flatten() {
             let known = self
@@ -234,7 +234,11 @@ impl<'a> Import<'a> {
         let variables = self.mapping.sections.iter().flat_map(|section| &section.variables);
         let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect();
         let named = self.mapping.named.iter().map(|(name, specs)| (name, &specs[0].at));
-        let address = self.mapping.address.iter().filter(|(name, _)| name != HOST_NAME);
+        let address = self
+            .mapping
+            .address
+            .iter()
+            .filter(|(name, _)| name != HOST_NAME_VARIABLE);
         for (name, at) in named.chain(address.map(|(name, at)| (name, at))) {
             if !known.contains(name.as_str()) {
                 let problem = Problem::new(
@@ -252,7 +256,7 @@ impl<'a> Import<'a> {
 
     /// Clears the "not yet imported" mark that [`Mapping::mark_unapplied`] set on the section's host. Keeps the mark if
     /// the host was declared by a different file.
-    fn mark_applied(&mut self, section: &Section<'_>) {
+    fn mark_applied(&mut self, section: &TargetVariables<'_>) {
         if let Target::Host(name) = section.target
             && let Some(&index) = self.hosts.get(name)
             && self.cluster.hosts[index].declared_at() == section.at
@@ -262,10 +266,10 @@ impl<'a> Import<'a> {
     }
 
     /// Finds the target of a section in the cluster. Returns `None` if the target is ignored.
-    fn find_owner(&self, section: &Section<'a>) -> Result<Option<Owner<'a>>, Problem> {
+    fn find_owner(&self, section: &TargetVariables<'a>) -> Result<Option<ImportTarget<'a>>, Problem> {
         let unknown = |message: String| Problem::new(Code::UnknownName, message).at("found", section.at.clone());
         let (name, kind) = match section.target {
-            Target::Global => return Ok(Some(Owner::Cluster)),
+            Target::Global => return Ok(Some(ImportTarget::Cluster)),
             Target::Environment(name) => {
                 return match self
                     .cluster
@@ -273,13 +277,13 @@ impl<'a> Import<'a> {
                     .iter()
                     .any(|host| host.environment_name() == Some(name))
                 {
-                    true => Ok(Some(Owner::Environment(name))),
+                    true => Ok(Some(ImportTarget::Environment(name))),
                     false => Err(unknown(format!("no host is in the environment `{name}`"))
                         .hint(format!("assign it to hosts with `.environment({name:?})`"))),
                 };
             }
             Target::ApplianceOrHost(name) if self.cluster.appliances().any(|known| known == name) => {
-                return Ok(Some(Owner::Appliance(name)));
+                return Ok(Some(ImportTarget::Appliance(name)));
             }
             // If no host has this exact name, try the name in lower case, because Stacki stores host names in lower
             // case.
@@ -290,7 +294,7 @@ impl<'a> Import<'a> {
         };
         match self.hosts.get(&name) {
             _ if self.mapping.ignored_hosts.contains(&name) => Ok(None),
-            Some(index) => Ok(Some(Owner::Host(*index))),
+            Some(index) => Ok(Some(ImportTarget::Host(*index))),
             None if self.mapping.ignores_other_hosts => Ok(None),
             None => Err(
                 unknown(format!("imported {kind} `{name}` is not in the cluster")).hint(format!(
@@ -300,7 +304,7 @@ impl<'a> Import<'a> {
         }
     }
 
-    fn apply(&mut self, section: &Section<'a>, owner: Owner<'a>) {
+    fn apply_section(&mut self, section: &TargetVariables<'a>, owner: ImportTarget<'a>) {
         let mut assignments = Vec::new();
         let mut names = BTreeSet::new();
         let mut setters = BTreeMap::new();
@@ -326,8 +330,8 @@ impl<'a> Import<'a> {
             }
         }
         assignments.reverse();
-        self.cluster.import(owner, assignments, section.at);
-        if let Owner::Host(index) = owner
+        self.cluster.import_assignments(owner, assignments, section.at);
+        if let ImportTarget::Host(index) = owner
             && let Err(problem) = self.set_address(section, index)
         {
             report(&mut self.problems, problem);
@@ -386,12 +390,12 @@ impl<'a> Import<'a> {
         }
         let skip = format!("skip it with `.ignore([{name:?}])`");
         let (message, hint) = match (self.mapping.usage)(variable) {
-            Usage::Builtin => return,
-            Usage::Replaced(replacement) => (
+            UnmappedPolicy::Builtin => return,
+            UnmappedPolicy::Replaced(replacement) => (
                 format!("unsupported variable `{name}`"),
                 format!("{skip}, and {replacement}"),
             ),
-            Usage::Attribute => {
+            UnmappedPolicy::Attribute => {
                 let known = self.cluster.keys.keys().chain(self.mapping.named.keys());
                 let similar = nearest(name, known.map(String::as_str), "");
                 (
@@ -405,14 +409,14 @@ impl<'a> Import<'a> {
         report(&mut self.problems, problem.hint(hint.trim_start()));
     }
 
-    fn set_address(&mut self, section: &Section<'_>, index: usize) -> Result<(), Problem> {
+    fn set_address(&mut self, section: &TargetVariables<'_>, index: usize) -> Result<(), Problem> {
         let host = &mut self.cluster.hosts[index];
         let (Some((name, _)), None) = (&self.mapping.address, host.address()) else {
             return Ok(());
         };
         let (address, at) = match section.variables.iter().rfind(|variable| variable.name == *name) {
             Some(variable) => (variable.require_text()?.to_owned(), &variable.at),
-            None if name == HOST_NAME => (host.name().to_string(), section.at),
+            None if name == HOST_NAME_VARIABLE => (host.name().to_string(), section.at),
             None => return Ok(()),
         };
         host.import_address(address).map_err(|message| invalid(at, message))

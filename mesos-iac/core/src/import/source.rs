@@ -45,7 +45,7 @@ impl Source {
         let mut bytes = Vec::new();
         std::fs::File::open(path)
             .and_then(|file| file.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes))
-            .map_err(|error| unreadable(path, &error))?;
+            .map_err(|error| read_error(path, &error))?;
         if bytes.len() > MAX_BYTES {
             return Err(too_large_error(&name));
         }
@@ -77,7 +77,7 @@ pub(super) fn invalid(at: &Location, message: impl Into<String>) -> Problem {
     Problem::new(Code::InvalidValue, message).at("found", at.clone())
 }
 
-pub(super) fn unreadable(path: &Path, error: &io::Error) -> Problem {
+pub(super) fn read_error(path: &Path, error: &io::Error) -> Problem {
     Problem::new(Code::InvalidValue, format!("cannot read {}: {error}", path.display()))
         .hint("check the path; a relative path starts at the current directory")
 }

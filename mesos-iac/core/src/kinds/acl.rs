@@ -1,5 +1,5 @@
 use super::builder::{group_id, validate_owner_name};
-use super::tree::missing;
+use super::tree::missing_path_error;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathChange, PathKind, ReadSystem, Resource,
     Result, System, SystemError, Work,
@@ -15,7 +15,7 @@ type Qualifier = (u16, u32);
 
 /// An access control list, as a map from each entry's key to its permissions. The map sorts the entries in the order
 /// that the kernel requires.
-type List = BTreeMap<Qualifier, u16>;
+type AclEntries = BTreeMap<Qualifier, u16>;
 
 const NO_ID: u32 = u32::MAX;
 const OWNER: Qualifier = (0x01, NO_ID);
@@ -163,7 +163,7 @@ fn format_permissions(permissions: Option<u16>) -> Option<String> {
 
 /// Decodes an ACL from its extended attribute. The bytes hold a version number, followed by the tag, permissions and ID
 /// of each entry.
-fn decode(bytes: &[u8]) -> List {
+fn decode(bytes: &[u8]) -> AclEntries {
     let entries = bytes.get(4..).unwrap_or_default().chunks_exact(8);
     let entry = |bytes: &[u8]| {
         let short = |at: usize| u16::from_le_bytes([bytes[at], bytes[at + 1]]);
@@ -172,7 +172,7 @@ fn decode(bytes: &[u8]) -> List {
     entries.map(entry).collect()
 }
 
-fn encode(list: &List) -> Vec<u8> {
+fn encode(list: &AclEntries) -> Vec<u8> {
     let mut bytes = 2_u32.to_le_bytes().to_vec();
     for ((tag, id), permissions) in list {
         bytes.extend([tag.to_le_bytes(), permissions.to_le_bytes()].concat());
@@ -182,7 +182,7 @@ fn encode(list: &List) -> Vec<u8> {
 }
 
 /// Sets an entry, or removes it if `permissions` is `None`. Extends the ACL mask only as far as the entry needs.
-fn update_entry(list: &mut List, qualifier: Qualifier, permissions: Option<u16>) {
+fn update_entry(list: &mut AclEntries, qualifier: Qualifier, permissions: Option<u16>) {
     let group = list.get(&OWNING_GROUP).copied().unwrap_or_default();
     let mask = list.get(&MASK).copied();
     if let Some(permissions) = permissions {
@@ -231,9 +231,9 @@ impl Acl {
 
     /// Returns the entries of the path's ACL, and whether that ACL exists. If the path has no ACL yet, the entries are
     /// derived from its mode.
-    fn read_list(&self, system: &dyn ReadSystem) -> Result<(List, bool)> {
+    fn read_list(&self, system: &dyn ReadSystem) -> Result<(AclEntries, bool)> {
         let entry = system.entry(&system.resolve(&self.path)?)?;
-        let entry = entry.ok_or_else(|| missing(&self.path, system))?;
+        let entry = entry.ok_or_else(|| missing_path_error(&self.path, system))?;
         if self.is_default && entry.kind != PathKind::Directory {
             return Err(Error::message(format!(
                 "cannot set a default ACL entry of {}: it is {}; expected a directory",
@@ -247,7 +247,7 @@ impl Acl {
     }
 
     /// Converts the mode of the path to three ACL entries: for the owner, for the owning group and for others.
-    fn base_entries(&self, system: &dyn ReadSystem) -> Result<List> {
+    fn base_entries(&self, system: &dyn ReadSystem) -> Result<AclEntries> {
         let mode = system.entry(&system.resolve(&self.path)?)?.and_then(|entry| entry.mode);
         let bits = |shift: u32| u16::from(mode.map_or(0, |mode| mode.bits() >> shift & 7).to_le_bytes()[0]);
         // If the path has an access ACL, the group bits of its mode hold the mask. The permissions of the owning group
@@ -284,7 +284,7 @@ impl Converge for Acl {
         }
         let mut desired = current.clone();
         update_entry(&mut desired, qualifier, self.permissions);
-        let mask = |list: &List| format_permissions(list.get(&MASK).copied());
+        let mask = |list: &AclEntries| format_permissions(list.get(&MASK).copied());
         diff.compare("mask", mask(&current), mask(&desired));
         if !diff.is_empty() {
             system.require_changeable(&target, PathChange::Attributes)?;
@@ -346,13 +346,13 @@ mod tests {
     #[test]
     fn mask_gains_only_the_needed_permissions() {
         let (anna, ben) = ((USER_TAG, 70_000), (USER_TAG, 1001));
-        let mut list = List::from([(OWNER, 6), (anna, 7), (OWNING_GROUP, 7), (MASK, 0), (OTHERS, 0)]);
+        let mut list = AclEntries::from([(OWNER, 6), (anna, 7), (OWNING_GROUP, 7), (MASK, 0), (OTHERS, 0)]);
         assert_eq!(decode(&encode(&list)), list);
         update_entry(&mut list, ben, Some(4));
         assert_eq!((list[&anna], list[&ben], list[&MASK]), (7, 4, 4));
         update_entry(&mut list, ben, None);
         assert_eq!(list[&MASK], 4);
         update_entry(&mut list, anna, None);
-        assert_eq!(list, List::from([(OWNER, 6), (OWNING_GROUP, 4), (OTHERS, 0)]));
+        assert_eq!(list, AclEntries::from([(OWNER, 6), (OWNING_GROUP, 4), (OTHERS, 0)]));
     }
 }

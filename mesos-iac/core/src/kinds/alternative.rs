@@ -12,7 +12,7 @@ const UPDATE_ALTERNATIVES: &str = "update-alternatives";
 const LINK_DIRECTORY: &str = "/etc/alternatives";
 
 /// Directories in which the various Linux distributions record alternatives, with one file per generic name.
-const DATABASES: [&str; 4] = [
+const DATABASE_DIRECTORIES: [&str; 4] = [
     "/var/lib/dpkg/alternatives",
     "/var/lib/alternatives",
     "/var/lib/rpm/alternatives",
@@ -22,9 +22,9 @@ const DATABASES: [&str; 4] = [
 const DEFAULT_PRIORITY: i32 = 50;
 
 /// Names of the diff properties.
-const REGISTERED: &str = "registered";
-const MODE: &str = "mode";
-const SELECTED: &str = "selected";
+const REGISTERED_PROPERTY: &str = "registered";
+const MODE_PROPERTY: &str = "mode";
+const SELECTED_PROPERTY: &str = "selected";
 
 /// A choice for a generic name such as `editor`, managed with `update-alternatives`; see [`alternative()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -156,7 +156,7 @@ impl Declare for AlternativeBuilder {
 /// The host's record of a generic name such as `editor`: its mode (manual or automatic), its link and its registered
 /// alternatives.
 #[derive(Debug, Default, PartialEq)]
-struct Group {
+struct AlternativeGroup {
     is_manual: bool,
     link: String,
     /// The registered alternatives, by path.
@@ -171,7 +171,7 @@ struct Choice {
     followers: BTreeMap<String, (String, String)>,
 }
 
-impl Group {
+impl AlternativeGroup {
     /// Parses the file that describes a group. The file starts with the mode, the generic link, and the name and link
     /// of each follower, one value per line. The alternatives follow after an empty line. Each alternative lists its
     /// path, its priority and the target of each follower.
@@ -203,18 +203,18 @@ impl Group {
 }
 
 impl Alternative {
-    fn read_group(&self, system: &dyn ReadSystem) -> Result<Group> {
-        for directory in DATABASES {
+    fn read_group(&self, system: &dyn ReadSystem) -> Result<AlternativeGroup> {
+        for directory in DATABASE_DIRECTORIES {
             let file = AbsPath::new(directory)?.join(&self.name)?;
             if let Some(content) = system.read(&file)? {
-                return Group::parse(&String::from_utf8_lossy(&content)).ok_or_else(|| {
+                return AlternativeGroup::parse(&String::from_utf8_lossy(&content)).ok_or_else(|| {
                     Error::message(format!(
                         "cannot read {file}: the file is damaged; delete it and register the alternatives again"
                     ))
                 });
             }
         }
-        Ok(Group::default())
+        Ok(AlternativeGroup::default())
     }
 
     fn read_selected_path(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
@@ -230,7 +230,7 @@ impl Alternative {
     }
 
     /// Compares the registered alternative with the declared one, and adds the differences to `diff`.
-    fn compare_registration(&self, diff: &mut Diff, group: &Group, choice: &Choice) {
+    fn compare_registration(&self, diff: &mut Diff, group: &AlternativeGroup, choice: &Choice) {
         diff.compare(
             "link",
             Some(group.link.as_str()),
@@ -264,11 +264,11 @@ impl Alternative {
         for (name, (link, path)) in &followers {
             words.extend(["--slave", link, name, path]);
         }
-        update_alternatives(system, &words)
+        run_update_alternatives(system, &words)
     }
 }
 
-fn update_alternatives(system: &dyn System, arguments: &[&str]) -> Result<()> {
+fn run_update_alternatives(system: &dyn System, arguments: &[&str]) -> Result<()> {
     system.run_checked(&invoke([UPDATE_ALTERNATIVES].iter().chain(arguments).copied())?)?;
     Ok(())
 }
@@ -282,13 +282,13 @@ impl Converge for Alternative {
         );
         let mut diff = Diff::new();
         match (self.state, group.choices.get(path)) {
-            (State::Absent, Some(_)) => diff.push(REGISTERED, path, Shown::Absent),
+            (State::Absent, Some(_)) => diff.push(REGISTERED_PROPERTY, path, Shown::Absent),
             (State::Unselected, Some(_)) if group.is_manual && selected.as_deref() == Some(path) => {
-                diff.push(MODE, "manual", "auto");
+                diff.push(MODE_PROPERTY, "manual", "auto");
             }
             (State::Absent | State::Unselected, _) => {}
             (_, Some(choice)) => self.compare_registration(&mut diff, &group, choice),
-            (_, None) if self.link.is_some() => diff.push(REGISTERED, Shown::Absent, path),
+            (_, None) if self.link.is_some() => diff.push(REGISTERED_PROPERTY, Shown::Absent, path),
             // On a simulated host, packages register no alternatives, so an unregistered path is not an error.
             (_, None) if system.is_simulated() && group.choices.is_empty() => {}
             (_, None) => {
@@ -305,7 +305,7 @@ impl Converge for Alternative {
         }
         let is_selected = self.state == State::Selected;
         let mode = |is_manual| if is_manual { "manual" } else { "auto" };
-        diff.compare(MODE, Some(mode(group.is_manual)), Some(mode(is_selected)));
+        diff.compare(MODE_PROPERTY, Some(mode(group.is_manual)), Some(mode(is_selected)));
         // If several alternatives share the highest priority, automatic mode may select any of them, so prefer the one
         // that is already selected.
         let best = group
@@ -317,11 +317,11 @@ impl Converge for Alternative {
         } else {
             best.filter(|_| diff.is_empty()).map(|(path, _)| path.as_str())
         };
-        diff.compare(SELECTED, selected.as_deref(), desired);
+        diff.compare(SELECTED_PROPERTY, selected.as_deref(), desired);
         if let Ok(link) = AbsPath::new(self.link.as_ref().map_or(&*group.link, AbsPath::as_str)) {
             match system.entry(&link)?.map(|entry| entry.kind) {
                 Some(PathKind::Symlink(_)) => {}
-                None if diff.is_empty() => diff.push(SELECTED, Shown::Absent, selected),
+                None if diff.is_empty() => diff.push(SELECTED_PROPERTY, Shown::Absent, selected),
                 None => {}
                 Some(kind) => {
                     return Err(Error::message(format!(
@@ -336,17 +336,17 @@ impl Converge for Alternative {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if self.state == State::Absent {
-            return update_alternatives(system, &["--remove", &self.name, self.path.as_str()]);
+            return run_update_alternatives(system, &["--remove", &self.name, self.path.as_str()]);
         }
-        let is_registration = |property: &str| property != MODE && property != SELECTED;
+        let is_registration = |property: &str| property != MODE_PROPERTY && property != SELECTED_PROPERTY;
         if let Some(link) = &self.link
             && diff.changes.iter().any(|change| is_registration(&change.property))
         {
             self.register(system, link)?;
         }
         match self.state {
-            State::Selected => update_alternatives(system, &["--set", &self.name, self.path.as_str()]),
-            _ => update_alternatives(system, &["--auto", &self.name]),
+            State::Selected => run_update_alternatives(system, &["--set", &self.name, self.path.as_str()]),
+            _ => run_update_alternatives(system, &["--auto", &self.name]),
         }
     }
 
@@ -367,8 +367,8 @@ impl Converge for Alternative {
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
         Ok(match self.state {
-            State::Selected | State::Auto if self.link.is_some() => diff.has(REGISTERED),
-            state => state == State::Selected && diff.has(MODE),
+            State::Selected | State::Auto if self.link.is_some() => diff.has(REGISTERED_PROPERTY),
+            state => state == State::Selected && diff.has(MODE_PROPERTY),
         })
     }
 
@@ -407,16 +407,16 @@ mod tests {
     #[test]
     fn parses_debian_and_red_hat_group_files() {
         let debian = "auto\n/usr/bin/pager\npager.1\n/man/pager.1\n\n/bin/more\n50\n\n/bin/less\n-7\n/man/less.1\n\n";
-        let group = Group::parse(debian).unwrap();
+        let group = AlternativeGroup::parse(debian).unwrap();
         assert!(!group.is_manual && group.choices["/bin/more"].followers.is_empty());
         assert_eq!(group.choices["/bin/less"].priority, -7);
         assert_eq!(group.choices["/bin/less"].followers["pager.1"].1, "/man/less.1");
         let redhat = "manual\n/usr/bin/java\n\n/jvm/17\n@java-17-openjdk.x86_64@1700\n/jvm/8\n30 service\n";
-        let group = Group::parse(redhat).unwrap();
+        let group = AlternativeGroup::parse(redhat).unwrap();
         assert_eq!(
             (group.choices["/jvm/17"].priority, group.choices["/jvm/8"].priority),
             (1700, 30)
         );
-        assert_eq!(Group::parse("auto\n/usr/bin/a\n\n/bin/a\n"), None);
+        assert_eq!(AlternativeGroup::parse("auto\n/usr/bin/a\n\n/bin/a\n"), None);
     }
 }

@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::rendered::{RenderedFile, declare_rendered_file, file_name, validate_single_line};
+use super::rendered::{RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line};
 use crate::model::{Error, Result};
 use crate::words::AbsPath;
 
@@ -54,19 +54,19 @@ impl AptPinBuilder {
 
     /// Selects the versions that match a pattern, such as `1.11.*`.
     pub fn version(self, version: &str) -> Self {
-        self.pin("version", version)
+        self.set_pin("version", version)
     }
 
     /// Selects the versions that come from this repository host.
     pub fn origin(self, host: &str) -> Self {
         // Quote the host, because apt would read some unquoted names as keywords.
         let host = host.trim_matches('"');
-        self.pin("origin", &format!("\"{host}\""))
+        self.set_pin("origin", &format!("\"{host}\""))
     }
 
     /// Selects the versions that come from a release with these properties, such as `o=Debian,n=bookworm`.
     pub fn release(self, properties: &str) -> Self {
-        self.pin("release", properties)
+        self.set_pin("release", properties)
     }
 
     /// Sets the priority of the selected versions.
@@ -85,7 +85,7 @@ impl AptPinBuilder {
         self
     }
 
-    fn pin(mut self, criterion: &str, value: &str) -> Self {
+    fn set_pin(mut self, criterion: &str, value: &str) -> Self {
         let value = self
             .deferred_error
             .catch(validate_single_line(&format!("apt pin {criterion}"), value));
@@ -105,7 +105,7 @@ declare_rendered_file!(AptPinBuilder);
 
 impl RenderedFile for AptPinBuilder {
     fn path(&self) -> Result<AbsPath> {
-        file_name("apt pin", &self.name, "-_")?;
+        validate_config_file_name("apt pin", &self.name, "-_")?;
         Ok(AbsPath::new(format!("/etc/apt/preferences.d/{}", self.name))?)
     }
 
@@ -113,7 +113,7 @@ impl RenderedFile for AptPinBuilder {
         self.present
     }
 
-    fn text(self) -> Result<String> {
+    fn render_content(self) -> Result<String> {
         self.deferred_error.check()?;
         let incomplete = |missing: &str| Error::message(format!("incomplete apt pin {}: {missing}", self.name));
         let pin = self

@@ -3,7 +3,7 @@ use super::apt_sources;
 use super::builder::DeferredError;
 use super::openpgp_key::PublicKey;
 use super::parts;
-use super::rendered::{file_name, root_file, validate_single_line};
+use super::rendered::{root_file, validate_config_file_name, validate_single_line};
 use crate::model::{
     Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, PackageSource,
     PathAttributes, ReadSystem, Resource, Result, Shown, System,
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
 
 /// Directory in which the signing keys from the definition are installed.
-const KEYRINGS: &str = "/etc/apt/keyrings";
+const KEYRING_DIRECTORY: &str = "/etc/apt/keyrings";
 
 /// Name of the diff property for the package lists that apt downloads from the repository.
 const LISTS_PROPERTY: &str = "lists";
@@ -46,13 +46,13 @@ pub struct AptRepositoryBuilder {
     suites: Vec<String>,
     components: Vec<String>,
     architectures: Vec<String>,
-    signed_by: Option<Signature>,
+    signed_by: Option<SigningKey>,
     options: Vec<(String, String)>,
     deferred_error: DeferredError,
 }
 
 #[derive(Debug, Clone)]
-enum Signature {
+enum SigningKey {
     Key(ContentSource),
     KeyFile(AbsPath),
     Unsigned,
@@ -82,8 +82,8 @@ enum Signature {
 ///
 /// After a change, apt downloads the package lists of this repository only. If the download fails, the previous files
 /// are restored, so that the next run tries again. Packages are installed after all repositories are ready. If a
-/// repository is not ready yet, plans report changes to packages as unknown. apt uses its own proxy settings, or those in
-/// `/etc/environment`. Requires apt 1.1 or later (Debian 9).
+/// repository is not ready yet, plans report changes to packages as unknown. apt uses its own proxy settings, or those
+/// in `/etc/environment`. Requires apt 1.1 or later (Debian 9).
 ///
 /// apt rejects a repository if another source file configures it with a different key. The packages of some vendors
 /// install such a file. Remove that file, or use its key:
@@ -142,20 +142,20 @@ impl AptRepositoryBuilder {
 
     /// Sets the signing key: an OpenPGP public key, ASCII-armored or binary.
     pub fn signed_by(mut self, key: impl IntoContent) -> Self {
-        self.signed_by = Some(Signature::Key(key.into_content()));
+        self.signed_by = Some(SigningKey::Key(key.into_content()));
         self
     }
 
     /// Sets the path of a signing key that is installed by another resource, such as a keyring package.
     pub fn signed_by_file(mut self, path: &str) -> Self {
-        self.signed_by = self.deferred_error.catch(AbsPath::new(path)).map(Signature::KeyFile);
+        self.signed_by = self.deferred_error.catch(AbsPath::new(path)).map(SigningKey::KeyFile);
         self
     }
 
     /// Accepts the repository without a signature. Use this only for `file:` repositories: over a network, an attacker
     /// could replace the packages and take over the host.
     pub fn unsigned(mut self) -> Self {
-        self.signed_by = Some(Signature::Unsigned);
+        self.signed_by = Some(SigningKey::Unsigned);
         self
     }
 
@@ -201,30 +201,30 @@ impl AptRepositoryBuilder {
         text
     }
 
-    fn invalid_error(&self, reason: &str) -> Error {
+    fn validation_error(&self, reason: &str) -> Error {
         Error::message(format!("invalid apt repository {}: {reason}", self.name))
     }
 
-    fn check(&self) -> Result<()> {
+    fn validate(&self) -> Result<()> {
         if self.uris.is_empty() || self.suites.is_empty() {
-            return Err(self.invalid_error("`.uri(…)` and `.suite(…)` are required"));
+            return Err(self.validation_error("`.uri(…)` and `.suite(…)` are required"));
         }
         for uri in &self.uris {
             let schemes = ["http://", "https://", "file:/", "ftp://", "copy:/", "mirror+", "cdrom:"];
             if !schemes.iter().any(|scheme| uri.starts_with(scheme)) {
-                return Err(self.invalid_error(&format!(
+                return Err(self.validation_error(&format!(
                     "expected a URI such as `https://…` or `file:/…`, found {uri:?}"
                 )));
             }
         }
         let flat = self.suites.iter().filter(|suite| suite.ends_with('/')).count();
         if flat == 0 && self.components.is_empty() {
-            return Err(self.invalid_error(
+            return Err(self.validation_error(
                 "`.component(…)` is required, for example `main`; only a directory suite such as `./` needs no component",
             ));
         }
         if flat > 0 && !(flat == self.suites.len() && self.components.is_empty()) {
-            return Err(self.invalid_error(
+            return Err(self.validation_error(
                 "a directory suite such as `./` cannot be combined with `.component(…)` or other suites; declare \
                  it as a separate repository without components",
             ));
@@ -235,7 +235,7 @@ impl AptRepositoryBuilder {
 
 /// Returns the file name prefix that apt uses for a suite's package lists in `/var/lib/apt/lists`.
 /// The prefix is the URI of the suite without scheme and credentials, with `_` instead of `/`.
-fn list_prefix(uri: &str, suite: &str) -> String {
+fn list_file_prefix(uri: &str, suite: &str) -> String {
     let location = match uri.split_once("://") {
         Some((_, location)) => {
             let authority = location.find('/').unwrap_or(location.len());
@@ -282,10 +282,10 @@ impl Declare for AptRepositoryBuilder {
     }
 
     fn build(mut self, host: &HostView<'_>) -> Result<AptRepository> {
-        file_name("repository", &self.name, "-_.")?;
+        validate_config_file_name("repository", &self.name, "-_.")?;
         std::mem::take(&mut self.deferred_error).check()?;
         let sources = format!("/etc/apt/sources.list.d/{}.sources", self.name);
-        let key = |suffix: &str| format!("{KEYRINGS}/{}.{suffix}", self.name);
+        let key = |suffix: &str| format!("{KEYRING_DIRECTORY}/{}.{suffix}", self.name);
         if !self.present {
             let absent = |path: String| super::file(path).absent().build(host);
             return Ok(AptRepository {
@@ -297,18 +297,18 @@ impl Declare for AptRepositoryBuilder {
                 present: false,
             });
         }
-        self.check()?;
+        self.validate()?;
         let (mut keys, mut signed_by) = (Vec::new(), None);
         let signature = match self.signed_by.take() {
             None => {
-                return Err(self.invalid_error(
+                return Err(self.validation_error(
                     "a signing key is required: add `.signed_by(…)`, or `.unsigned()` to accept unsigned packages",
                 ));
             }
-            Some(Signature::Unsigned) => "Trusted: yes\n".to_owned(),
-            Some(Signature::KeyFile(path)) => format!("Signed-By: {}\n", signed_by.insert(path)),
-            Some(Signature::Key(source)) => {
-                let public = PublicKey::read(source, host, |reason| self.invalid_error(reason))?;
+            Some(SigningKey::Unsigned) => "Trusted: yes\n".to_owned(),
+            Some(SigningKey::KeyFile(path)) => format!("Signed-By: {}\n", signed_by.insert(path)),
+            Some(SigningKey::Key(source)) => {
+                let public = PublicKey::read(source, host, |reason| self.validation_error(reason))?;
                 // apt derives the format of a key from the suffix of the file.
                 let path = key(if public.is_armored { "asc" } else { "gpg" });
                 keys.push(root_file(&path).content(public.content).build(host)?);
@@ -319,7 +319,7 @@ impl Declare for AptRepositoryBuilder {
         let lists = self
             .uris
             .iter()
-            .flat_map(|uri| self.suites.iter().map(move |suite| list_prefix(uri, suite)));
+            .flat_map(|uri| self.suites.iter().map(move |suite| list_file_prefix(uri, suite)));
         Ok(AptRepository {
             present: true,
             sources: root_file(&sources).content(text).build(host)?,
@@ -361,17 +361,17 @@ impl AptRepository {
         self.keys.iter().chain([&self.sources])
     }
 
-    fn source(&self) -> PackageSource {
+    fn package_source(&self) -> PackageSource {
         PackageSource {
             file: self.sources.path().clone(),
             lists: self.lists.clone(),
         }
     }
 
-    fn write(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+    fn apply_files(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !self.keys.is_empty() && self.present {
             // apt versions before 2.4 do not ship the keyring directory, so create it if it is missing.
-            let keyrings = AbsPath::new(KEYRINGS)?;
+            let keyrings = AbsPath::new(KEYRING_DIRECTORY)?;
             if system.entry(&keyrings)?.is_none() {
                 system.create_directory(&keyrings, &PathAttributes::default())?;
             }
@@ -389,7 +389,7 @@ impl Converge for AptRepository {
         for file in self.files() {
             parts::compare(file, &mut diff, system)?;
         }
-        if self.present && (!diff.is_empty() || !system.knows_package_source(&self.source())?) {
+        if self.present && (!diff.is_empty() || !system.knows_package_source(&self.package_source())?) {
             let is_known = system.entry(self.sources.path())?.is_some();
             let current = if !is_known {
                 Shown::Absent
@@ -401,7 +401,7 @@ impl Converge for AptRepository {
             diff.push(LISTS_PROPERTY, current, "up to date");
         }
         if self.present {
-            let text = self.sources.bytes(system)?;
+            let text = self.sources.reveal_content(system)?;
             apt_sources::reject_conflicts(system, self.sources.path(), &String::from_utf8_lossy(&text))?;
         }
         Ok(diff.into())
@@ -409,11 +409,11 @@ impl Converge for AptRepository {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !self.present {
-            return self.write(system, diff);
+            return self.apply_files(system, diff);
         }
         parts::revert_on_error(self.files(), system, || {
-            self.write(system, diff)?;
-            Ok(system.read_package_source(&self.source())?)
+            self.apply_files(system, diff)?;
+            Ok(system.read_package_source(&self.package_source())?)
         })
     }
 
@@ -500,7 +500,7 @@ mod tests {
                 "127.0.0.1:9_deb%7eian%5fx_dists_x_",
             ),
         ] {
-            assert_eq!(list_prefix(uri, suite), prefix);
+            assert_eq!(list_file_prefix(uri, suite), prefix);
         }
     }
 }

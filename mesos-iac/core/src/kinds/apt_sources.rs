@@ -5,14 +5,14 @@ use crate::model::{Error, ReadSystem, Result};
 use crate::words::AbsPath;
 use std::collections::BTreeMap;
 
-const DIRECTORY: &str = "/etc/apt/sources.list.d";
+const SOURCES_DIRECTORY: &str = "/etc/apt/sources.list.d";
 
 /// Options that must have the same value in all entries for a repository. apt rejects the entries otherwise.
-const UNIQUE_OPTIONS: [&str; 2] = ["trusted", "check-valid-until"];
+const MUST_MATCH_OPTIONS: [&str; 2] = ["trusted", "check-valid-until"];
 
 /// An entry in an apt source file.
 #[derive(Debug, PartialEq)]
-struct Source {
+struct SourceEntry {
     /// The URI and the suite of the repository. The URI always ends in a slash, because apt appends a missing slash
     /// before it compares URIs.
     repository: (String, String),
@@ -26,7 +26,7 @@ struct Source {
 /// # Errors
 /// Another file configures the same repository with a different key or different options.
 pub(super) fn reject_conflicts(system: &dyn ReadSystem, own: &AbsPath, text: &str) -> Result<()> {
-    let directory = AbsPath::new(DIRECTORY)?;
+    let directory = AbsPath::new(SOURCES_DIRECTORY)?;
     let mut files = vec![(AbsPath::new("/etc/apt/sources.list")?, None)];
     for name in system.list(&directory)?.unwrap_or_default() {
         let path = directory.join(&name)?;
@@ -44,8 +44,8 @@ pub(super) fn reject_conflicts(system: &dyn ReadSystem, own: &AbsPath, text: &st
             None => String::from_utf8_lossy(&system.read(&path)?.unwrap_or_default()).into_owned(),
         };
         let found = match path.as_str().ends_with(".sources") {
-            true => parse_stanzas(&text),
-            false => parse_lines(&text),
+            true => parse_sources_format(&text),
+            false => parse_list_format(&text),
         };
         sources.extend(found.into_iter().map(|source| (path.clone(), source)));
     }
@@ -62,7 +62,7 @@ fn is_read_by_apt(name: &str) -> bool {
 }
 
 /// Describes the first conflict between an entry in the managed file (at the path `own`) and an entry in another file.
-fn find_conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String> {
+fn find_conflict(own: &AbsPath, sources: &[(AbsPath, SourceEntry)]) -> Option<String> {
     for (index, (file, source)) in sources.iter().enumerate() {
         let earlier = sources[..index].iter();
         for (other_file, other) in earlier.filter(|(_, other)| other.repository == source.repository) {
@@ -74,7 +74,7 @@ fn find_conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String>
                 false => (file, &source.options),
             };
             let (uri, suite) = &source.repository;
-            let removal = match theirs.as_str().starts_with(DIRECTORY) {
+            let removal = match theirs.as_str().starts_with(SOURCES_DIRECTORY) {
                 true => format!("declare `file(\"{theirs}\").absent()`"),
                 false => "remove it there".to_owned(),
             };
@@ -84,7 +84,7 @@ fn find_conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String>
                      {removal}{way_out}"
                 )
             };
-            let key = |source: &Source| source.options.get("signed-by").cloned();
+            let key = |source: &SourceEntry| source.options.get("signed-by").cloned();
             // Once an entry sets a key, apt requires the same key in all later entries for this repository.
             if key(other).is_some() && key(other) != key(source) {
                 let their_key = their_options.get("signed-by");
@@ -100,7 +100,7 @@ fn find_conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String>
                 ));
             }
             let differs = |option: &&&str| source.options.get(**option) != other.options.get(**option);
-            if let Some(option) = UNIQUE_OPTIONS.iter().find(differs) {
+            if let Some(option) = MUST_MATCH_OPTIONS.iter().find(differs) {
                 return Some(refusal(format!("with another value of `{option}`"), String::new()));
             }
         }
@@ -110,7 +110,7 @@ fn find_conflict(own: &AbsPath, sources: &[(AbsPath, Source)]) -> Option<String>
 
 /// Parses the `.list` format, which has one entry per line:
 /// `deb [signed-by=/key.gpg] https://example.com/debian bookworm main`.
-fn parse_lines(text: &str) -> Vec<Source> {
+fn parse_list_format(text: &str) -> Vec<SourceEntry> {
     let parse = |line: &str| {
         let line = line.split('#').next().unwrap_or_default().trim();
         let rest = line.strip_prefix("deb-src").or_else(|| line.strip_prefix("deb"))?;
@@ -123,7 +123,7 @@ fn parse_lines(text: &str) -> Vec<Source> {
         };
         let options = options.split_whitespace().filter_map(|option| option.split_once('='));
         let mut words = rest.split_whitespace();
-        Some(Source {
+        Some(SourceEntry {
             repository: normalize_repository(words.next()?, words.next()?),
             options: options.map(|(name, value)| normalize_option(name, value)).collect(),
         })
@@ -132,7 +132,7 @@ fn parse_lines(text: &str) -> Vec<Source> {
 }
 
 /// Parses the `.sources` format: stanzas of fields, such as `URIs: https://example.com/debian`.
-fn parse_stanzas(text: &str) -> Vec<Source> {
+fn parse_sources_format(text: &str) -> Vec<SourceEntry> {
     let mut sources = Vec::new();
     let text: Vec<&str> = text.lines().filter(|line| !line.starts_with('#')).collect();
     for stanza in text.split(|line| line.trim().is_empty()) {
@@ -156,7 +156,7 @@ fn parse_stanzas(text: &str) -> Vec<Source> {
             continue;
         }
         for uri in uris.split_whitespace() {
-            sources.extend(suites.split_whitespace().map(|suite| Source {
+            sources.extend(suites.split_whitespace().map(|suite| SourceEntry {
                 repository: normalize_repository(uri, suite),
                 options: options.clone(),
             }));
@@ -181,7 +181,7 @@ mod tests {
     use std::path::Path;
     use std::process::Command;
 
-    const OWN: &str = "Types: deb\nURIs: https://example.com/debian\nSuites: stable\nComponents: main\n\
+    const MANAGED_SOURCES: &str = "Types: deb\nURIs: https://example.com/debian\nSuites: stable\nComponents: main\n\
                        Signed-By: /etc/apt/keyrings/own.asc\n";
 
     /// Test cases. Each has the name and content of a second source file, and the expected error text (`None` if apt
@@ -255,19 +255,19 @@ mod tests {
             let sources = directory.path().join("etc/apt/sources.list.d");
             std::fs::create_dir_all(&sources).unwrap();
             std::fs::write(sources.join(name), other).unwrap();
-            let own = AbsPath::new(format!("{DIRECTORY}/own.sources")).unwrap();
+            let own = AbsPath::new(format!("{SOURCES_DIRECTORY}/own.sources")).unwrap();
             let system = LocalSystem::with_root(directory.path()).unwrap();
-            let error = reject_conflicts(&system, &own, OWN)
+            let error = reject_conflicts(&system, &own, MANAGED_SOURCES)
                 .err()
                 .map(|error| error.to_string());
             assert_eq!(error.is_some(), expected.is_some(), "{other}: {error:?}");
             if let (Some(error), Some(expected)) = (error, expected) {
                 assert!(
-                    error.contains(expected) && error.contains(&format!("{DIRECTORY}/{name}")),
+                    error.contains(expected) && error.contains(&format!("{SOURCES_DIRECTORY}/{name}")),
                     "{error}"
                 );
             }
-            std::fs::write(sources.join("own.sources"), OWN).unwrap();
+            std::fs::write(sources.join("own.sources"), MANAGED_SOURCES).unwrap();
             if let Some(accepts) = apt_accepts(directory.path()) {
                 assert_eq!(accepts, expected.is_none(), "apt: {other}");
             }

@@ -1,6 +1,6 @@
 use super::builder::{DeferredError, tree_methods};
 use super::existing::create_parents;
-use super::tree::{self, Existing, Tree, TreeOptions, is_within};
+use super::tree::{self, ExistingEntryPolicy, Tree, TreeOptions, is_within};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PathAttributes, PathKind, ReadSystem,
     Resource, Result, Sha256Digest, System, Unpack,
@@ -10,7 +10,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
 /// Directory in which archives are unpacked, each in its own subdirectory.
-const CACHE: &str = "/var/cache/mesos-iac-archives";
+const CACHE_DIRECTORY: &str = "/var/cache/mesos-iac-archives";
 
 /// The files that an archive adds to a shared directory; see [`archive_files()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -145,12 +145,12 @@ impl Declare for ArchiveFilesBuilder {
 impl ArchiveFiles {
     /// Returns the path of the archive file and its digest.
     #[cfg(feature = "testing")]
-    pub(crate) const fn source(&self) -> (&AbsPath, &Sha256Digest) {
+    pub(crate) const fn archive_path_and_digest(&self) -> (&AbsPath, &Sha256Digest) {
         (&self.from, &self.sha256)
     }
 
     fn cache_directory(&self) -> Result<AbsPath> {
-        Ok(AbsPath::new(CACHE)?.join(&self.name)?)
+        Ok(AbsPath::new(CACHE_DIRECTORY)?.join(&self.name)?)
     }
 
     const fn unpack_request(&self) -> Unpack<'_> {
@@ -162,10 +162,10 @@ impl ArchiveFiles {
         }
     }
 
-    fn read_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
+    fn read_unpacked_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
         let cache = self.cache_directory()?;
         let marker = self.unpack_request().marker_in(&cache)?;
-        let mut items = tree::items_at(&cache, &self.options, system)?;
+        let mut items = tree::list_source_items(&cache, &self.options, system)?;
         let is_selected = |name: &str| {
             let is_related = |path: &String| is_within(name, path) || is_within(path, name);
             self.only.is_empty() || self.only.iter().any(is_related)
@@ -182,7 +182,7 @@ impl ArchiveFiles {
             path: &self.to,
             items,
             options: &self.options,
-            existing: Existing::Share,
+            existing: ExistingEntryPolicy::Share,
         })
     }
 }
@@ -212,7 +212,7 @@ impl Converge for ArchiveFiles {
         let marker = system.read(&self.unpack_request().marker_in(&self.cache_directory()?)?)?;
         let desired = self.unpack_request().marker_text();
         if marker.as_deref() == Some(desired.as_bytes()) {
-            return Ok(self.read_tree(system)?.compare(system)?.into());
+            return Ok(self.read_unpacked_tree(system)?.compare(system)?.into());
         }
         let existing = system.entry(&system.resolve(&self.to)?)?;
         if let Some(other) = existing.filter(|entry| entry.kind != PathKind::Directory) {
@@ -227,12 +227,12 @@ impl Converge for ArchiveFiles {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !diff.has("archive") {
-            return self.read_tree(system)?.apply(diff, system);
+            return self.read_unpacked_tree(system)?.apply(diff, system);
         }
         let cache = self.cache_directory()?;
-        create_parents(&cache, &AbsPath::new(CACHE)?, system)?;
+        create_parents(&cache, &AbsPath::new(CACHE_DIRECTORY)?, system)?;
         system.unpack(&cache, &self.unpack_request())?;
-        let tree = self.read_tree(system)?;
+        let tree = self.read_unpacked_tree(system)?;
         tree.apply(&tree.compare(system)?, system)
     }
 
@@ -250,7 +250,9 @@ impl Converge for ArchiveFiles {
 
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let mut completed = self.clone();
-        completed.options.complete(&self.to, Existing::Share, paths);
+        completed
+            .options
+            .record_paths_of_other_resources(&self.to, ExistingEntryPolicy::Share, paths);
         Some(Box::new(completed))
     }
 

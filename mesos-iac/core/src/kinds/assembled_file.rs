@@ -2,7 +2,7 @@ use super::builder::{DeferredError, file_methods};
 use super::exclusive::matches;
 use super::file::{File, FileBuilder, file};
 use super::generated::{self, converge_methods};
-use super::tree::missing;
+use super::tree::missing_path_error;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathKind, ReadSystem, Resource,
     Result, System, check_content_length,
@@ -147,13 +147,13 @@ fn is_fragment(pattern: &str, name: &str) -> bool {
 
 /// The concatenated content of the fragments, with their names.
 #[derive(Default)]
-struct Assembly {
+struct AssembledContent {
     content: Vec<u8>,
     names: Vec<String>,
     is_private: bool,
 }
 
-impl Assembly {
+impl AssembledContent {
     fn append(&mut self, bytes: &[u8]) {
         self.content.extend(bytes);
         self.content
@@ -162,18 +162,20 @@ impl Assembly {
 }
 
 impl AssembledFile {
-    fn assemble(&self, system: &dyn ReadSystem) -> Result<Assembly> {
+    fn assemble(&self, system: &dyn ReadSystem) -> Result<AssembledContent> {
         let (directory, target) = (system.resolve(&self.from)?, system.resolve(&self.path)?);
-        let names = system.list(&directory)?.ok_or_else(|| missing(&self.from, system))?;
+        let names = system
+            .list(&directory)?
+            .ok_or_else(|| missing_path_error(&self.from, system))?;
         let lacks = |mode: Option<Mode>, bit: u32| mode.is_some_and(|mode| mode.bits() & bit == 0);
-        let mut assembly = Assembly {
+        let mut assembly = AssembledContent {
             is_private: lacks(system.entry(&directory)?.and_then(|entry| entry.mode), 0o001),
-            ..Assembly::default()
+            ..AssembledContent::default()
         };
         assembly.append(self.header.as_bytes());
         for name in names.into_iter().filter(|name| is_fragment(&self.pattern, name)) {
             let path = system.resolve(&directory.join(&name)?)?;
-            let entry = system.entry(&path)?.ok_or_else(|| missing(&path, system))?;
+            let entry = system.entry(&path)?.ok_or_else(|| missing_path_error(&path, system))?;
             // Skip a fragment that is a link to the assembled file. Otherwise the file would include itself and grow
             // with every run.
             if entry.kind == PathKind::File && path != target {
@@ -188,7 +190,7 @@ impl AssembledFile {
     }
 
     /// Fails if writing the file would expose private fragments, or would empty the file because no fragment matches.
-    fn require_safe_write(&self, assembly: &Assembly, current: &[u8], system: &dyn ReadSystem) -> Result<()> {
+    fn require_safe_write(&self, assembly: &AssembledContent, current: &[u8], system: &dyn ReadSystem) -> Result<()> {
         let (path, from) = (&self.path, &self.from);
         if assembly.names.is_empty() && !current.is_empty() && current != assembly.content {
             return Err(Error::message(format!(
@@ -230,7 +232,7 @@ impl Converge for AssembledFile {
                 desired,
             );
         }
-        generated::compare(&self.file, diff, system)
+        generated::add_attribute_differences(&self.file, diff, system)
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {

@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::curl::quote;
+use super::curl::format_error_suffix;
 use super::guard::{Guard, IntoGuard, RenderedGuard};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, Expression, HostView, ObservedCondition, ReadSystem,
@@ -168,7 +168,7 @@ impl Assertion {
         for guard in &self.commands {
             let output = system.probe_with(&guard.probe, &guard.private.reveal(system)?)?;
             if output.ended != Ended::Exit(0) {
-                let stderr = quote(&String::from_utf8_lossy(&output.stderr), system);
+                let stderr = format_error_suffix(&String::from_utf8_lossy(&output.stderr), system);
                 return Ok(Some(format!("`{}` failed: {}{stderr}", guard.describe(), output.ended)));
             }
         }

@@ -1,8 +1,8 @@
-use super::builder::{DeferredError, account_name, missing_account_error};
+use super::builder::{DeferredError, missing_account_error, validate_account_name};
 use super::ssh_key::{self, fingerprint, is_entry};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathAttributes, PathChange,
-    ReadSystem, Resource, Result, Revert, RunContext, Shown, System, placeholders,
+    ReadSystem, Resource, Result, Revert, RunContext, Shown, System, find_placeholders,
 };
 use crate::words::{AbsPath, Mode, ResourceId};
 use mesos_iac_macros::Resource;
@@ -135,8 +135,11 @@ impl AuthorizedKeys {
     /// Validates the user name and the literal keys. Skips keys that come from observed values, because those keys are
     /// not known yet.
     pub(super) fn validated(self) -> Result<Self> {
-        account_name(&self.user)?;
-        let mut literal = self.lines.iter().filter(|line| placeholders(line).next().is_none());
+        validate_account_name(&self.user)?;
+        let mut literal = self
+            .lines
+            .iter()
+            .filter(|line| find_placeholders(line).next().is_none());
         literal.try_for_each(|line| ssh_key::validate(&self.user, line))?;
         Ok(self)
     }
@@ -147,7 +150,7 @@ impl AuthorizedKeys {
     }
 
     /// Returns whether the text of a key file contains all keys of this resource, with the same options.
-    pub(crate) fn are_all_in(&self, text: &str) -> bool {
+    pub(crate) fn are_all_keys_in(&self, text: &str) -> bool {
         let entries = || text.lines().filter(|line| is_entry(line));
         self.lines
             .iter()
@@ -250,7 +253,7 @@ fn remove_write_access_of_others(mode: Mode) -> Result<Mode> {
 
 impl Converge for AuthorizedKeys {
     fn validate(&self) -> Result<()> {
-        account_name(&self.user)?;
+        validate_account_name(&self.user)?;
         let mut lines = self.lines.iter();
         lines.try_for_each(|line| ssh_key::validate(&self.user, line.trim()))
     }

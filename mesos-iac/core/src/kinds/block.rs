@@ -118,7 +118,7 @@ pub(super) struct Block {
 
 impl Block {
     /// Returns the line indices of the begin and end markers, or `None` if the file has neither.
-    fn find(&self, lines: &Lines<'_>) -> Result<Option<(usize, usize)>> {
+    fn find_markers(&self, lines: &Lines<'_>) -> Result<Option<(usize, usize)>> {
         let markers = [&self.begin, &self.end].map(|marker| marker.as_bytes().trim_ascii());
         let (mut begins, mut ends) = (Vec::new(), Vec::new());
         for (index, line) in lines.iter().map(<[u8]>::trim_ascii).enumerate() {
@@ -144,18 +144,18 @@ impl Block {
 
     pub(super) fn set(&self, lines: &mut Lines<'_>, text: &[u8]) -> Result<()> {
         let content = Lines::parse(text);
-        if !matches!(self.find(&content), Ok(None)) {
+        if !matches!(self.find_markers(&content), Ok(None)) {
             return Err(Error::message(
                 "invalid block: its content contains a marker; expected only the lines between the markers",
             ));
         }
         let mut new: Vec<&[u8]> = content.iter().collect();
-        match self.find(lines)? {
+        match self.find_markers(lines)? {
             Some((begin, end)) => lines.splice(begin + 1..end, &new),
             None => {
                 new.insert(0, self.begin.as_bytes());
                 new.push(self.end.as_bytes());
-                let index = self.position.index(lines)?;
+                let index = self.position.insertion_index(lines)?;
                 lines.splice(index..index, &new);
             }
         }
@@ -163,7 +163,7 @@ impl Block {
     }
 
     pub(super) fn remove(&self, lines: &mut Lines<'_>) -> Result<()> {
-        if let Some((begin, end)) = self.find(lines)? {
+        if let Some((begin, end)) = self.find_markers(lines)? {
             lines.splice(begin..end + 1, &[]);
         }
         Ok(())

@@ -39,7 +39,7 @@ pub(super) fn validate_time_limit(noun: &str, duration: Duration) -> Result<Huma
 }
 
 /// Validates the name of an existing user or group.
-pub(super) fn account_name(name: &str) -> Result<String> {
+pub(super) fn validate_account_name(name: &str) -> Result<String> {
     check_account_name(name)?;
     Ok(name.to_owned())
 }
@@ -69,7 +69,7 @@ pub(super) fn validate_owner_name(name: &str) -> Result<String> {
     if parse_numeric_id(name).is_some() {
         return Ok(name.to_owned());
     }
-    account_name(name)
+    validate_account_name(name)
 }
 
 /// Validates the owner and the group of a path.
@@ -287,14 +287,14 @@ macro_rules! position_methods {
         /// Adds new lines after the last line that matches a regular expression. If no line matches, adds them at the
         /// end of the file.
         pub fn insert_after(mut self, pattern: &str) -> Self {
-            self.rule.position = super::edit_text::Position::After(self.options.pattern(pattern));
+            self.rule.position = super::edit_text::Position::After(self.options.parse_pattern(pattern));
             self
         }
 
         /// Adds new lines before the first line that matches a regular expression. If no line matches, adds them at the
         /// end of the file.
         pub fn insert_before(mut self, pattern: &str) -> Self {
-            self.rule.position = super::edit_text::Position::Before(self.options.pattern(pattern));
+            self.rule.position = super::edit_text::Position::Before(self.options.parse_pattern(pattern));
             self
         }
 

@@ -1,9 +1,9 @@
-use super::rendered::{file_name, root_file};
-use super::settings::{create_parents, exists, is_real, read_text, run};
+use super::rendered::{root_file, validate_config_file_name};
+use super::settings::{create_parents, exists, is_real_host, read_text, run};
 use super::{File, parts};
 use crate::model::{
     Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, IntoContent,
-    ReadSystem, Resource, Result, System, placeholders,
+    ReadSystem, Resource, Result, System, find_placeholders,
 };
 use crate::words::{AbsPath, ResourceId};
 use base64::Engine as _;
@@ -11,7 +11,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
 /// Name of the diff property that shows whether the system's CA bundle contains the certificate.
-const TRUSTED: &str = "trusted";
+const TRUSTED_PROPERTY: &str = "trusted";
 
 /// The layout of the system's trust store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,7 +30,7 @@ impl TrustStore {
         }
     }
 
-    const fn bundle(self) -> &'static str {
+    const fn bundle_path(self) -> &'static str {
         match self {
             Self::Debian => "/etc/ssl/certs/ca-certificates.crt",
             Self::RedHat => "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
@@ -38,7 +38,7 @@ impl TrustStore {
         }
     }
 
-    const fn program(self) -> &'static str {
+    const fn update_program(self) -> &'static str {
         match self {
             Self::Debian | Self::Suse => "update-ca-certificates",
             Self::RedHat => "update-ca-trust",
@@ -111,7 +111,7 @@ impl Declare for CaCertificateBuilder {
 
     fn build(self, host: &HostView<'_>) -> Result<CaCertificate> {
         let name = self.name;
-        file_name("CA certificate", &name, "-_.")?;
+        validate_config_file_name("CA certificate", &name, "-_.")?;
         let invalid = |problem: &str| Error::message(format!("invalid CA certificate {name}: {problem}"));
         let store = match host.require_family()? {
             Family::Debian => TrustStore::Debian,
@@ -162,8 +162,8 @@ impl CaCertificate {
     }
 
     fn is_trusted(&self, system: &dyn ReadSystem) -> Result<bool> {
-        let pem = String::from_utf8_lossy(&self.file.bytes(system)?).into_owned();
-        let (body, bundle) = (self.parse_pem_body(&pem)?, read_text(system, self.store.bundle())?);
+        let pem = String::from_utf8_lossy(&self.file.reveal_content(system)?).into_owned();
+        let (body, bundle) = (self.parse_pem_body(&pem)?, read_text(system, self.store.bundle_path())?);
         Ok(bundle.contains(body) || remove_whitespace(&bundle).contains(&remove_whitespace(body)))
     }
 }
@@ -174,7 +174,7 @@ impl Converge for CaCertificate {
             return Ok(());
         };
         let pem = String::from_utf8_lossy(&bytes);
-        if placeholders(&pem).next().is_none() {
+        if find_placeholders(&pem).next().is_none() {
             self.parse_pem_body(&pem)?;
         }
         Ok(())
@@ -183,14 +183,14 @@ impl Converge for CaCertificate {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         parts::compare(&self.file, &mut diff, system)?;
-        if self.file.is_present() && is_real(system)? {
-            diff.compare(TRUSTED, Some(self.is_trusted(system)?), Some(true));
+        if self.file.is_present() && is_real_host(system)? {
+            diff.compare(TRUSTED_PROPERTY, Some(self.is_trusted(system)?), Some(true));
         }
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let mut update = vec![self.store.program()];
+        let mut update = vec![self.store.update_program()];
         // On Debian, an existing certificate file may be removed or replaced below. Pass `--fresh`, because
         // `update-ca-certificates` would otherwise keep its links to the old certificate.
         if self.store == TrustStore::Debian && exists(system, self.file.path().as_str())? {
@@ -199,7 +199,7 @@ impl Converge for CaCertificate {
         create_parents(system, self.file.path())?;
         parts::revert_on_error(std::iter::once(&self.file), system, || {
             parts::apply(&self.file, diff, system)?;
-            if !is_real(system)? {
+            if !is_real_host(system)? {
                 return Ok(());
             }
             run(system, &update)?;
@@ -207,8 +207,8 @@ impl Converge for CaCertificate {
                 return Err(Error::message(format!(
                     "cannot trust {}: `{}` did not add it to {}; expected the certificate of an authority",
                     self.name,
-                    self.store.program(),
-                    self.store.bundle()
+                    self.store.update_program(),
+                    self.store.bundle_path()
                 )));
             }
             Ok(())
@@ -230,7 +230,7 @@ impl Converge for CaCertificate {
     }
 
     fn programs(&self) -> Vec<&str> {
-        vec![self.store.program()]
+        vec![self.store.update_program()]
     }
 
     fn effects(&self) -> Effects {

@@ -34,7 +34,7 @@ const WEEKDAYS: [&str; 7] = [
 ///
 /// # Errors
 /// The schedule is not in the format of `systemd.time(7)`.
-pub(super) fn check_calendar(times: &str) -> Result<()> {
+pub(super) fn validate_schedule(times: &str) -> Result<()> {
     check_expression(times).map_err(|reason| {
         Error::message(format!(
             "invalid timer schedule {times:?}: {reason}; see `man systemd.time`, or try `systemd-analyze calendar`"

@@ -2,7 +2,7 @@ use super::builder::{DeferredError, file_methods, profile_methods};
 use super::file::{File, FileBuilder, file};
 use super::generated::{self, converge_methods};
 use super::openssl::{self, Description, PROGRAM, Profile};
-use super::tree::missing;
+use super::tree::missing_path_error;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PrivateData, ReadSystem, Resource, Result,
     System, hex,
@@ -170,7 +170,7 @@ impl Certificate {
     /// Returns the arguments for `openssl` that verify the certificate. If an issuer is declared, `openssl` trusts only
     /// that issuer, even if it is not a root authority. Without an issuer, `openssl` trusts the self-signed certificate
     /// at `path`.
-    fn verify_arguments<'a>(&'a self, path: &'a str) -> [&'a str; 4] {
+    fn verification_arguments<'a>(&'a self, path: &'a str) -> [&'a str; 4] {
         match &self.issuer {
             Some((issuer, _)) => ["verify", "-partial_chain", "-trusted", issuer.as_str()],
             None => ["verify", "-check_ss_sig", "-trusted", path],
@@ -180,7 +180,7 @@ impl Certificate {
     fn desired_description(&self, system: &dyn ReadSystem) -> Result<Description> {
         if !self.is_requested {
             let text = openssl::read_key(system, &self.source, &["-pubout"])?;
-            return Ok(self.profile.describe(openssl::public_key(&text)));
+            return Ok(self.profile.describe(openssl::extract_public_key(&text)));
         }
         let request = Description::read(system, "req", &self.source)?.ok_or_else(|| {
             Error::message(format!(
@@ -202,8 +202,8 @@ impl Certificate {
         data.input = Some(match self.is_requested {
             true => system
                 .read(&self.source)?
-                .ok_or_else(|| missing(&self.source, system))?,
-            false => self.profile.request(system, &self.source)?,
+                .ok_or_else(|| missing_path_error(&self.source, system))?,
+            false => self.profile.create_signing_request(system, &self.source)?,
         });
         let serial = crate::random::bytes::<16>().map_err(|error| Error::message(error.to_string()))?;
         let (serial, days) = (format!("0x{}", hex(&serial)), self.valid_days.to_string());
@@ -232,22 +232,22 @@ impl Converge for Certificate {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (mut diff, path) = (Diff::new(), self.path.as_str());
-        let current = Description::current(system, "x509", &self.path, &mut diff)?;
+        let current = Description::read_existing(system, "x509", &self.path, &mut diff)?;
         // The certificate and its key are both missing. An earlier resource may create the key, so do not fail here. If
         // no resource creates the key, `requires` makes the plan fail.
         if current.is_none() && !openssl::exists(system, &self.source)? {
-            return generated::compare(&self.file, diff, system);
+            return generated::add_attribute_differences(&self.file, diff, system);
         }
         let require = |input: &AbsPath| match openssl::exists(system, input)? {
             true => Ok(()),
-            false => Err(missing(input, system)),
+            false => Err(missing_path_error(input, system)),
         };
         // Only the first two input files must exist: the key or signing request, and the authority's certificate. The
         // third file is the authority's private key, which may be kept offline between renewals.
         self.input_paths().take(2).try_for_each(require)?;
         if let Some(current) = current {
             current.compare(&self.desired_description(system)?, &mut diff);
-            let verify = [&self.verify_arguments(path)[..], &["-no_check_time", path]].concat();
+            let verify = [&self.verification_arguments(path)[..], &["-no_check_time", path]].concat();
             if openssl::query(system, &verify)?.is_none() {
                 let issuer = self
                     .issuer
@@ -267,7 +267,7 @@ impl Converge for Certificate {
         if !diff.is_empty() {
             self.input_paths().skip(2).try_for_each(require)?;
         }
-        generated::compare(&self.file, diff, system)
+        generated::add_attribute_differences(&self.file, diff, system)
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
@@ -282,8 +282,8 @@ impl Converge for Certificate {
             file: self.issuer.is_none().then(|| content.clone()),
             ..PrivateData::default()
         };
-        openssl::generate(system, &self.verify_arguments("{}"), &data)?;
-        Ok(system.write_file(&self.path, &generated::write(&self.file, &content))?)
+        openssl::generate(system, &self.verification_arguments("{}"), &data)?;
+        Ok(system.write_file(&self.path, &generated::write_request(&self.file, &content))?)
     }
 
     fn requires(&self, _: &Diff) -> Option<&AbsPath> {
@@ -300,6 +300,6 @@ impl Converge for Certificate {
 
     fn effects(&self) -> Effects {
         let inputs = self.input_paths().cloned().map(Effect::Path);
-        inputs.fold(openssl::effects(self.file.effects()), Effects::read)
+        inputs.fold(openssl::depend_on_openssl(self.file.effects()), Effects::read)
     }
 }

@@ -2,7 +2,7 @@ use super::builder::{DeferredError, file_methods, profile_methods};
 use super::file::{File, FileBuilder, file};
 use super::generated::{self, converge_methods};
 use super::openssl::{self, Description, PROGRAM, Profile};
-use super::tree::missing;
+use super::tree::missing_path_error;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System,
 };
@@ -100,22 +100,22 @@ impl Converge for CertificateRequest {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        if let Some(current) = Description::current(system, "req", &self.path, &mut diff)? {
+        if let Some(current) = Description::read_existing(system, "req", &self.path, &mut diff)? {
             if !openssl::exists(system, &self.key)? {
-                return Err(missing(&self.key, system));
+                return Err(missing_path_error(&self.key, system));
             }
-            let public_key = openssl::public_key(&openssl::read_key(system, &self.key, &["-pubout"])?);
+            let public_key = openssl::extract_public_key(&openssl::read_key(system, &self.key, &["-pubout"])?);
             current.compare(&self.profile.describe(public_key), &mut diff);
         }
-        generated::compare(&self.file, diff, system)
+        generated::add_attribute_differences(&self.file, diff, system)
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !generated::needs_content(diff) {
             return generated::set_attributes(&self.file, system);
         }
-        let request = self.profile.request(system, &self.key)?;
-        Ok(system.write_file(&self.path, &generated::write(&self.file, &request))?)
+        let request = self.profile.create_signing_request(system, &self.key)?;
+        Ok(system.write_file(&self.path, &generated::write_request(&self.file, &request))?)
     }
 
     fn requires(&self, _: &Diff) -> Option<&AbsPath> {
@@ -131,6 +131,6 @@ impl Converge for CertificateRequest {
     }
 
     fn effects(&self) -> Effects {
-        openssl::effects(self.file.effects()).read(Effect::Path(self.key.clone()))
+        openssl::depend_on_openssl(self.file.effects()).read(Effect::Path(self.key.clone()))
     }
 }

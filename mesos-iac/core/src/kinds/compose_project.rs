@@ -1,6 +1,6 @@
 use super::builder::{DeferredError, engine_methods, validate_time_limit};
-use super::container_engine::{Engine, id_digits, short_id, text};
-use super::tool::{Call, Tool, VariableSources, is_word, read_text, render_variables, require};
+use super::container_engine::{Engine, id_without_prefix, json_text, short_id};
+use super::tool::{Tool, ToolCall, VariableSources, is_word, read_text, render_variables, require_valid};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, FileWrite, HostView, IntoContent, PathAttributes,
     ReadSystem, RefreshAction, Refreshed, Resource, Restart, Result, Shown, System, hex,
@@ -26,14 +26,14 @@ pub struct ComposeProject {
     name: String,
     engine: Engine,
     present: bool,
-    inputs: Inputs,
+    inputs: ProjectInputs,
     tool: Tool,
 }
 
 /// The Compose files of a project, its enabled profiles, and the services that are allowed to exit.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Inputs {
+struct ProjectInputs {
     files: Vec<AbsPath>,
     profiles: Vec<String>,
     one_shots: Vec<String>,
@@ -55,7 +55,7 @@ pub struct ComposeProjectBuilder {
     name: String,
     engine: Engine,
     present: bool,
-    inputs: Inputs,
+    inputs: ProjectInputs,
     tool: Tool,
     variables: VariableSources,
     deferred_error: DeferredError,
@@ -81,7 +81,7 @@ pub fn compose_project(name: impl Into<String>) -> ComposeProjectBuilder {
         name: name.into(),
         engine: Engine::default(),
         present: true,
-        inputs: Inputs::default(),
+        inputs: ProjectInputs::default(),
         tool: Tool::default(),
         variables: VariableSources::new(),
         deferred_error: DeferredError::default(),
@@ -135,14 +135,17 @@ impl Declare for ComposeProjectBuilder {
     type Out = ComposeProject;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.compose-project", self.engine.key(&self.name))?)
+        Ok(ResourceId::new(
+            "core.compose-project",
+            self.engine.resource_key(&self.name),
+        )?)
     }
 
     fn build(mut self, host: &HostView<'_>) -> Result<ComposeProject> {
         self.deferred_error.check()?;
         self.tool.variables = render_variables(self.variables, host)?;
         let project = ComposeProject {
-            key: self.engine.key(&self.name),
+            key: self.engine.resource_key(&self.name),
             name: self.name,
             engine: self.engine,
             present: self.present,
@@ -155,7 +158,7 @@ impl Declare for ComposeProjectBuilder {
 }
 
 fn service_name(container: &Value) -> &str {
-    text(&container["Labels"]["com.docker.compose.service"])
+    json_text(&container["Labels"]["com.docker.compose.service"])
 }
 
 impl Restart for ComposeProject {}
@@ -167,17 +170,17 @@ impl ComposeProject {
     }
 
     /// Returns the containers of the project's services, except for the one-off containers of `compose run`.
-    fn containers(&self, system: &dyn ReadSystem) -> Result<Vec<Value>> {
+    fn list_service_containers(&self, system: &dyn ReadSystem) -> Result<Vec<Value>> {
         let mut containers = self.list_project_objects(system, "/containers/json")?;
         containers.retain(|container| container["Labels"]["com.docker.compose.oneoff"] != "True");
         Ok(containers)
     }
 
-    fn compose_command(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Call> {
+    fn compose_command(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<ToolCall> {
         let has_plugin = || {
             let version = self
                 .tool
-                .call(system, "compose version", &["docker", "compose", "version"])?;
+                .prepare_call(system, "compose version", &["docker", "compose", "version"])?;
             Ok::<_, Error>(version.probe(system)?.ended == Ended::Exit(0))
         };
         let mut words = match system.has_program("docker")? && has_plugin()? {
@@ -189,7 +192,7 @@ impl ComposeProject {
         words.extend(self.inputs.profiles.iter().flat_map(|name| ["--profile", name]));
         words.extend(arguments);
         let name = format!("compose {}", arguments.first().unwrap_or(&""));
-        let mut call = self.tool.call(system, &name, &words)?;
+        let mut call = self.tool.prepare_call(system, &name, &words)?;
         call.invocation = call
             .invocation
             .variable("DOCKER_HOST", format!("unix://{}", self.engine.socket()));
@@ -198,9 +201,9 @@ impl ComposeProject {
     }
 
     /// Returns a digest of the project's configuration, including its variables and environment files.
-    fn digest(&self, system: &dyn ReadSystem) -> Result<String> {
+    fn compute_digest(&self, system: &dyn ReadSystem) -> Result<String> {
         let call = self.compose_command(system, &["config"])?;
-        let mut digest = Sha256::new_with_prefix(call.read(system)?);
+        let mut digest = Sha256::new_with_prefix(call.query(system)?);
         // Hash the Compose files and the variables too. Long output of `compose config` is truncated to its end, so
         // hashing only that output could miss a change.
         for file in &self.inputs.files {
@@ -218,27 +221,30 @@ impl ComposeProject {
     /// Returns the state of a container that should be running but is not. Returns `None` for all other containers.
     fn unexpected_state<'c>(&self, container: &'c Value) -> Option<&'c str> {
         let is_one_shot = self.inputs.one_shots.iter().any(|name| name == service_name(container));
-        let is_finished = is_one_shot && text(&container["Status"]).starts_with("Exited (0)");
-        Some(text(&container["State"])).filter(|state| *state != "running" && !is_finished)
+        let is_finished = is_one_shot && json_text(&container["Status"]).starts_with("Exited (0)");
+        Some(json_text(&container["State"])).filter(|state| *state != "running" && !is_finished)
     }
 
-    fn compare(&self, system: &dyn ReadSystem, containers: &[Value], diff: &mut Diff) -> Result<()> {
+    fn compare_with_record(&self, system: &dyn ReadSystem, containers: &[Value], diff: &mut Diff) -> Result<()> {
         let record = read_text(system, &self.record_path()?)?.unwrap_or_default();
         let mut record: Record = serde_json::from_str(&record).unwrap_or_default();
-        if record.digest != self.digest(system)? {
+        if record.digest != self.compute_digest(system)? {
             diff.push("configuration", "outdated", "up to date");
         }
         for container in containers {
-            let (property, id) = (format!("service {}", service_name(container)), text(&container["Id"]));
+            let (property, id) = (
+                format!("service {}", service_name(container)),
+                json_text(&container["Id"]),
+            );
             let details = self
                 .engine
                 .get(system, &format!("/containers/{id}/json"))?
                 .unwrap_or_default();
-            let image = self.engine.image_id(system, text(&details["Config"]["Image"]))?;
+            let image = self.engine.image_id(system, json_text(&details["Config"]["Image"]))?;
             let is_known = record.containers.remove(id).is_some();
             if let Some(state) = self.unexpected_state(container) {
                 diff.push(&property, state, "running");
-            } else if image.is_some_and(|image| image != id_digits(&details["Image"])) {
+            } else if image.is_some_and(|image| image != id_without_prefix(&details["Image"])) {
                 diff.push(&property, "outdated image", "up to date");
             } else if !is_known && !diff.has("configuration") {
                 diff.push(&property, "created by another program", "up to date");
@@ -253,20 +259,28 @@ impl ComposeProject {
         Ok(())
     }
 
-    fn up(&self, system: &dyn System) -> Result<()> {
-        let digest = self.digest(system)?;
+    fn compose_up(&self, system: &dyn System) -> Result<()> {
+        let digest = self.compute_digest(system)?;
         for paused in self
-            .containers(system)?
+            .list_service_containers(system)?
             .iter()
             .filter(|container| container["State"] == "paused")
         {
-            self.engine
-                .post(system, &format!("/containers/{}/unpause", text(&paused["Id"])), None)?;
+            self.engine.post(
+                system,
+                &format!("/containers/{}/unpause", json_text(&paused["Id"])),
+                None,
+            )?;
         }
         self.compose_command(system, &["up", "--detach", "--remove-orphans"])?
             .run(system)?;
-        let containers = self.containers(system)?;
-        let entry = |container: &Value| (text(&container["Id"]).to_owned(), service_name(container).to_owned());
+        let containers = self.list_service_containers(system)?;
+        let entry = |container: &Value| {
+            (
+                json_text(&container["Id"]).to_owned(),
+                service_name(container).to_owned(),
+            )
+        };
         let record = Record {
             digest,
             containers: containers.iter().map(entry).collect(),
@@ -293,11 +307,11 @@ impl ComposeProject {
 
     fn tear_down(&self, system: &dyn System) -> Result<()> {
         for container in self.list_project_objects(system, "/containers/json")? {
-            self.engine.remove_container(system, text(&container["Id"]))?;
+            self.engine.remove_container(system, json_text(&container["Id"]))?;
         }
         for network in self.list_project_objects(system, "/networks")? {
             self.engine
-                .delete(system, &format!("/networks/{}", text(&network["Id"])))?;
+                .delete(system, &format!("/networks/{}", json_text(&network["Id"])))?;
         }
         Ok(system.remove(&self.record_path()?)?)
     }
@@ -306,38 +320,38 @@ impl ComposeProject {
 impl Converge for ComposeProject {
     fn validate(&self) -> Result<()> {
         let is_valid = is_word(&self.name, "_-") && !self.name.contains(char::is_uppercase);
-        require(
+        require_valid(
             is_valid,
             "Compose project",
             &self.name,
             "lower-case letters, digits, `_` and `-`",
         )?;
         let has_file = !self.inputs.files.is_empty() || !self.present;
-        require(has_file, "Compose project", &self.name, "a `.file(…)`")?;
+        require_valid(has_file, "Compose project", &self.name, "a `.file(…)`")?;
         let mut names = self.inputs.profiles.iter().chain(&self.inputs.one_shots);
-        names.try_for_each(|name| require(is_word(name, "_.-"), "profile or service", name, "a name"))
+        names.try_for_each(|name| require_valid(is_word(name, "_.-"), "profile or service", name, "a name"))
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let containers = self.containers(system)?;
+        let containers = self.list_service_containers(system)?;
         if !self.present {
             if !containers.is_empty() || !self.list_project_objects(system, "/networks")?.is_empty() {
                 diff.push("exists", true, Shown::Absent);
             }
         } else if containers.is_empty() {
             // Compute the digest only to run `compose config`, so that the plan fails if a Compose file is invalid.
-            self.digest(system)?;
+            self.compute_digest(system)?;
             diff.push("exists", Shown::Absent, true);
         } else {
-            self.compare(system, &containers, &mut diff)?;
+            self.compare_with_record(system, &containers, &mut diff)?;
         }
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         if self.present {
-            self.up(system)
+            self.compose_up(system)
         } else {
             self.tear_down(system)
         }

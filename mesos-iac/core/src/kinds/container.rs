@@ -1,9 +1,11 @@
 use super::builder::{DeferredError, engine_methods, validate_time_limit};
-use super::container_engine::{Engine, check_name, id_digits, items, short_id, text, with_tag};
+use super::container_engine::{
+    Engine, check_name, id_without_prefix, json_items, json_text, short_id, with_default_tag,
+};
 use super::container_settings::{Settings, is_network_mode};
-use super::container_sidecars::{compare_parents, has_lost_namespace, restart_sidecars};
-use super::container_watch::{Goal, has_finished, health, is_paused, is_running};
-use super::tool::{VariableSources, render_variables, require};
+use super::container_sidecars::{compare_parents, has_outdated_namespace, restart_sidecars};
+use super::container_watch::{Goal, has_exited_successfully, health_status, is_paused, is_running};
+use super::tool::{VariableSources, render_variables, require_valid};
 use crate::model::{
     COMMAND_TIME_OUT, Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent,
     ReadSystem, RefreshAction, Refreshed, Resource, Restart, Result, RunContext, Shown, System,
@@ -16,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Diff property that requests the restart of a running container.
-const RESTARTED: &str = "restarted";
+const RESTARTED_PROPERTY: &str = "restarted";
 
 /// A Docker or Podman container; see [`container()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -26,7 +28,7 @@ pub struct Container {
     key: String,
     name: String,
     engine: Engine,
-    state: State,
+    state: DesiredState,
     settings: Settings,
     variables: BTreeMap<String, Content>,
     #[serde(default)]
@@ -37,7 +39,7 @@ pub struct Container {
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum State {
+enum DesiredState {
     Running,
     Stopped,
     Absent,
@@ -49,7 +51,7 @@ enum State {
 pub struct ContainerBuilder {
     name: String,
     engine: Engine,
-    state: State,
+    state: DesiredState,
     settings: Settings,
     variables: VariableSources,
     waits_until_healthy: bool,
@@ -59,8 +61,8 @@ pub struct ContainerBuilder {
 
 /// Ensures that a Docker or Podman container is running.
 ///
-/// The container is recreated only if its declaration or its image changes. If the new container does not start, the old one
-/// is restored. A missing image is pulled; [`container_image`](super::container_image()) has more options.
+/// The container is recreated only if its declaration or its image changes. If the new container does not start, the
+/// old one is restored. A missing image is pulled; [`container_image`](super::container_image()) has more options.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -83,7 +85,7 @@ pub fn container(name: impl Into<String>) -> ContainerBuilder {
     ContainerBuilder {
         name: name.into(),
         engine: Engine::default(),
-        state: State::Running,
+        state: DesiredState::Running,
         settings: Settings::default(),
         variables: VariableSources::new(),
         waits_until_healthy: false,
@@ -97,18 +99,18 @@ impl ContainerBuilder {
 
     /// Sets the image, such as `nginx:1.27`. Required unless the container is absent.
     pub fn image(self, image: impl Into<String>) -> Self {
-        self.set("image", [with_tag(image.into())])
+        self.set_option("image", [with_default_tag(image.into())])
     }
 
     /// Overrides the image's default command. Pass the program and its arguments as separate words. No shell interprets
     /// them.
     pub fn command<W: Into<String>>(self, words: impl IntoIterator<Item = W>) -> Self {
-        self.set("command", words)
+        self.set_option("command", words)
     }
 
     /// Replaces the entry point of the image.
     pub fn entrypoint<W: Into<String>>(self, words: impl IntoIterator<Item = W>) -> Self {
-        self.set("entrypoint", words)
+        self.set_option("entrypoint", words)
     }
 
     /// Sets an environment variable. The value may contain secrets, but all users with access to Docker or Podman can
@@ -122,54 +124,54 @@ impl ContainerBuilder {
     /// Publishes a port on the host, as `[ADDRESS:]HOST_PORT:PORT[/udp]`.
     #[doc(alias = "port")]
     pub fn publish(self, port: impl Into<String>) -> Self {
-        self.push("ports", port)
+        self.add_option_value("ports", port)
     }
 
     /// Mounts a named volume or a host path, given as `SOURCE:PATH[:OPTIONS]`. If the host path is missing, Docker
     /// creates it as a directory.
     pub fn volume(self, volume: impl Into<String>) -> Self {
-        self.push("volumes", volume)
+        self.add_option_value("volumes", volume)
     }
 
     /// Mounts all volumes of another container, as `NAME[:ro]`.
     pub fn volumes_from(self, container: impl Into<String>) -> Self {
-        self.push("volumes from", container)
+        self.add_option_value("volumes from", container)
     }
 
     /// Mounts an in-memory file system. The format is `PATH[:OPTIONS]`, such as `/tmp:size=64m`.
     pub fn tmpfs(self, mount: impl Into<String>) -> Self {
-        self.push("tmpfs", mount)
+        self.add_option_value("tmpfs", mount)
     }
 
     /// Connects the container to a network. The name `host` shares the host's network, and `container:NAME` shares the
     /// network of another container. `host`, `container:NAME` and `none` cannot be combined with other networks.
     pub fn network(self, name: impl Into<String>) -> Self {
-        self.push("networks", name)
+        self.add_option_value("networks", name)
     }
 
     /// Sets when the engine starts the container again: `no` (the default), `always`, `unless-stopped` or `on-failure`.
     pub fn restart_policy(self, policy: impl Into<String>) -> Self {
-        self.set("restart policy", [policy])
+        self.set_option("restart policy", [policy])
     }
 
     /// Limits the number of restarts under the restart policy `on-failure`.
     pub fn restart_retries(self, count: u32) -> Self {
-        self.set("restart retries", [count.to_string()])
+        self.set_option("restart retries", [count.to_string()])
     }
 
     /// Sets the user in the container, as `USER[:GROUP]`.
     pub fn user(self, user: impl Into<String>) -> Self {
-        self.set("user", [user])
+        self.set_option("user", [user])
     }
 
     /// Sets the working directory in the container.
     pub fn directory(self, path: impl Into<String>) -> Self {
-        self.set("directory", [path])
+        self.set_option("directory", [path])
     }
 
     /// Sets the host name in the container.
     pub fn hostname(self, name: impl Into<String>) -> Self {
-        self.set("hostname", [name])
+        self.set_option("hostname", [name])
     }
 
     /// Sets a label.
@@ -179,42 +181,42 @@ impl ContainerBuilder {
 
     /// Adds a capability, such as `NET_ADMIN`.
     pub fn cap_add(self, capability: impl Into<String>) -> Self {
-        self.push("added capabilities", capability)
+        self.add_option_value("added capabilities", capability)
     }
 
     /// Drops a capability. `ALL` drops all capabilities.
     pub fn cap_drop(self, capability: impl Into<String>) -> Self {
-        self.push("dropped capabilities", capability)
+        self.add_option_value("dropped capabilities", capability)
     }
 
     /// Gives the container all capabilities and access to the host's devices.
     pub fn privileged(self) -> Self {
-        self.set("privileged", ["yes"])
+        self.set_option("privileged", ["yes"])
     }
 
     /// Adds a security option, such as `no-new-privileges` or `apparmor=unconfined`.
     pub fn security_opt(self, option: impl Into<String>) -> Self {
-        self.push("security options", option)
+        self.add_option_value("security options", option)
     }
 
     /// Uses the PID namespace of the host (`host`) or of another container (`container:NAME`).
     pub fn pid_mode(self, mode: impl Into<String>) -> Self {
-        self.set("PID mode", [mode])
+        self.set_option("PID mode", [mode])
     }
 
     /// Selects the namespace for shared memory: `none`, `private`, `shareable`, `host` or `container:NAME`.
     pub fn ipc_mode(self, mode: impl Into<String>) -> Self {
-        self.set("IPC mode", [mode])
+        self.set_option("IPC mode", [mode])
     }
 
     /// Selects the cgroup namespace: `host` or `private`. Requires Docker.
     pub fn cgroupns_mode(self, mode: impl Into<String>) -> Self {
-        self.set("cgroup namespace", [mode])
+        self.set_option("cgroup namespace", [mode])
     }
 
     /// Runs an init process in the container to forward signals and reap child processes.
     pub fn init(self) -> Self {
-        self.set("init", ["yes"])
+        self.set_option("init", ["yes"])
     }
 
     /// Sets a kernel parameter in the namespaces of the container.
@@ -224,22 +226,22 @@ impl ContainerBuilder {
 
     /// Makes the root file system of the container read-only.
     pub fn read_only(self) -> Self {
-        self.set("read-only", ["yes"])
+        self.set_option("read-only", ["yes"])
     }
 
     /// Limits the memory, in bytes. The minimum is 6 MiB.
     pub fn memory(self, bytes: u64) -> Self {
-        self.set("memory", [bytes.to_string()])
+        self.set_option("memory", [bytes.to_string()])
     }
 
     /// Limits the processor time, as a number of CPUs, such as `1.5`.
     pub fn cpus(self, count: f64) -> Self {
-        self.set("CPUs", [count.to_string()])
+        self.set_option("CPUs", [count.to_string()])
     }
 
     /// Sets the size of `/dev/shm`, in bytes.
     pub fn shm_size(self, bytes: u64) -> Self {
-        self.set("shared memory", [bytes.to_string()])
+        self.set_option("shared memory", [bytes.to_string()])
     }
 
     /// Sets a resource limit, such as `nofile`. The value -1 means unlimited.
@@ -250,7 +252,7 @@ impl ContainerBuilder {
     /// Overrides the image's health check with a command that runs in the container. No shell interprets the command.
     #[doc(alias = "healthcheck")]
     pub fn health_check<W: Into<String>>(self, words: impl IntoIterator<Item = W>) -> Self {
-        self.set("health check", words)
+        self.set_option("health check", words)
     }
 
     /// Sets the time before the first health check, and between two checks. Defaults to 30 seconds.
@@ -270,7 +272,7 @@ impl ContainerBuilder {
 
     /// Sets how many health checks in a row must fail before the container is unhealthy. Defaults to 3.
     pub fn health_retries(self, count: u32) -> Self {
-        self.set("health retries", [count.to_string()])
+        self.set_option("health retries", [count.to_string()])
     }
 
     /// Ensures that the container is healthy. After each start, mesos-iac waits until the health check passes. An
@@ -285,7 +287,7 @@ impl ContainerBuilder {
     /// to rerun the job before the resources that depend on it.
     #[doc(alias = "detach")]
     pub fn one_shot(self) -> Self {
-        self.set("one-shot", ["yes"])
+        self.set_option("one-shot", ["yes"])
     }
 
     /// Sets the time limit of `.wait_until_healthy()` and `.one_shot()`. Defaults to ten minutes.
@@ -297,7 +299,7 @@ impl ContainerBuilder {
     /// Sets the grace period between the request to stop the container and `SIGKILL`. Defaults to ten seconds.
     pub fn stop_timeout(mut self, timeout: Duration) -> Self {
         self.deferred_error.catch(validate_time_limit("stop timeout", timeout));
-        self.set("stop timeout", [timeout.as_secs().max(1).to_string()])
+        self.set_option("stop timeout", [timeout.as_secs().max(1).to_string()])
     }
 
     /// Sets a `HostConfig` field of the Docker API that has no method of its own. The value is JSON, as in
@@ -308,17 +310,17 @@ impl ContainerBuilder {
 
     /// Ensures that the container exists and is stopped.
     pub const fn stopped(mut self) -> Self {
-        self.state = State::Stopped;
+        self.state = DesiredState::Stopped;
         self
     }
 
     /// Ensures that the container does not exist. Its volumes are kept.
     pub const fn absent(mut self) -> Self {
-        self.state = State::Absent;
+        self.state = DesiredState::Absent;
         self
     }
 
-    fn set<W: Into<String>>(mut self, option: &str, values: impl IntoIterator<Item = W>) -> Self {
+    fn set_option<W: Into<String>>(mut self, option: &str, values: impl IntoIterator<Item = W>) -> Self {
         let values = values.into_iter().map(Into::into).collect();
         self.settings.0.insert(option.to_owned(), values);
         self
@@ -326,7 +328,7 @@ impl ContainerBuilder {
 
     fn set_seconds(mut self, option: &str, time: Duration) -> Self {
         self.deferred_error.catch(validate_time_limit(option, time));
-        self.set(option, [time.as_secs_f64().to_string()])
+        self.set_option(option, [time.as_secs_f64().to_string()])
     }
 
     /// Adds the entry `NAME=VALUE` to an option, replacing any earlier entry with the same name.
@@ -334,12 +336,12 @@ impl ContainerBuilder {
         let prefix = format!("{name}=");
         let entries = self.settings.0.entry(option.to_owned()).or_default();
         entries.retain(|entry| !entry.starts_with(&prefix));
-        self.push(option, prefix + value)
+        self.add_option_value(option, prefix + value)
     }
 
     /// Adds a value to an option that can have several values. The values are sorted, so that reordering the builder
     /// calls does not recreate the container.
-    fn push(mut self, option: &str, value: impl Into<String>) -> Self {
+    fn add_option_value(mut self, option: &str, value: impl Into<String>) -> Self {
         let values = self.settings.0.entry(option.to_owned()).or_default();
         values.push(value.into());
         values.sort();
@@ -352,7 +354,7 @@ impl Declare for ContainerBuilder {
     type Out = Container;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.container", self.engine.key(&self.name))?)
+        Ok(ResourceId::new("core.container", self.engine.resource_key(&self.name))?)
     }
 
     fn build(mut self, host: &HostView<'_>) -> Result<Container> {
@@ -362,7 +364,7 @@ impl Declare for ContainerBuilder {
             self.settings.0.insert("variables".to_owned(), names);
         }
         let container = Container {
-            key: self.engine.key(&self.name),
+            key: self.engine.resource_key(&self.name),
             name: self.name,
             engine: self.engine,
             state: self.state,
@@ -380,7 +382,7 @@ impl Restart for Container {}
 
 impl Container {
     fn is_one_shot(&self) -> bool {
-        self.settings.one("one-shot").is_some()
+        self.settings.first_value("one-shot").is_some()
     }
 
     fn goal(&self) -> Goal {
@@ -395,7 +397,7 @@ impl Container {
     }
 
     /// Returns the temporary name that the old container has while it is being replaced.
-    fn old_name(&self) -> String {
+    fn backup_name(&self) -> String {
         format!("{}-mesos-iac-old", self.name)
     }
 
@@ -412,8 +414,8 @@ impl Container {
     }
 
     /// Compares the container with its declaration. Any difference that this function finds requires a new container.
-    fn compare(&self, system: &dyn ReadSystem, current: &Value, diff: &mut Diff) -> Result<()> {
-        let Some(recorded) = Settings::recorded_in(current) else {
+    fn compare_settings(&self, system: &dyn ReadSystem, current: &Value, diff: &mut Diff) -> Result<()> {
+        let Some(recorded) = Settings::from_container_label(current) else {
             diff.push("created by", "another program", "mesos-iac");
             return Ok(());
         };
@@ -426,8 +428,8 @@ impl Container {
             }
         }
         for (name, content) in &self.variables {
-            let mut environment = items(&current["Config"]["Env"]).iter();
-            let old = environment.find_map(|entry| text(entry).strip_prefix(name.as_str())?.strip_prefix('='));
+            let mut environment = json_items(&current["Config"]["Env"]).iter();
+            let old = environment.find_map(|entry| json_text(entry).strip_prefix(name.as_str())?.strip_prefix('='));
             let new = self.reveal_variable(system, name)?;
             if old != Some(&new) {
                 // Always hide the old value, because it may be a secret from an earlier definition.
@@ -437,31 +439,31 @@ impl Container {
         }
         let id = self
             .engine
-            .image_id(system, self.settings.one("image").unwrap_or_default())?;
+            .image_id(system, self.settings.first_value("image").unwrap_or_default())?;
         diff.compare(
             "image ID",
-            Some(short_id(id_digits(&current["Image"]))),
+            Some(short_id(id_without_prefix(&current["Image"]))),
             id.as_deref().map(short_id),
         );
         if diff.is_empty() {
-            self.compare_mutable(current, diff);
+            self.compare_mutable_settings(current, diff);
             compare_parents(system, &self.engine, &self.settings, current, diff)?;
         }
         Ok(())
     }
 
     /// Compares the settings that `docker update` and `docker network disconnect` can change in an existing container.
-    fn compare_mutable(&self, current: &Value, diff: &mut Diff) {
+    fn compare_mutable_settings(&self, current: &Value, diff: &mut Diff) {
         let policy = current["HostConfig"]["RestartPolicy"]["Name"]
             .as_str()
             .filter(|name| !name.is_empty());
         diff.compare(
             "restart policy",
             policy.or(Some("no")),
-            self.settings.one("restart policy"),
+            self.settings.first_value("restart policy"),
         );
         let memory = current["HostConfig"]["Memory"].to_string();
-        diff.compare("memory", Some(memory.as_str()), self.settings.one("memory"));
+        diff.compare("memory", Some(memory.as_str()), self.settings.first_value("memory"));
         let cpus = current["HostConfig"]["NanoCpus"]
             .as_f64()
             .map(|billionths| billionths / 1e9);
@@ -469,13 +471,13 @@ impl Container {
             diff.compare(
                 "CPUs",
                 cpus.map(|cpus| cpus.to_string()).as_deref(),
-                self.settings.one("CPUs"),
+                self.settings.first_value("CPUs"),
             );
         }
         let connected = &current["NetworkSettings"]["Networks"];
         // Skip the default network `bridge`, because Podman reports it under another name.
         let is_named = |name: &&String| !is_network_mode(name) && *name != "bridge";
-        for network in self.settings.all("networks").iter().filter(is_named) {
+        for network in self.settings.all_values("networks").iter().filter(is_named) {
             diff.compare(
                 &format!("in network {network}"),
                 Some(!connected[network].is_null()),
@@ -486,22 +488,22 @@ impl Container {
 
     /// Compares the state of the container (running, finished or healthy) with its goal.
     fn compare_status(&self, current: &Value, diff: &mut Diff) {
-        let must_run = self.state == State::Running;
+        let must_run = self.state == DesiredState::Running;
         let goal = if must_run { self.goal() } else { Goal::KeepRunning };
-        match (text(&current["State"]["Status"]), goal) {
+        match (json_text(&current["State"]["Status"]), goal) {
             (status @ ("paused" | "restarting"), _) => diff.push(status, true, false),
             ("running", Goal::Finish(_)) => diff.push("finished", false, true),
             ("created", Goal::Finish(_)) => diff.push("exit status", Shown::Absent, "0"),
-            (_, Goal::Finish(_)) if has_finished(current) => {}
+            (_, Goal::Finish(_)) if has_exited_successfully(current) => {}
             (_, Goal::Finish(_)) => diff.push("exit status", current["State"]["ExitCode"].to_string(), "0"),
-            ("running", Goal::BecomeHealthy(_)) => diff.compare("health", health(current), Some("healthy")),
+            ("running", Goal::BecomeHealthy(_)) => diff.compare("health", health_status(current), Some("healthy")),
             _ => diff.compare("running", Some(is_running(current)), Some(must_run)),
         }
         // Count paused containers too. Docker reports a paused container as unhealthy until the first health check
         // after it resumes.
-        let is_unhealthy = (is_running(current) || is_paused(current)) && health(current) == Some("unhealthy");
+        let is_unhealthy = (is_running(current) || is_paused(current)) && health_status(current) == Some("unhealthy");
         if matches!(goal, Goal::BecomeHealthy(_)) && is_unhealthy && !diff.has("container") {
-            diff.push(RESTARTED, false, true);
+            diff.push(RESTARTED_PROPERTY, false, true);
         }
     }
 
@@ -514,7 +516,7 @@ impl Container {
         self.require_memory_limit_or_remove(system)?;
         // Connect the remaining networks separately, because before version 25, Docker accepts only one network when it
         // creates a container.
-        for network in self.settings.all("networks").iter().skip(1) {
+        for network in self.settings.all_values("networks").iter().skip(1) {
             let body = json!({ "Container": self.name, "EndpointConfig": {} });
             self.engine
                 .post(system, &format!("/networks/{network}/connect"), Some(&body))?;
@@ -525,13 +527,13 @@ impl Container {
     /// Checks that the engine has applied the memory limit of the new container. If not, removes the container and
     /// fails. Without this check, every run would see the missing limit and recreate the container.
     fn require_memory_limit_or_remove(&self, system: &dyn System) -> Result<()> {
-        if self.settings.one("memory").is_none() {
+        if self.settings.first_value("memory").is_none() {
             return Ok(());
         }
         if self.engine.inspect(system, &self.name)?.unwrap_or_default()["HostConfig"]["Memory"] != 0 {
             return Ok(());
         }
-        self.remove(system, &self.name)?;
+        self.remove_if_exists(system, &self.name)?;
         Err(Error::message(format!(
             "cannot limit the memory of the container {}: the host has no memory cgroup; enable it in the kernel, or \
              remove `.memory(…)`",
@@ -541,63 +543,71 @@ impl Container {
 
     /// Starts or restarts the container, as `action` specifies, and waits for it to reach its goal. Fails if the
     /// container misses the goal.
-    fn start(&self, system: &dyn System, action: &str) -> Result<()> {
+    fn start_and_wait(&self, system: &dyn System, action: &str) -> Result<()> {
         self.start_with_sidecars(system, action)?;
-        self.wait(system)
+        self.wait_for_goal(system)
     }
 
     fn start_with_sidecars(&self, system: &dyn System, action: &str) -> Result<()> {
-        self.engine.act(system, &self.name, action)?;
+        self.engine.send_container_action(system, &self.name, action)?;
         restart_sidecars(system, &self.engine, &self.name)
     }
 
     /// Waits until the started container has reached its goal.
-    fn wait(&self, system: &dyn ReadSystem) -> Result<()> {
-        let verdict = self.goal().watch(system, &self.engine, &self.name)?;
+    fn wait_for_goal(&self, system: &dyn ReadSystem) -> Result<()> {
+        let verdict = self.goal().wait_for_verdict(system, &self.engine, &self.name)?;
         verdict.map_err(|problem| Error::message(format!("the container {} {problem}", self.key)))
     }
 
     /// Brings an existing container to its goal state. The container must already have the declared settings.
-    fn resume(&self, system: &dyn System, current: &Value) -> Result<()> {
+    fn bring_to_goal(&self, system: &dyn System, current: &Value) -> Result<()> {
         if !is_running(current) && !is_paused(current) {
             // A one-shot container may have finished since the check.
-            let is_done = self.is_one_shot() && has_finished(current);
-            return if is_done { Ok(()) } else { self.start(system, "start") };
+            let is_done = self.is_one_shot() && has_exited_successfully(current);
+            return if is_done {
+                Ok(())
+            } else {
+                self.start_and_wait(system, "start")
+            };
         }
         match self.goal() {
             Goal::KeepRunning => Ok(()),
-            _ => self.wait(system),
+            _ => self.wait_for_goal(system),
         }
     }
 
     /// Cleans up after an interrupted replacement. If the new container works, removes the old one. Otherwise, gives
     /// the old container its name back and returns `true`.
-    fn recover(&self, system: &dyn System) -> Result<bool> {
+    fn recover_interrupted_replacement(&self, system: &dyn System) -> Result<bool> {
         let is_replaced = match self.engine.inspect(system, &self.name)? {
-            _ if self.state == State::Absent => true,
+            _ if self.state == DesiredState::Absent => true,
             Some(new) => {
-                is_paused(&new) || is_running(&new) && self.goal().watch(system, &self.engine, &self.name)?.is_ok()
+                is_paused(&new)
+                    || is_running(&new) && self.goal().wait_for_verdict(system, &self.engine, &self.name)?.is_ok()
             }
             None => false,
         };
         match is_replaced {
-            true => self.remove(system, &self.old_name())?,
-            false => self.restore_name(system)?,
+            true => self.remove_if_exists(system, &self.backup_name())?,
+            false => self.restore_old_container(system)?,
         }
         Ok(!is_replaced)
     }
 
     /// Removes the new container, and gives the old container its original name back.
-    fn restore_name(&self, system: &dyn System) -> Result<()> {
-        self.remove(system, &self.name)?;
+    fn restore_old_container(&self, system: &dyn System) -> Result<()> {
+        self.remove_if_exists(system, &self.name)?;
         let rename = format!("rename?name={}", self.name);
-        self.engine.act(system, &self.old_name(), &rename)
+        self.engine.send_container_action(system, &self.backup_name(), &rename)
     }
 
     /// Creates the container, replacing `old` if there is one. The old container keeps running as long as possible. If
     /// the replacement fails, the old container is restored. It is also started again if `was_running` is true.
-    fn replace(&self, system: &dyn System, old: Option<&Value>, was_running: bool) -> Result<()> {
-        let (image, old_name) = (self.settings.one("image").unwrap_or_default(), self.old_name());
+    fn create_or_replace(&self, system: &dyn System, old: Option<&Value>, was_running: bool) -> Result<()> {
+        let (image, old_name) = (
+            self.settings.first_value("image").unwrap_or_default(),
+            self.backup_name(),
+        );
         if self.engine.image_id(system, image)?.is_none() {
             self.engine.pull(system, image, None)?;
         }
@@ -605,32 +615,32 @@ impl Container {
         // would need restoring.
         if self.is_one_shot() {
             old.map_or(Ok(()), |old| self.wait_for_earlier_run(system, old))?;
-            self.remove(system, &self.name)?;
+            self.remove_if_exists(system, &self.name)?;
         }
         let old = old.filter(|_| !self.is_one_shot());
         if old.is_some() {
             self.engine
-                .act(system, &self.name, &format!("rename?name={old_name}"))?;
+                .send_container_action(system, &self.name, &format!("rename?name={old_name}"))?;
         }
         let change = || {
             self.create(system)?;
             if old.is_some() {
-                self.engine.act(system, &old_name, "stop")?;
+                self.engine.send_container_action(system, &old_name, "stop")?;
             }
             match self.state {
-                State::Running => self.start(system, "start"),
+                DesiredState::Running => self.start_and_wait(system, "start"),
                 _ => Ok(()),
             }
         };
         let restore = || {
-            self.restore_name(system)?;
+            self.restore_old_container(system)?;
             match was_running {
                 true => self.start_with_sidecars(system, "start"),
                 false => Ok(()),
             }
         };
         match change() {
-            Ok(()) => self.remove(system, &old_name),
+            Ok(()) => self.remove_if_exists(system, &old_name),
             // There is no old container to restore. Keep the failed container, so that its log can be read.
             Err(error) if old.is_none() => Err(error),
             Err(error) => Err(Error::message(match restore() {
@@ -642,19 +652,20 @@ impl Container {
 
     /// Waits until an old one-shot container has exited. Removing it earlier could interrupt a migration.
     fn wait_for_earlier_run(&self, system: &dyn ReadSystem, old: &Value) -> Result<()> {
-        let is_one_shot = Settings::recorded_in(old).is_some_and(|settings| settings.one("one-shot").is_some());
+        let is_one_shot =
+            Settings::from_container_label(old).is_some_and(|settings| settings.first_value("one-shot").is_some());
         if !(is_one_shot && (is_running(old) || is_paused(old))) {
             return Ok(());
         }
         // Ignore the exit status of the old container, because the new one does the work again.
-        let result = self.wait(system);
+        let result = self.wait_for_goal(system);
         match self.engine.inspect(system, &self.name)? {
             Some(old) if is_running(&old) => result,
             _ => Ok(()),
         }
     }
 
-    fn remove(&self, system: &dyn System, name: &str) -> Result<()> {
+    fn remove_if_exists(&self, system: &dyn System, name: &str) -> Result<()> {
         match self.engine.inspect(system, name)? {
             Some(_) => self.engine.remove_container(system, name),
             None => Ok(()),
@@ -665,50 +676,53 @@ impl Container {
 impl Converge for Container {
     fn validate(&self) -> Result<()> {
         check_name("container", &self.name)?;
-        let has_image = self.settings.one("image").is_some() || self.state == State::Absent;
-        require(has_image, "container", &self.name, "an `.image(…)`")?;
+        let has_image = self.settings.first_value("image").is_some() || self.state == DesiredState::Absent;
+        require_valid(has_image, "container", &self.name, "an `.image(…)`")?;
         self.settings.validate()?;
         if self.engine.is_podman {
             self.settings.validate_for_podman()?;
         }
         let has_wait = self.is_one_shot() || self.waits_until_healthy;
         let expected = "`.timeout(…)` only with `.wait_until_healthy()` or `.one_shot()`";
-        require(has_wait || self.timeout.is_none(), "container", &self.name, expected)?;
-        let is_service =
-            self.waits_until_healthy || self.settings.one("restart policy").is_some_and(|policy| policy != "no");
+        require_valid(has_wait || self.timeout.is_none(), "container", &self.name, expected)?;
+        let is_service = self.waits_until_healthy
+            || self
+                .settings
+                .first_value("restart policy")
+                .is_some_and(|policy| policy != "no");
         let expected = "`.one_shot()` only without a restart policy and without `.wait_until_healthy()`";
-        require(!(self.is_one_shot() && is_service), "container", &self.name, expected)
+        require_valid(!(self.is_one_shot() && is_service), "container", &self.name, expected)
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let has_leftover = self.engine.inspect(system, &self.old_name())?.is_some();
+        let has_leftover = self.engine.inspect(system, &self.backup_name())?.is_some();
         match (self.engine.inspect(system, &self.name)?, self.state) {
-            (None, State::Absent) => {}
-            (Some(_), State::Absent) => diff.push("exists", true, Shown::Absent),
+            (None, DesiredState::Absent) => {}
+            (Some(_), DesiredState::Absent) => diff.push("exists", true, Shown::Absent),
             (None, state) => {
-                diff.push("image", Shown::Absent, self.settings.one("image"));
-                match state == State::Running && self.is_one_shot() {
+                diff.push("image", Shown::Absent, self.settings.first_value("image"));
+                match state == DesiredState::Running && self.is_one_shot() {
                     true => diff.push("exit status", Shown::Absent, "0"),
-                    false => diff.push("running", Shown::Absent, state == State::Running),
+                    false => diff.push("running", Shown::Absent, state == DesiredState::Running),
                 }
             }
             (Some(current), _) => {
-                self.compare(system, &current, &mut diff)?;
+                self.compare_settings(system, &current, &mut diff)?;
                 if !diff.is_empty() || has_leftover && !is_running(&current) && !is_paused(&current) {
-                    diff.push("container", short_id(text(&current["Id"])), "recreated");
+                    diff.push("container", short_id(json_text(&current["Id"])), "recreated");
                 }
                 self.compare_status(&current, &mut diff);
-                if self.state == State::Running
+                if self.state == DesiredState::Running
                     && !self.satisfies(&diff, RefreshAction::Restart)
-                    && has_lost_namespace(system, &self.engine, &self.settings, &current)?
+                    && has_outdated_namespace(system, &self.engine, &self.settings, &current)?
                 {
-                    diff.push(RESTARTED, false, true);
+                    diff.push(RESTARTED_PROPERTY, false, true);
                 }
             }
         }
         if has_leftover {
-            diff.push("leftover", self.old_name(), Shown::Absent);
+            diff.push("leftover", self.backup_name(), Shown::Absent);
         }
         Ok(diff.into())
     }
@@ -725,7 +739,7 @@ impl Converge for Container {
                 .any(|change| change.property == "health" && change.from != Shown::Absent)
             && !self.satisfies(diff, RefreshAction::Restart)
         {
-            diff.push(RESTARTED, false, true);
+            diff.push(RESTARTED_PROPERTY, false, true);
         }
         Ok(check)
     }
@@ -737,23 +751,23 @@ impl Converge for Container {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let is_interrupted = diff.has("leftover") && self.recover(system)?;
+        let is_interrupted = diff.has("leftover") && self.recover_interrupted_replacement(system)?;
         let current = self.engine.inspect(system, &self.name)?;
         if current.as_ref().is_some_and(is_paused) {
-            self.engine.act(system, &self.name, "unpause")?;
+            self.engine.send_container_action(system, &self.name, "unpause")?;
         }
         match self.state {
-            State::Absent => self.remove(system, &self.name),
+            DesiredState::Absent => self.remove_if_exists(system, &self.name),
             _ if current.is_none() || is_interrupted || diff.has("container") => {
                 // After an interrupted replacement, assume that the old container was running, because the replacement
                 // may have stopped it.
                 let was_running =
-                    current.as_ref().is_some_and(is_running) || is_interrupted && self.state == State::Running;
-                self.replace(system, current.as_ref(), was_running)
+                    current.as_ref().is_some_and(is_running) || is_interrupted && self.state == DesiredState::Running;
+                self.create_or_replace(system, current.as_ref(), was_running)
             }
-            State::Running if diff.has(RESTARTED) => self.start(system, "restart"),
-            State::Running => self.resume(system, &current.unwrap_or_default()),
-            State::Stopped => self.engine.act(system, &self.name, "stop"),
+            DesiredState::Running if diff.has(RESTARTED_PROPERTY) => self.start_and_wait(system, "restart"),
+            DesiredState::Running => self.bring_to_goal(system, &current.unwrap_or_default()),
+            DesiredState::Stopped => self.engine.send_container_action(system, &self.name, "stop"),
         }
     }
 
@@ -763,18 +777,18 @@ impl Converge for Container {
                 "cannot {action} a container: use `.restart_on(…)`"
             )));
         }
-        if self.state != State::Running {
+        if self.state != DesiredState::Running {
             return Ok(Refreshed::Needless);
         }
-        self.start(system, "restart").map(|()| Refreshed::Done)
+        self.start_and_wait(system, "restart").map(|()| Refreshed::Done)
     }
 
     fn has_refresh(&self, _: &dyn ReadSystem, _: Option<&Diff>, _: RefreshAction) -> Option<bool> {
-        Some(self.state == State::Running)
+        Some(self.state == DesiredState::Running)
     }
 
     fn satisfies(&self, diff: &Diff, _: RefreshAction) -> bool {
-        ["container", "running", "exit status", RESTARTED]
+        ["container", "running", "exit status", RESTARTED_PROPERTY]
             .iter()
             .any(|property| diff.has(property))
     }
@@ -785,43 +799,45 @@ impl Converge for Container {
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let absent = Self {
-            state: State::Absent,
+            state: DesiredState::Absent,
             variables: BTreeMap::new(),
             ..self.clone()
         };
-        (self.state != State::Absent).then(|| Box::new(absent) as _)
+        (self.state != DesiredState::Absent).then(|| Box::new(absent) as _)
     }
 
     fn effects(&self) -> Effects {
         let engine = &self.engine;
-        let mut effects = engine.effects("container", &self.name, self.state != State::Absent);
-        if self.state != State::Absent {
+        let mut effects = engine.effects("container", &self.name, self.state != DesiredState::Absent);
+        if self.state != DesiredState::Absent {
             // List the container in `provides` too. A plan then knows that changing this container affects its sidecars
             // (the containers that share its namespaces).
-            effects.provides.push(engine.object("container", &self.name));
+            effects.provides.push(engine.object_effect("container", &self.name));
         }
-        effects
-            .reads
-            .extend(self.settings.one("image").map(|image| engine.object("image", image)));
-        let networks = self.settings.all("networks").iter();
+        effects.reads.extend(
+            self.settings
+                .first_value("image")
+                .map(|image| engine.object_effect("image", image)),
+        );
+        let networks = self.settings.all_values("networks").iter();
         let networks = networks.filter(|name| !name.starts_with("container:"));
         effects
             .reads
-            .extend(networks.map(|name| engine.object("network", name)));
-        let others = self.settings.other_containers();
+            .extend(networks.map(|name| engine.object_effect("network", name)));
+        let others = self.settings.referenced_containers();
         effects
             .reads
-            .extend(others.map(|name| engine.object("container", name)));
+            .extend(others.map(|name| engine.object_effect("container", name)));
         for source in self.settings.volume_sources() {
             match AbsPath::new(source) {
                 // Ignore a mount of `/`, which is common in monitoring containers. Otherwise the container would depend
                 // on every managed file on the host.
                 Ok(path) if path.parent().is_none() => {}
                 Ok(path) => effects.reads.extend([Effect::Path(path.clone()), Effect::Tree(path)]),
-                Err(_) => effects.reads.push(engine.object("volume", source)),
+                Err(_) => effects.reads.push(engine.object_effect("volume", source)),
             }
         }
-        let listens = self.state == State::Running && !self.is_one_shot();
+        let listens = self.state == DesiredState::Running && !self.is_one_shot();
         for port in self.settings.ports().filter(|port| listens && port.protocol == "tcp") {
             // Claim a port exclusively only if it is published on all addresses. Several containers can publish the
             // same port on different addresses.

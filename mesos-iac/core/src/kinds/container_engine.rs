@@ -1,6 +1,6 @@
 //! A client for the HTTP API of Docker on a Unix socket. Podman serves the same API.
 
-use super::tool::{is_word, require, unknowable};
+use super::tool::{is_word, require_valid, unknowable_error};
 use crate::model::{Effect, Effects, Error, ReadSystem, Result, SocketAddress, SocketRequest, System, SystemError};
 use crate::words::AbsPath;
 use serde::{Deserialize, Serialize};
@@ -60,7 +60,7 @@ impl Engine {
 
     /// Returns the resource key for a container, image, network or volume. The key identifies the engine too, because
     /// two engines can use the same name.
-    pub(super) fn key(&self, name: &str) -> String {
+    pub(super) fn resource_key(&self, name: &str) -> String {
         match &self.socket {
             Some(path) => format!("{name} in {path}"),
             None if self.is_podman => format!("{name} in podman"),
@@ -68,8 +68,8 @@ impl Engine {
         }
     }
 
-    pub(super) fn object(&self, noun: &str, name: &str) -> Effect {
-        Effect::Object(noun.to_owned(), self.key(name))
+    pub(super) fn object_effect(&self, noun: &str, name: &str) -> Effect {
+        Effect::Object(noun.to_owned(), self.resource_key(name))
     }
 
     /// Returns the effects of a resource that manages an engine object, such as a container. The resource depends on
@@ -80,7 +80,9 @@ impl Engine {
             false => &["docker", "docker.io", "docker-ce", "moby-engine"],
         };
         let units = ["service", "socket"].map(|suffix| Effect::Unit(format!("{}.{suffix}", self.program())));
-        let mut effects = Effects::none().write(self.object(noun, name)).removing(!is_present);
+        let mut effects = Effects::none()
+            .write(self.object_effect(noun, name))
+            .removing(!is_present);
         effects
             .reads
             .extend(packages.iter().map(|name| Effect::Package((*name).to_owned())));
@@ -91,11 +93,16 @@ impl Engine {
     /// Sends a `GET` request for an object, such as a container, and returns the JSON response. Returns `None` if the
     /// object does not exist.
     pub(super) fn get(&self, system: &dyn ReadSystem, target: &str) -> Result<Option<Value>> {
-        self.get_with(system, target, None)
+        self.get_with_login(system, target, None)
     }
 
     /// Does the same as [`Engine::get`], but also sends the credentials for a registry.
-    pub(super) fn get_with(&self, system: &dyn ReadSystem, target: &str, login: Option<&str>) -> Result<Option<Value>> {
+    pub(super) fn get_with_login(
+        &self,
+        system: &dyn ReadSystem,
+        target: &str,
+        login: Option<&str>,
+    ) -> Result<Option<Value>> {
         let request = Request {
             login,
             ..Request::new(format!("GET {target}"))
@@ -148,13 +155,13 @@ impl Engine {
         // Verify the name of the returned container. The API also matches ID prefixes, so a name such as `db` could
         // find a different container.
         let container = self.get(system, &format!("/containers/{name}/json"))?;
-        Ok(container.filter(|container| text(&container["Name"]).trim_start_matches('/') == name))
+        Ok(container.filter(|container| json_text(&container["Name"]).trim_start_matches('/') == name))
     }
 
     /// Returns the ID of a local image.
     pub(super) fn image_id(&self, system: &dyn ReadSystem, image: &str) -> Result<Option<String>> {
         let image = self.get(system, &format!("/images/{image}/json"))?;
-        Ok(image.map(|image| id_digits(&image["Id"]).to_owned()))
+        Ok(image.map(|image| id_without_prefix(&image["Id"]).to_owned()))
     }
 
     /// Downloads an image. The name must include a tag or digest, because Docker would otherwise download all tags.
@@ -167,7 +174,7 @@ impl Engine {
     }
 
     /// Sends an action such as `start` to a container.
-    pub(super) fn act(&self, system: &dyn System, name: &str, action: &str) -> Result<()> {
+    pub(super) fn send_container_action(&self, system: &dyn System, name: &str, action: &str) -> Result<()> {
         let mut target = format!("/containers/{name}/{action}");
         // Pass the container's stop timeout in the request, because Podman 4 would otherwise kill the container
         // immediately.
@@ -185,7 +192,7 @@ impl Engine {
 
     /// Stops a container, using its configured stop timeout, and removes it. The volumes of the container are kept.
     pub(super) fn remove_container(&self, system: &dyn System, name: &str) -> Result<()> {
-        self.act(system, name, "stop")?;
+        self.send_container_action(system, name, "stop")?;
         // Ignore the error if the container is already gone: a container that was started with `--rm` disappears when
         // it stops.
         self.delete(system, &format!("/containers/{name}?force=true"))
@@ -202,7 +209,7 @@ impl Engine {
         timeout: Duration,
     ) -> Result<(u16, String)> {
         if system.is_simulated() {
-            return Err(unknowable(format!("the state of {}", self.program())));
+            return Err(unknowable_error(format!("the state of {}", self.program())));
         }
         let body = request.body.map(Value::to_string).unwrap_or_default();
         let login = request.login.map(|login| format!("X-Registry-Auth: {login}\r\n"));
@@ -261,19 +268,19 @@ fn percent_encode(text: &str) -> String {
 }
 
 /// Returns the content of a JSON string, or `""` for any other JSON value.
-pub(super) fn text(value: &Value) -> &str {
+pub(super) fn json_text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
 /// Returns the items of a JSON array. Returns an empty slice for any other value, because the API writes an empty array
 /// as `null`.
-pub(super) fn items(value: &Value) -> &[Value] {
+pub(super) fn json_items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
 /// Strips the prefix `sha256:` from an ID. Podman omits this prefix in some responses.
-pub(super) fn id_digits(id: &Value) -> &str {
-    text(id).trim_start_matches("sha256:")
+pub(super) fn id_without_prefix(id: &Value) -> &str {
+    json_text(id).trim_start_matches("sha256:")
 }
 
 /// Returns the first 12 characters of an ID, which is the form that Docker and Podman display.
@@ -284,12 +291,12 @@ pub(super) fn short_id(id: &str) -> &str {
 /// Validates the name of a container, network or volume.
 pub(super) fn check_name(noun: &str, name: &str) -> Result<()> {
     let expected = "two or more letters, digits, `_`, `.` and `-`, starting with a letter or digit";
-    require(name.len() > 1 && is_word(name, "_.-"), noun, name, expected)
+    require_valid(name.len() > 1 && is_word(name, "_.-"), noun, name, expected)
 }
 
-pub(super) fn check_image(image: &str) -> Result<()> {
+pub(super) fn check_image_name(image: &str) -> Result<()> {
     let is_valid = is_word(image, "_.-/:@") && !image.contains("//") && !image.contains("..") && !image.ends_with(':');
-    require(
+    require_valid(
         is_valid,
         "image",
         image,
@@ -298,7 +305,7 @@ pub(super) fn check_image(image: &str) -> Result<()> {
 }
 
 /// Adds the tag `latest` to an image that has neither a tag nor a digest.
-pub(super) fn with_tag(image: String) -> String {
+pub(super) fn with_default_tag(image: String) -> String {
     match image.rsplit('/').next().is_some_and(|name| name.contains(':')) {
         true => image,
         false => image + ":latest",
@@ -310,7 +317,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_responses_and_their_errors() {
+    fn parses_http_status_and_error_message() {
         let (status, body) =
             parse_response(b"HTTP/1.0 409 Conflict\r\nA: b\r\n\r\n{\"message\":\"in use\"}\n").unwrap();
         assert_eq!((status, parse_error_message(&body).as_str()), (409, "in use"));
@@ -320,7 +327,7 @@ mod tests {
 
     #[test]
     fn port_of_a_registry_is_not_a_tag() {
-        assert_eq!(with_tag("lab:5000/shop".into()), "lab:5000/shop:latest");
-        assert_eq!(with_tag("shop@sha256:00".into()), "shop@sha256:00");
+        assert_eq!(with_default_tag("lab:5000/shop".into()), "lab:5000/shop:latest");
+        assert_eq!(with_default_tag("shop@sha256:00".into()), "shop@sha256:00");
     }
 }

@@ -1,5 +1,7 @@
 use super::builder::{DeferredError, engine_methods};
-use super::container_engine::{CHANGE_TIMEOUT, Engine, check_image, id_digits, items, short_id, text, with_tag};
+use super::container_engine::{
+    CHANGE_TIMEOUT, Engine, check_image_name, id_without_prefix, json_items, json_text, short_id, with_default_tag,
+};
 use super::tool::Tool;
 use crate::model::{
     Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Shown,
@@ -54,7 +56,7 @@ pub struct ContainerImageBuilder {
 /// ```
 pub fn container_image(name: impl Into<String>) -> ContainerImageBuilder {
     ContainerImageBuilder {
-        name: with_tag(name.into()),
+        name: with_default_tag(name.into()),
         engine: Engine::default(),
         present: true,
         archive: None,
@@ -99,12 +101,15 @@ impl Declare for ContainerImageBuilder {
     type Out = ContainerImage;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.container-image", self.engine.key(&self.name))?)
+        Ok(ResourceId::new(
+            "core.container-image",
+            self.engine.resource_key(&self.name),
+        )?)
     }
 
     fn build(self, _: &HostView<'_>) -> Result<ContainerImage> {
         self.deferred_error.check()?;
-        check_image(&self.name)?;
+        check_image_name(&self.name)?;
         let invalid = |problem: &str| Err(Error::message(format!("invalid image {}: {problem}", self.name)));
         if self.archive.is_some() && (self.follows_tag || self.login.is_some()) {
             return invalid("`.archive(…)` contradicts `.follow_tag()` and `.login(…)`");
@@ -113,7 +118,7 @@ impl Declare for ContainerImageBuilder {
             return invalid("`.follow_tag()` needs Docker; with Podman, declare a new tag or a digest");
         }
         Ok(ContainerImage {
-            key: self.engine.key(&self.name),
+            key: self.engine.resource_key(&self.name),
             name: self.name,
             engine: self.engine,
             present: self.present,
@@ -152,15 +157,15 @@ impl ContainerImage {
     /// `index.json`.
     fn is_in_archive(system: &dyn ReadSystem, archive: &AbsPath, id: &str) -> Result<bool> {
         let words = ["tar", "-xOf", archive.as_str(), "manifest.json", "index.json"];
-        let call = Self::tool_with_long_timeout().call(system, "tar", &words)?;
+        let call = Self::tool_with_long_timeout().prepare_call(system, "tar", &words)?;
         let output = call.probe(system)?;
         if output.stdout.is_empty() {
-            call.text(&output, system)?;
+            call.stdout_or_error(&output, system)?;
         }
         Ok(String::from_utf8_lossy(&output.stdout).contains(id))
     }
 
-    fn load(&self, system: &dyn System, archive: &AbsPath) -> Result<()> {
+    fn load_archive(&self, system: &dyn System, archive: &AbsPath) -> Result<()> {
         // Use the command-line client instead of the API. The archive may not fit in memory, and the client streams it.
         let program = self.engine.program();
         let address = format!(
@@ -170,7 +175,7 @@ impl ContainerImage {
         );
         let words = [program, &address, "load", "--quiet", "--input", archive.as_str()];
         Self::tool_with_long_timeout()
-            .call(system, &format!("{program} load"), &words)?
+            .prepare_call(system, &format!("{program} load"), &words)?
             .run(system)?;
         match self.check(system)? {
             Check::NoChange => Ok(()),
@@ -189,7 +194,7 @@ impl Converge for ContainerImage {
             diff.compare("exists", None, self.present.then_some(true));
             return Ok(diff.into());
         };
-        let id = id_digits(&image["Id"]);
+        let id = id_without_prefix(&image["Id"]);
         if !self.present {
             diff.push("exists", true, Shown::Absent);
         } else if let Some(archive) = &self.archive {
@@ -200,12 +205,12 @@ impl Converge for ContainerImage {
             let target = format!("/distribution/{}/json", self.name);
             let remote = self
                 .engine
-                .get_with(system, &target, self.encode_credentials(system)?.as_deref())?;
+                .get_with_login(system, &target, self.encode_credentials(system)?.as_deref())?;
             let remote = remote.ok_or_else(|| Error::message(format!("the registry has no image {}", self.name)))?;
-            let wanted = text(&remote["Descriptor"]["digest"]);
-            let local = items(&image["RepoDigests"])
+            let wanted = json_text(&remote["Descriptor"]["digest"]);
+            let local = json_items(&image["RepoDigests"])
                 .iter()
-                .filter_map(|name| text(name).rsplit('@').next());
+                .filter_map(|name| json_text(name).rsplit('@').next());
             if !local.clone().any(|digest| digest == wanted) {
                 diff.push("digest", local.min().unwrap_or("unknown"), wanted);
             }
@@ -216,7 +221,7 @@ impl Converge for ContainerImage {
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         match &self.archive {
             _ if !self.present => self.engine.delete(system, &format!("/images/{}", self.name)),
-            Some(archive) => self.load(system, archive),
+            Some(archive) => self.load_archive(system, archive),
             None => self
                 .engine
                 .pull(system, &self.name, self.encode_credentials(system)?.as_deref()),
@@ -239,7 +244,7 @@ impl Converge for ContainerImage {
     fn effects(&self) -> Effects {
         self.engine
             .effects("image", &self.name, self.present)
-            .provide(self.engine.object("image", &self.name))
+            .provide(self.engine.object_effect("image", &self.name))
             .read_if(self.archive.clone().map(Effect::Path))
     }
 }

@@ -1,6 +1,6 @@
 use super::builder::{DeferredError, engine_methods};
-use super::container_engine::{Engine, check_name, items, text};
-use super::tool::require;
+use super::container_engine::{Engine, check_name, json_items, json_text};
+use super::tool::require_valid;
 use crate::model::{
     Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
 };
@@ -111,13 +111,16 @@ impl Declare for ContainerNetworkBuilder {
     type Out = ContainerNetwork;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.container-network", self.engine.key(&self.name))?)
+        Ok(ResourceId::new(
+            "core.container-network",
+            self.engine.resource_key(&self.name),
+        )?)
     }
 
     fn build(self, _: &HostView<'_>) -> Result<ContainerNetwork> {
         self.deferred_error.check()?;
         let network = ContainerNetwork {
-            key: self.engine.key(&self.name),
+            key: self.engine.resource_key(&self.name),
             name: self.name,
             engine: self.engine,
             present: self.present,
@@ -152,17 +155,21 @@ fn subnet_contains(subnet: &str, address: &str) -> bool {
 }
 
 impl ContainerNetwork {
-    fn compare(&self, network: &Value, diff: &mut Diff) {
+    fn compare_settings(&self, network: &Value, diff: &mut Diff) {
         let settings = &self.settings;
-        diff.compare("driver", Some(text(&network["Driver"])), settings.driver.as_deref());
+        diff.compare(
+            "driver",
+            Some(json_text(&network["Driver"])),
+            settings.driver.as_deref(),
+        );
         diff.compare(
             "internal",
             Some(network["Internal"] == true),
             Some(settings.is_internal),
         );
-        let ranges = items(&network["IPAM"]["Config"]);
+        let ranges = json_items(&network["IPAM"]["Config"]);
         let mut compare = |property, field: &str, wanted: &[String], is_same: fn(&str, &str) -> bool| {
-            let current: Vec<&str> = ranges.iter().map(|range| text(&range[field])).collect();
+            let current: Vec<&str> = ranges.iter().map(|range| json_text(&range[field])).collect();
             if !wanted
                 .iter()
                 .all(|wanted| current.iter().any(|current| is_same(current, wanted)))
@@ -192,14 +199,14 @@ impl Converge for ContainerNetwork {
         let Settings { subnets, gateways, .. } = &self.settings;
         for subnet in subnets {
             let expected = "the first address and a prefix length, such as `172.30.0.0/24`";
-            require(parse_subnet(subnet).is_some(), "subnet", subnet, expected)?;
+            require_valid(parse_subnet(subnet).is_some(), "subnet", subnet, expected)?;
         }
         // Accept any gateway for a subnet that cannot be parsed. Such a subnet is a placeholder for an observed value,
         // because the loop above has already rejected invalid subnets.
         let may_contain = |subnet: &str, gateway| parse_subnet(subnet).is_none() || subnet_contains(subnet, gateway);
         gateways.iter().try_for_each(|gateway| {
             let is_valid = subnets.iter().any(|subnet| may_contain(subnet, gateway));
-            require(is_valid, "gateway", gateway, "an address in a `.subnet(…)`")
+            require_valid(is_valid, "gateway", gateway, "an address in a `.subnet(…)`")
         })
     }
 
@@ -213,7 +220,7 @@ impl Converge for ContainerNetwork {
             (Some(_), false) => diff.push("exists", true, Shown::Absent),
             (None, false) => {}
             (Some(network), true) => {
-                self.compare(&network, &mut diff);
+                self.compare_settings(&network, &mut diff);
                 if let Some(change) = diff.changes.first()
                     && let Some(user) = self
                         .engine
@@ -224,7 +231,7 @@ impl Converge for ContainerNetwork {
                         "cannot change the {} of the network {}: the container {} uses it; use a new name",
                         change.property,
                         self.key,
-                        text(&user["Names"][0]).trim_start_matches('/')
+                        json_text(&user["Names"][0]).trim_start_matches('/')
                     )));
                 }
             }

@@ -1,7 +1,7 @@
 //! Validates the declared options of a container and translates them to Docker API fields.
 
-use super::container_engine::{check_image, items, text};
-use super::tool::{is_word, require};
+use super::container_engine::{check_image_name, json_items, json_text};
+use super::tool::{is_word, require_valid};
 use crate::model::Result;
 use crate::words::AbsPath;
 use serde::{Deserialize, Serialize};
@@ -14,10 +14,11 @@ use std::net::IpAddr;
 pub(super) const DECLARATION_LABEL: &str = "mesos-iac.declaration";
 
 /// The resource limits that Docker and Podman accept.
-const ULIMITS: &str = "core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack";
+const ULIMIT_NAMES: &str =
+    "core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack";
 
 /// The timing options of a health check, each paired with its API field.
-const HEALTH_TIMES: [(&str, &str); 3] = [
+const HEALTH_TIMING_OPTIONS: [(&str, &str); 3] = [
     ("health interval", "Interval"),
     ("health timeout", "Timeout"),
     ("health start period", "StartPeriod"),
@@ -31,40 +32,42 @@ pub(super) struct Settings(pub(super) BTreeMap<String, Vec<String>>);
 
 impl Settings {
     /// Returns the settings with which a container was created, or `None` if another program created it.
-    pub(super) fn recorded_in(container: &Value) -> Option<Self> {
-        serde_json::from_str(text(&container["Config"]["Labels"][DECLARATION_LABEL])).ok()
+    pub(super) fn from_container_label(container: &Value) -> Option<Self> {
+        serde_json::from_str(json_text(&container["Config"]["Labels"][DECLARATION_LABEL])).ok()
     }
 
-    pub(super) fn all(&self, option: &str) -> &[String] {
+    pub(super) fn all_values(&self, option: &str) -> &[String] {
         self.0.get(option).map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn one(&self, option: &str) -> Option<&str> {
-        self.all(option).first().map(String::as_str)
+    pub(super) fn first_value(&self, option: &str) -> Option<&str> {
+        self.all_values(option).first().map(String::as_str)
     }
 
     fn number(&self, option: &str) -> Option<u64> {
-        self.one(option)?.parse().ok()
+        self.first_value(option)?.parse().ok()
     }
 
     /// Splits each value of an option at `separator`, and returns the resulting name-value pairs as a JSON object.
-    fn pairs(&self, option: &str, separator: char) -> Map<String, Value> {
-        let values = self.all(option).iter();
+    fn split_into_pairs(&self, option: &str, separator: char) -> Map<String, Value> {
+        let values = self.all_values(option).iter();
         let pairs = values.map(|pair| pair.split_once(separator).unwrap_or((pair, "")));
         pairs.map(|(name, value)| (name.to_owned(), value.into())).collect()
     }
 
     pub(super) fn ports(&self) -> impl Iterator<Item = Port<'_>> {
-        self.all("ports").iter().filter_map(|port| parse_port(port))
+        self.all_values("ports").iter().filter_map(|port| parse_port(port))
     }
 
     /// Returns the source of each volume: the name of a volume, or a path on the host.
     pub(super) fn volume_sources(&self) -> impl Iterator<Item = &str> {
-        self.all("volumes").iter().filter_map(|volume| parse_source(volume))
+        self.all_values("volumes")
+            .iter()
+            .filter_map(|volume| parse_volume_source(volume))
     }
 
     pub(super) fn nano_cpus(&self) -> Option<u64> {
-        self.one("CPUs").and_then(billionths)
+        self.first_value("CPUs").and_then(parse_as_billionths)
     }
 
     /// Returns the containers whose namespaces this container joins. Each name is paired with the `HostConfig` field
@@ -76,37 +79,37 @@ impl Settings {
             ("IPC mode", "IpcMode"),
         ]
         .into_iter();
-        modes.filter_map(|(option, field)| Some((self.one(option)?.strip_prefix("container:")?, field)))
+        modes.filter_map(|(option, field)| Some((self.first_value(option)?.strip_prefix("container:")?, field)))
     }
 
     /// Returns the containers whose volumes or namespaces this container uses.
-    pub(super) fn other_containers(&self) -> impl Iterator<Item = &str> {
-        let with_volumes = self.all("volumes from").iter();
+    pub(super) fn referenced_containers(&self) -> impl Iterator<Item = &str> {
+        let with_volumes = self.all_values("volumes from").iter();
         let with_volumes = with_volumes.filter_map(|source| source.split(':').next());
         self.joined_containers().map(|(name, _)| name).chain(with_volumes)
     }
 
     /// Fails if `is_valid` rejects any value of `option`.
-    fn require(&self, option: &str, noun: &str, expected: &str, is_valid: impl Fn(&str) -> bool) -> Result<()> {
-        let mut values = self.all(option).iter();
-        values.try_for_each(|value| require(is_valid(value), noun, value, expected))
+    fn require_each(&self, option: &str, noun: &str, expected: &str, is_valid: impl Fn(&str) -> bool) -> Result<()> {
+        let mut values = self.all_values(option).iter();
+        values.try_for_each(|value| require_valid(is_valid(value), noun, value, expected))
     }
 
     pub(super) fn validate(&self) -> Result<()> {
-        self.one("image").map_or(Ok(()), check_image)?;
+        self.first_value("image").map_or(Ok(()), check_image_name)?;
         self.validate_network()?;
         self.validate_mounts()?;
-        self.validate_process()?;
+        self.validate_process_options()?;
         let expected = "`no`, `always`, `unless-stopped` or `on-failure`";
-        self.require("restart policy", "restart policy", expected, |policy| {
+        self.require_each("restart policy", "restart policy", expected, |policy| {
             matches!(policy, "no" | "always" | "unless-stopped" | "on-failure")
         })?;
-        self.require("restart retries", "number of restarts", "at least 1", |count| {
+        self.require_each("restart retries", "number of restarts", "at least 1", |count| {
             count != "0"
         })?;
         let expected = "`.restart_policy(\"on-failure\")`";
-        self.require("restart retries", "number of restarts", expected, |_| {
-            self.one("restart policy") == Some("on-failure")
+        self.require_each("restart retries", "number of restarts", expected, |_| {
+            self.first_value("restart policy") == Some("on-failure")
         })?;
         // Reject a `.host_config(…)` field if a dedicated option, such as `.memory(…)`, sets it too. A check compares
         // the field with the dedicated option, so two different values would recreate the container in every run.
@@ -115,106 +118,111 @@ impl Settings {
             ("memory", "Memory"),
             ("restart policy", "RestartPolicy"),
         ] {
-            self.require(
+            self.require_each(
                 "host config",
                 "host config",
                 "a field that no other option sets",
-                |entry| self.one(option).is_none() || parse_field(entry).is_none_or(|(name, _)| name != field),
+                |entry| {
+                    self.first_value(option).is_none()
+                        || parse_host_config_entry(entry).is_none_or(|(name, _)| name != field)
+                },
             )?;
         }
         let has_command = self.0.get("health check").is_none_or(|words| !words.is_empty());
-        require(has_command, "health check", "", "a program and its arguments")?;
-        self.require("health retries", "number of retries", "at least 1", |count| {
+        require_valid(has_command, "health check", "", "a program and its arguments")?;
+        self.require_each("health retries", "number of retries", "at least 1", |count| {
             count != "0"
         })?;
         let expected = "the name of a field and a JSON value";
-        self.require("host config", "host config", expected, |field| {
-            parse_field(field).is_some()
+        self.require_each("host config", "host config", expected, |field| {
+            parse_host_config_entry(field).is_some()
         })
     }
 
     /// Rejects settings that older versions of Podman silently change or ignore.
     pub(super) fn validate_for_podman(&self) -> Result<()> {
         let expected = "a word without spaces, because older versions of Podman split it; use a script";
-        self.require("health check", "word of the health check", expected, |word| {
+        self.require_each("health check", "word of the health check", expected, |word| {
             !word.is_empty() && !word.contains(char::is_whitespace)
         })?;
         let expected = "a `.health_check(…)`, because older versions of Podman cannot adjust the check of an image";
-        for option in HEALTH_TIMES
+        for option in HEALTH_TIMING_OPTIONS
             .map(|(option, _)| option)
             .into_iter()
             .chain(["health retries"])
         {
-            self.require(option, option, expected, |_| self.one("health check").is_some())?;
+            self.require_each(option, option, expected, |_| self.first_value("health check").is_some())?;
         }
         let expected = "no `.cgroupns_mode(…)`, because older versions of Podman ignore it";
-        self.require("cgroup namespace", "cgroup namespace", expected, |_| false)
+        self.require_each("cgroup namespace", "cgroup namespace", expected, |_| false)
     }
 
     fn validate_network(&self) -> Result<()> {
         let expected = "`[ADDRESS:]HOST_PORT:PORT[/udp]`, such as `8080:80`";
-        self.require("ports", "port", expected, |port| parse_port(port).is_some())?;
+        self.require_each("ports", "port", expected, |port| parse_port(port).is_some())?;
         let expected = "names of networks, or only one of `host`, `none` and `container:NAME`";
-        self.require("networks", "network", expected, |name| {
-            is_word(name, "_.-:") && (!is_network_mode(name) || self.all("networks").len() == 1)
+        self.require_each("networks", "network", expected, |name| {
+            is_word(name, "_.-:") && (!is_network_mode(name) || self.all_values("networks").len() == 1)
         })?;
         let expected = "no published ports in the networks `host`, `none` and `container:NAME`";
-        self.require("ports", "port", expected, |_| {
-            !self.one("networks").is_some_and(is_network_mode)
+        self.require_each("ports", "port", expected, |_| {
+            !self.first_value("networks").is_some_and(is_network_mode)
         })
     }
 
     fn validate_mounts(&self) -> Result<()> {
         let expected = "`SOURCE:PATH[:OPTIONS]` with a name or an absolute path as the source";
-        self.require("volumes", "volume", expected, |volume| parse_source(volume).is_some())?;
-        self.require("tmpfs", "tmpfs", "`PATH[:OPTIONS]` with an absolute path", |mount| {
+        self.require_each("volumes", "volume", expected, |volume| {
+            parse_volume_source(volume).is_some()
+        })?;
+        self.require_each("tmpfs", "tmpfs", "`PATH[:OPTIONS]` with an absolute path", |mount| {
             mount.split(':').next().is_some_and(|path| AbsPath::new(path).is_ok())
         })?;
         let expected = "the name of a container, optionally with `:ro` or `:rw`";
-        self.require("volumes from", "source of volumes", expected, |source| {
+        self.require_each("volumes from", "source of volumes", expected, |source| {
             let (name, access) = source.split_once(':').unwrap_or((source, "rw"));
             is_word(name, "_.-") && matches!(access, "ro" | "rw")
         })
     }
 
-    fn validate_process(&self) -> Result<()> {
+    fn validate_process_options(&self) -> Result<()> {
         let is_container = |mode: &str| mode.strip_prefix("container:").is_some_and(|name| is_word(name, "_.-"));
-        self.require("directory", "directory", "an absolute path", |path| {
+        self.require_each("directory", "directory", "an absolute path", |path| {
             AbsPath::new(path).is_ok()
         })?;
-        self.require("PID mode", "PID mode", "`host` or `container:NAME`", |mode| {
+        self.require_each("PID mode", "PID mode", "`host` or `container:NAME`", |mode| {
             mode == "host" || is_container(mode)
         })?;
         let expected = "`none`, `private`, `shareable`, `host` or `container:NAME`";
-        self.require("IPC mode", "IPC mode", expected, |mode| {
+        self.require_each("IPC mode", "IPC mode", expected, |mode| {
             matches!(mode, "none" | "private" | "shareable" | "host") || is_container(mode)
         })?;
-        self.require("cgroup namespace", "cgroup namespace", "`host` or `private`", |mode| {
+        self.require_each("cgroup namespace", "cgroup namespace", "`host` or `private`", |mode| {
             matches!(mode, "host" | "private")
         })?;
-        self.require("memory", "memory limit", "at least 6 MiB, in bytes", |bytes| {
+        self.require_each("memory", "memory limit", "at least 6 MiB, in bytes", |bytes| {
             bytes.parse().is_ok_and(|bytes: u64| bytes >= 6 << 20)
         })?;
-        self.require("hostname", "host name", "letters, digits, `_`, `.` and `-`", |name| {
+        self.require_each("hostname", "host name", "letters, digits, `_`, `.` and `-`", |name| {
             is_word(name, "_.-")
         })?;
-        self.require(
+        self.require_each(
             "labels",
             "label",
             "a name that does not start with `mesos-iac.`",
             |label| !label.starts_with('=') && !label.starts_with("mesos-iac."),
         )?;
-        self.require("CPUs", "number of CPUs", "0.01 to 4096", |count| {
+        self.require_each("CPUs", "number of CPUs", "0.01 to 4096", |count| {
             count.parse().is_ok_and(|count: f64| (0.01..=4096.0).contains(&count))
         })?;
         let expected = "the name of a limit, such as `nofile`, and a soft value that is at most the hard value";
-        self.require("ulimits", "ulimit", expected, |limit| parse_ulimit(limit).is_some())?;
+        self.require_each("ulimits", "ulimit", expected, |limit| parse_ulimit(limit).is_some())?;
         let expected = "a name such as `net.core.somaxconn`";
-        self.require("sysctls", "sysctl", expected, |setting| {
+        self.require_each("sysctls", "sysctl", expected, |setting| {
             setting.split_once('=').is_some_and(|(name, _)| is_word(name, "_.-/"))
         })?;
         let expected = "a text such as `no-new-privileges` or `apparmor=unconfined`";
-        self.require("security options", "security option", expected, |option| {
+        self.require_each("security options", "security option", expected, |option| {
             option.starts_with(|c: char| c.is_ascii_lowercase())
         })
     }
@@ -222,15 +230,15 @@ impl Settings {
     /// Returns the body of the request that creates the container. `environment` has entries of the form `NAME=VALUE`.
     pub(super) fn creation_request(&self, environment: &[String]) -> Value {
         let mut body = json!({
-            "Image": self.one("image"),
+            "Image": self.first_value("image"),
             "Cmd": self.0.get("command"),
             "Entrypoint": self.0.get("entrypoint"),
             "Env": environment,
-            "User": self.one("user"),
-            "WorkingDir": self.one("directory"),
-            "Hostname": self.one("hostname"),
+            "User": self.first_value("user"),
+            "WorkingDir": self.first_value("directory"),
+            "Hostname": self.first_value("hostname"),
             "StopTimeout": self.number("stop timeout"),
-            "Labels": self.pairs("labels", '='),
+            "Labels": self.split_into_pairs("labels", '='),
             "Healthcheck": self.health_check(),
             "HostConfig": self.host_config(),
         });
@@ -240,39 +248,46 @@ impl Settings {
             body["ExposedPorts"][&inner] = json!({});
             let bindings = &mut body["HostConfig"]["PortBindings"][&inner];
             let binding = json!({ "HostIp": port.address, "HostPort": port.outer.to_string() });
-            *bindings = items(bindings).iter().cloned().chain([binding]).collect();
+            *bindings = json_items(bindings).iter().cloned().chain([binding]).collect();
         }
-        for (field, value) in self.all("host config").iter().filter_map(|field| parse_field(field)) {
+        for (field, value) in self
+            .all_values("host config")
+            .iter()
+            .filter_map(|field| parse_host_config_entry(field))
+        {
             body["HostConfig"][field] = value;
         }
         body
     }
 
     fn host_config(&self) -> Value {
-        let ulimits = self.all("ulimits").iter().filter_map(|limit| parse_ulimit(limit));
+        let ulimits = self
+            .all_values("ulimits")
+            .iter()
+            .filter_map(|limit| parse_ulimit(limit));
         json!({
-            "Binds": self.all("volumes"),
-            "VolumesFrom": self.all("volumes from"),
-            "Tmpfs": self.pairs("tmpfs", ':'),
-            "NetworkMode": self.one("networks").unwrap_or("bridge"),
-            "PidMode": self.one("PID mode"),
-            "IpcMode": self.one("IPC mode"),
-            "CgroupnsMode": self.one("cgroup namespace"),
+            "Binds": self.all_values("volumes"),
+            "VolumesFrom": self.all_values("volumes from"),
+            "Tmpfs": self.split_into_pairs("tmpfs", ':'),
+            "NetworkMode": self.first_value("networks").unwrap_or("bridge"),
+            "PidMode": self.first_value("PID mode"),
+            "IpcMode": self.first_value("IPC mode"),
+            "CgroupnsMode": self.first_value("cgroup namespace"),
             "RestartPolicy": {
-                "Name": self.one("restart policy").unwrap_or("no"),
+                "Name": self.first_value("restart policy").unwrap_or("no"),
                 "MaximumRetryCount": self.number("restart retries"),
             },
-            "CapAdd": self.all("added capabilities"),
-            "CapDrop": self.all("dropped capabilities"),
-            "SecurityOpt": self.all("security options"),
-            "Privileged": self.one("privileged").is_some(),
-            "ReadonlyRootfs": self.one("read-only").is_some(),
-            "Init": self.one("init").map(|_| true),
+            "CapAdd": self.all_values("added capabilities"),
+            "CapDrop": self.all_values("dropped capabilities"),
+            "SecurityOpt": self.all_values("security options"),
+            "Privileged": self.first_value("privileged").is_some(),
+            "ReadonlyRootfs": self.first_value("read-only").is_some(),
+            "Init": self.first_value("init").map(|_| true),
             "Memory": self.number("memory"),
             "NanoCpus": self.nano_cpus(),
             "ShmSize": self.number("shared memory"),
             "Ulimits": ulimits.collect::<Value>(),
-            "Sysctls": self.pairs("sysctls", '='),
+            "Sysctls": self.split_into_pairs("sysctls", '='),
         })
     }
 
@@ -285,9 +300,9 @@ impl Settings {
         if let Some(retries) = self.number("health retries") {
             check["Retries"] = retries.into();
         }
-        for (option, field) in HEALTH_TIMES {
-            if let Some(seconds) = self.one(option) {
-                check[field] = billionths(seconds).into();
+        for (option, field) in HEALTH_TIMING_OPTIONS {
+            if let Some(seconds) = self.first_value(option) {
+                check[field] = parse_as_billionths(seconds).into();
             }
         }
         check
@@ -296,7 +311,7 @@ impl Settings {
 
 /// Converts a decimal number to billionths. The API expects times in nanoseconds, and CPU limits in billionths of a
 /// CPU.
-fn billionths(number: &str) -> Option<u64> {
+fn parse_as_billionths(number: &str) -> Option<u64> {
     let number: f64 = number.parse().ok()?;
     format!("{:.0}", number * 1e9).parse().ok()
 }
@@ -328,7 +343,7 @@ fn parse_port(port: &str) -> Option<Port<'_>> {
 }
 
 /// Parses `SOURCE:PATH[:OPTIONS]` and returns the source.
-fn parse_source(volume: &str) -> Option<&str> {
+fn parse_volume_source(volume: &str) -> Option<&str> {
     let parts: Vec<&str> = volume.split(':').collect();
     let ([source, target] | [source, target, _]) = parts[..] else {
         return None;
@@ -343,12 +358,12 @@ fn parse_ulimit(limit: &str) -> Option<Value> {
     let (soft, hard) = values.split_once(':')?;
     let (soft, hard): (i64, i64) = (soft.parse().ok()?, hard.parse().ok()?);
     let is_ordered = (hard == -1 && soft >= -1) || (0..=hard).contains(&soft);
-    let is_known = ULIMITS.split(' ').any(|known| known == name);
+    let is_known = ULIMIT_NAMES.split(' ').any(|known| known == name);
     (is_known && is_ordered).then(|| json!({ "Name": name, "Soft": soft, "Hard": hard }))
 }
 
 /// Parses `FIELD=JSON`.
-fn parse_field(setting: &str) -> Option<(&str, Value)> {
+fn parse_host_config_entry(setting: &str) -> Option<(&str, Value)> {
     let (field, json) = setting.split_once('=')?;
     Some((field, serde_json::from_str(json).ok().filter(|_| is_word(field, ""))?))
 }

@@ -1,18 +1,18 @@
 //! Keeps sidecars in sync with their parents. A sidecar is a container that joins a namespace of another container, its
 //! parent.
 //!
-//! The engine binds a sidecar to the ID of its parent, and the parent gets new namespaces each time it starts. A sidecar
-//! must therefore be recreated and restarted together with its parent.
+//! The engine binds a sidecar to the ID of its parent, and the parent gets new namespaces each time it starts. A
+//! sidecar must therefore be recreated and restarted together with its parent.
 
-use super::container_engine::{Engine, short_id, text};
+use super::container_engine::{Engine, json_text, short_id};
 use super::container_settings::{DECLARATION_LABEL, Settings};
 use super::container_watch::is_running;
 use crate::model::{Diff, ReadSystem, Result, System};
 use serde_json::Value;
 
 /// Returns the ID or name of a sidecar's parent, read from the given `HostConfig` field.
-fn parent_in<'c>(sidecar: &'c Value, field: &str) -> Option<&'c str> {
-    text(&sidecar["HostConfig"][field]).strip_prefix("container:")
+fn parent_reference<'c>(sidecar: &'c Value, field: &str) -> Option<&'c str> {
+    json_text(&sidecar["HostConfig"][field]).strip_prefix("container:")
 }
 
 /// Adds a difference for each parent that was recreated after the sidecar was created.
@@ -24,10 +24,10 @@ pub(super) fn compare_parents(
     diff: &mut Diff,
 ) -> Result<()> {
     for (name, field) in settings.joined_containers() {
-        if let Some(bound) = parent_in(sidecar, field).filter(|bound| *bound != name)
+        if let Some(bound) = parent_reference(sidecar, field).filter(|bound| *bound != name)
             && let Some(parent) = engine.inspect(system, name)?
         {
-            let id = short_id(text(&parent["Id"]));
+            let id = short_id(json_text(&parent["Id"]));
             diff.compare(&format!("ID of {name}"), Some(short_id(bound)), Some(id));
         }
     }
@@ -36,18 +36,18 @@ pub(super) fn compare_parents(
 
 /// Returns whether a running sidecar uses outdated namespaces. This happens when a parent has started after the
 /// sidecar.
-pub(super) fn has_lost_namespace(
+pub(super) fn has_outdated_namespace(
     system: &dyn ReadSystem,
     engine: &Engine,
     settings: &Settings,
     sidecar: &Value,
 ) -> Result<bool> {
-    if !is_running(sidecar) || settings.one("one-shot").is_some() {
+    if !is_running(sidecar) || settings.first_value("one-shot").is_some() {
         return Ok(false);
     }
     for (name, _) in settings.joined_containers() {
         let parent = engine.inspect(system, name)?.unwrap_or_default();
-        if is_running(&parent) && text(&parent["State"]["StartedAt"]) > text(&sidecar["State"]["StartedAt"]) {
+        if is_running(&parent) && json_text(&parent["State"]["StartedAt"]) > json_text(&sidecar["State"]["StartedAt"]) {
             return Ok(true);
         }
     }
@@ -58,14 +58,14 @@ pub(super) fn has_lost_namespace(
 pub(super) fn restart_sidecars(system: &dyn System, engine: &Engine, parent: &str) -> Result<()> {
     let id = engine.inspect(system, parent)?.unwrap_or_default()["Id"].take();
     for listed in engine.list(system, "/containers/json", "label", DECLARATION_LABEL)? {
-        let name = text(&listed["Names"][0]).trim_start_matches('/');
+        let name = json_text(&listed["Names"][0]).trim_start_matches('/');
         let sidecar = engine.inspect(system, name)?.unwrap_or_default();
-        let settings = Settings::recorded_in(&sidecar).unwrap_or_default();
+        let settings = Settings::from_container_label(&sidecar).unwrap_or_default();
         let mut fields = settings.joined_containers().map(|(_, field)| field);
         let is_bound =
-            fields.any(|field| parent_in(&sidecar, field).is_some_and(|bound| id == bound || bound == parent));
-        if is_bound && has_lost_namespace(system, engine, &settings, &sidecar)? {
-            engine.act(system, name, "restart")?;
+            fields.any(|field| parent_reference(&sidecar, field).is_some_and(|bound| id == bound || bound == parent));
+        if is_bound && has_outdated_namespace(system, engine, &settings, &sidecar)? {
+            engine.send_container_action(system, name, "restart")?;
         }
     }
     Ok(())

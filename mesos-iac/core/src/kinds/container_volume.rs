@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, engine_methods};
-use super::container_engine::{Engine, check_name, text};
+use super::container_engine::{Engine, check_name, json_text};
 use crate::model::{Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Result, Shown, System};
 use crate::words::ResourceId;
 use mesos_iac_macros::Resource;
@@ -81,14 +81,17 @@ impl Declare for ContainerVolumeBuilder {
     type Out = ContainerVolume;
 
     fn identity(&self) -> Result<ResourceId> {
-        Ok(ResourceId::new("core.container-volume", self.engine.key(&self.name))?)
+        Ok(ResourceId::new(
+            "core.container-volume",
+            self.engine.resource_key(&self.name),
+        )?)
     }
 
     fn build(self, _: &HostView<'_>) -> Result<ContainerVolume> {
         self.deferred_error.check()?;
         check_name("volume", &self.name)?;
         Ok(ContainerVolume {
-            key: self.engine.key(&self.name),
+            key: self.engine.resource_key(&self.name),
             name: self.name,
             engine: self.engine,
             present: self.present,
@@ -109,7 +112,7 @@ impl Converge for ContainerVolume {
             (Some(_), false) => diff.push("exists", true, Shown::Absent),
             (None, false) => {}
             (Some(volume), true) => {
-                diff.compare("driver", Some(text(&volume["Driver"])), self.driver.as_deref());
+                diff.compare("driver", Some(json_text(&volume["Driver"])), self.driver.as_deref());
                 for (name, value) in &self.options {
                     diff.compare(&format!("option {name}"), volume["Options"][name].as_str(), Some(value));
                 }

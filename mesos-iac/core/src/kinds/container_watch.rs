@@ -1,13 +1,13 @@
 //! Watches a started container until it is clear whether the container works.
 
-use super::container_engine::{Engine, items, text};
+use super::container_engine::{Engine, json_items, json_text};
 use crate::model::{Error, ReadSystem, Result};
 use crate::words::HumanDuration;
 use serde_json::Value;
 use std::time::{Duration, Instant};
 
 /// Time for which a container must keep running before its start counts as successful.
-const WATCH_TIME: Duration = Duration::from_millis(500);
+const MIN_RUNNING_TIME: Duration = Duration::from_millis(500);
 
 /// Time between two requests to the engine.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -33,22 +33,22 @@ pub(super) fn is_paused(container: &Value) -> bool {
     container["State"]["Paused"] == true
 }
 
-pub(super) fn has_finished(container: &Value) -> bool {
+pub(super) fn has_exited_successfully(container: &Value) -> bool {
     container["State"]["Status"] == "exited" && container["State"]["ExitCode"] == 0
 }
 
 /// Returns `starting`, `healthy` or `unhealthy`, or `None` if the container has no health check.
-pub(super) fn health(container: &Value) -> Option<&str> {
-    Some(text(&container["State"]["Health"]["Status"])).filter(|status| !status.is_empty())
+pub(super) fn health_status(container: &Value) -> Option<&str> {
+    Some(json_text(&container["State"]["Health"]["Status"])).filter(|status| !status.is_empty())
 }
 
 /// Describes the most recent health check: its exit status and its last line of output.
 fn describe_last_check(container: &Value) -> String {
-    let Some(check) = items(&container["State"]["Health"]["Log"]).last() else {
+    let Some(check) = json_items(&container["State"]["Health"]["Log"]).last() else {
         return "no health check has finished yet".to_owned();
     };
     let status = format!("the last health check ended with status {}", check["ExitCode"]);
-    match text(&check["Output"]).trim_end().lines().last() {
+    match json_text(&check["Output"]).trim_end().lines().last() {
         Some(line) => format!("{status} and printed {line:?}"),
         None => status,
     }
@@ -56,7 +56,7 @@ fn describe_last_check(container: &Value) -> String {
 
 impl Goal {
     /// Polls a started container until it has either reached or missed this goal.
-    pub(super) fn watch(self, system: &dyn ReadSystem, engine: &Engine, name: &str) -> Result<Verdict> {
+    pub(super) fn wait_for_verdict(self, system: &dyn ReadSystem, engine: &Engine, name: &str) -> Result<Verdict> {
         let inspect = || Ok::<_, Error>(engine.inspect(system, name)?.unwrap_or_default());
         let (first, started) = (inspect()?, Instant::now());
         loop {
@@ -65,7 +65,7 @@ impl Goal {
                 return Ok(verdict.map_err(|problem| system.redacted(problem)));
             }
             std::thread::sleep(match self {
-                Self::KeepRunning => WATCH_TIME,
+                Self::KeepRunning => MIN_RUNNING_TIME,
                 _ => POLL_INTERVAL,
             });
         }
@@ -78,8 +78,8 @@ impl Goal {
         let keeps_running = is_running(current) && current["State"]["StartedAt"] == first["State"]["StartedAt"];
         let problem = match self {
             _ if current.is_null() => "was removed by another program".to_owned(),
-            Self::Finish(_) if has_finished(current) => return Some(Ok(())),
-            Self::Finish(_) if matches!(text(&current["State"]["Status"]), "exited" | "dead") => {
+            Self::Finish(_) if has_exited_successfully(current) => return Some(Ok(())),
+            Self::Finish(_) if matches!(json_text(&current["State"]["Status"]), "exited" | "dead") => {
                 format!(
                     "exited with status {status}: expected status 0; see its log with `docker logs` or `podman logs`"
                 )
@@ -94,8 +94,8 @@ impl Goal {
             Self::KeepRunning if !keeps_running => {
                 format!("exited with status {status} right after its start: expected it to keep running")
             }
-            Self::KeepRunning => return (elapsed >= WATCH_TIME).then_some(Ok(())),
-            Self::BecomeHealthy(limit) => match health(current) {
+            Self::KeepRunning => return (elapsed >= MIN_RUNNING_TIME).then_some(Ok(())),
+            Self::BecomeHealthy(limit) => match health_status(current) {
                 None => "has no health check to wait for: add `.health_check(…)`".to_owned(),
                 Some("healthy") => return Some(Ok(())),
                 Some("unhealthy") => format!("is unhealthy: {}", describe_last_check(current)),
@@ -112,22 +112,25 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    const LIMIT: HumanDuration = HumanDuration(Duration::from_secs(5));
+    const TIME_LIMIT: HumanDuration = HumanDuration(Duration::from_secs(5));
 
-    fn judge(goal: Goal, state: Value, seconds: u64) -> Option<Verdict> {
+    fn judge_state(goal: Goal, state: Value, seconds: u64) -> Option<Verdict> {
         let container = json!({ "State": state });
         goal.judge(&container, &container, Duration::from_secs(seconds))
     }
 
     #[test]
-    fn waits_end_at_their_time_limit() {
+    fn waiting_fails_at_the_time_limit() {
         let starting = json!({ "Status": "running", "Health": { "Status": "starting" } });
         for (goal, problem) in [
-            (Goal::Finish(LIMIT), "still running after 5s"),
-            (Goal::BecomeHealthy(LIMIT), "not healthy after 5s: no health check has"),
+            (Goal::Finish(TIME_LIMIT), "still running after 5s"),
+            (
+                Goal::BecomeHealthy(TIME_LIMIT),
+                "not healthy after 5s: no health check has",
+            ),
         ] {
-            assert_eq!(judge(goal, starting.clone(), 4), None);
-            let error = judge(goal, starting.clone(), 5).unwrap().unwrap_err();
+            assert_eq!(judge_state(goal, starting.clone(), 4), None);
+            let error = judge_state(goal, starting.clone(), 5).unwrap().unwrap_err();
             assert!(error.contains(problem), "{error}");
         }
     }
@@ -135,13 +138,13 @@ mod tests {
     #[test]
     fn restarted_container_does_not_count_as_healthy() {
         let started_at = |time| json!({ "State": { "Status": "running", "StartedAt": time, "ExitCode": 0 } });
-        let verdict = Goal::BecomeHealthy(LIMIT).judge(&started_at("1"), &started_at("2"), Duration::ZERO);
+        let verdict = Goal::BecomeHealthy(TIME_LIMIT).judge(&started_at("1"), &started_at("2"), Duration::ZERO);
         assert!(verdict.unwrap().unwrap_err().contains("expected it to keep running"));
     }
 
     #[test]
     fn missing_health_check_is_reported_at_once() {
-        let verdict = judge(Goal::BecomeHealthy(LIMIT), json!({ "Status": "running" }), 0);
+        let verdict = judge_state(Goal::BecomeHealthy(TIME_LIMIT), json!({ "Status": "running" }), 0);
         assert!(verdict.unwrap().unwrap_err().contains("add `.health_check(…)`"));
     }
 }

@@ -1,7 +1,7 @@
 use super::builder::{DeferredError, tree_methods};
 use super::exclusive::reject_shared_directory;
-use super::file::location;
-use super::tree::{self, Existing, Tree, TreeOptions};
+use super::file::resolve_location;
+use super::tree::{self, ExistingEntryPolicy, Tree, TreeOptions};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PathKind, ReadSystem, Resource,
     Result, System, Work,
@@ -19,7 +19,7 @@ pub struct CopiedPath {
     from: AbsPath,
     present: bool,
     options: TreeOptions,
-    existing: Existing,
+    existing: ExistingEntryPolicy,
 }
 
 /// Builder for a [`CopiedPath`]; see [`copy()`].
@@ -114,10 +114,10 @@ impl Declare for CopyBuilder {
             }
             (true, false) => {
                 reject_shared_directory("exclusive directory", &path)?;
-                Existing::Remove
+                ExistingEntryPolicy::Remove
             }
-            (false, true) => Existing::Keep,
-            (false, false) => Existing::Overwrite,
+            (false, true) => ExistingEntryPolicy::Keep,
+            (false, false) => ExistingEntryPolicy::Overwrite,
         };
         Ok(CopiedPath {
             path,
@@ -140,14 +140,14 @@ fn reject_overlap(path: &AbsPath, from: &AbsPath) -> Result<()> {
 
 impl CopiedPath {
     /// Returns whether the copy keeps existing content.
-    pub(crate) fn is_only_if_missing(&self) -> bool {
-        self.existing == Existing::Keep
+    pub(crate) fn keeps_existing_content(&self) -> bool {
+        self.existing == ExistingEntryPolicy::Keep
     }
 
     /// Returns whether the copy will contain `path`: the corresponding source entry must exist and must not be
     /// excluded. An unreadable source entry counts as existing.
     pub(crate) fn contains(&self, path: &AbsPath, system: &dyn ReadSystem) -> bool {
-        tree::name_in(path, &self.path).is_some_and(|name| {
+        tree::relative_name(path, &self.path).is_some_and(|name| {
             let is_missing = |source: AbsPath| matches!(system.entry(&source), Ok(None));
             name.is_empty() || !(self.options.excludes(name) || self.from.join(name).is_ok_and(is_missing))
         })
@@ -156,7 +156,7 @@ impl CopiedPath {
     fn read_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
         Ok(Tree {
             path: &self.path,
-            items: tree::items_at(&self.from, &self.options, system)?,
+            items: tree::list_source_items(&self.from, &self.options, system)?,
             options: &self.options,
             existing: self.existing,
         })
@@ -187,10 +187,10 @@ impl Converge for CopiedPath {
         let source = system.resolve(&self.from)?;
         let source_kind = system.entry(&source)?.map(|entry| entry.kind);
         // With `.only_if_missing()`, an existing copy no longer needs its source.
-        if source_kind.is_none() && self.existing == Existing::Keep && system.entry(&self.path)?.is_some() {
+        if source_kind.is_none() && self.existing == ExistingEntryPolicy::Keep && system.entry(&self.path)?.is_some() {
             return Ok(Check::NoChange);
         }
-        if let Some(real) = location(system, &self.path, source_kind == Some(PathKind::Directory))? {
+        if let Some(real) = resolve_location(system, &self.path, source_kind == Some(PathKind::Directory))? {
             reject_overlap(&real, &source)?;
         }
         Ok(self.read_tree(system)?.compare(system)?.into())
@@ -220,21 +220,23 @@ impl Converge for CopiedPath {
     }
 
     fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
-        location(system, &self.path, false)
+        resolve_location(system, &self.path, false)
     }
 
     fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
-        tree::touched(&self.path, diff)
+        tree::touched_paths(&self.path, diff)
     }
 
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let mut completed = self.clone();
-        completed.options.complete(&self.path, self.existing, paths);
+        completed
+            .options
+            .record_paths_of_other_resources(&self.path, self.existing, paths);
         Some(Box::new(completed))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
-        (self.present && self.existing != Existing::Keep).then(|| {
+        (self.present && self.existing != ExistingEntryPolicy::Keep).then(|| {
             Box::new(Self {
                 present: false,
                 ..self.clone()

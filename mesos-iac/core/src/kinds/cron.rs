@@ -1,13 +1,13 @@
-use super::builder::{DeferredError, account_name};
-use super::cron_schedule::check_schedule;
-use super::rendered::{RenderedFile, declare_rendered_file, file_name, validate_single_line};
+use super::builder::{DeferredError, validate_account_name};
+use super::cron_schedule::normalize_schedule;
+use super::rendered::{RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line};
 use crate::model::{Error, Result};
 use crate::words::AbsPath;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 /// Maximum length of a crontab command, in bytes. If a command is longer, cron ignores the whole file.
-const MAX_COMMAND: usize = 998;
+const MAX_COMMAND_BYTES: usize = 998;
 
 /// Builder for a cron job; see [`cron_job()`].
 #[derive(Debug, Clone)]
@@ -60,7 +60,7 @@ impl CronJobBuilder {
     /// Sets the schedule, either as five cron fields (minute, hour, day of month, month, day of week) or as a shortcut
     /// such as `@reboot` or `@daily`.
     pub fn schedule(mut self, schedule: &str) -> Self {
-        self.schedule = self.deferred_error.catch(check_schedule(schedule));
+        self.schedule = self.deferred_error.catch(normalize_schedule(schedule));
         self
     }
 
@@ -110,7 +110,7 @@ fn validate_user(user: &str) -> Result<String> {
             "invalid cron user {user:?}: expected a name without white space"
         )));
     }
-    account_name(user)
+    validate_account_name(user)
 }
 
 /// Validates a command and escapes it for the crontab. cron treats an unescaped `%` as the end of the command. It reads
@@ -133,9 +133,9 @@ fn escape_command(line: &str) -> Result<String> {
         escaped.push(c);
         rest = &rest[c.len_utf8()..];
     }
-    if escaped.len() > MAX_COMMAND {
+    if escaped.len() > MAX_COMMAND_BYTES {
         return Err(Error::message(format!(
-            "invalid cron command of {} bytes: cron accepts at most {MAX_COMMAND}; write a script and run that",
+            "invalid cron command of {} bytes: cron accepts at most {MAX_COMMAND_BYTES}; write a script and run that",
             escaped.len()
         )));
     }
@@ -172,7 +172,7 @@ declare_rendered_file!(CronJobBuilder);
 
 impl RenderedFile for CronJobBuilder {
     fn path(&self) -> Result<AbsPath> {
-        file_name("cron job", &self.name, "-_")?;
+        validate_config_file_name("cron job", &self.name, "-_")?;
         Ok(AbsPath::new(format!("/etc/cron.d/{}", self.name))?)
     }
 
@@ -180,7 +180,7 @@ impl RenderedFile for CronJobBuilder {
         self.present
     }
 
-    fn text(self) -> Result<String> {
+    fn render_content(self) -> Result<String> {
         self.deferred_error.clone().check()?;
         let (Some(schedule), Some(command)) = (&self.schedule, &self.command) else {
             return Err(Error::message(format!(

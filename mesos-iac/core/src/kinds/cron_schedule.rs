@@ -117,7 +117,7 @@ impl Field {
 ///
 /// # Errors
 /// The schedule is malformed, or its date never occurs.
-pub(super) fn check_schedule(text: &str) -> Result<String> {
+pub(super) fn normalize_schedule(text: &str) -> Result<String> {
     let invalid = |reason: String| Error::message(format!("invalid cron schedule {text:?}: {reason}"));
     let fields: Vec<&str> = text.split_whitespace().collect();
     if let [shortcut] = fields[..]
@@ -168,9 +168,9 @@ mod tests {
             "@reboot",
             "@daily",
         ] {
-            assert_eq!(check_schedule(valid).unwrap(), valid);
+            assert_eq!(normalize_schedule(valid).unwrap(), valid);
         }
-        assert_eq!(check_schedule(" 0  4 * *\t* ").unwrap(), "0 4 * * *");
+        assert_eq!(normalize_schedule(" 0  4 * *\t* ").unwrap(), "0 4 * * *");
     }
 
     #[test]
@@ -194,7 +194,7 @@ mod tests {
             ("0 0 31 4,6,9,11 *", "this date never occurs"),
             ("@sometimes", "expected one of @reboot"),
         ] {
-            let error = check_schedule(text).unwrap_err().to_string();
+            let error = normalize_schedule(text).unwrap_err().to_string();
             assert!(error.contains(reason), "{error}");
         }
     }

@@ -13,10 +13,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 /// Maximum number of bytes to search for the expected text in the response to a read-only request.
-const MAX_CHECKED_BYTES: usize = 16 * 1024 * 1024;
+const MAX_QUERY_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 
-/// Maximum number of response bytes for a request that makes a change. [`System::run_with`] keeps only this much output.
-const MAX_CHANGE_BYTES: usize = 64 * 1024;
+/// Maximum number of response bytes for a request that makes a change. [`System::run_with`] keeps only this much
+/// output.
+const MAX_CHANGE_RESPONSE_BYTES: usize = 64 * 1024;
 
 /// Maximum number of characters that an error message quotes from a response.
 const MAX_QUOTED_CHARS: usize = 200;
@@ -42,7 +43,7 @@ pub(super) struct Request {
 }
 
 /// The result of a request.
-pub(super) enum Answer {
+pub(super) enum RequestOutcome {
     Expected,
     /// A response that differs from the expected one. `is_success` is true for a status of 200-299. `is_error` is true
     /// for all other statuses except 404 and 410.
@@ -80,7 +81,7 @@ impl Request {
     }
 
     /// Returns whether HTTP defines the method as safe, which means that it changes nothing on the server.
-    pub(super) fn is_safe(&self) -> bool {
+    pub(super) fn has_safe_method(&self) -> bool {
         matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS")
     }
 
@@ -120,7 +121,7 @@ impl Request {
             "`.containing(…)` requires a text that is not empty".to_owned()
         } else if self.method == "HEAD" && self.body.is_some() {
             "`HEAD` cannot have a body".to_owned()
-        } else if self.follows_redirects && (!self.is_safe() || self.body.is_some()) {
+        } else if self.follows_redirects && (!self.has_safe_method() || self.body.is_some()) {
             "`.follow_redirects()` requires `GET`, `HEAD` or `OPTIONS` without a body".to_owned()
         } else if self.follows_redirects && self.headers.iter().any(|(_, value)| value.is_secret()) {
             "`.follow_redirects()` would send a secret header to other servers; use the final URL".to_owned()
@@ -144,13 +145,13 @@ impl Request {
         headers.chain(self.login.iter().map(|(_, password)| ("the password", password)))
     }
 
-    pub(super) fn add_effects(&self, effects: Effects) -> Effects {
+    pub(super) fn add_certificate_dependencies(&self, effects: Effects) -> Effects {
         let pair = self.client_certificate.iter().flat_map(|(first, key)| [first, key]);
         let paths = pair.chain(&self.ca_certificate).cloned().map(Effect::Path);
         paths.fold(effects, Effects::read)
     }
 
-    pub(super) fn expectation(&self) -> String {
+    pub(super) fn describe_expected_response(&self) -> String {
         let statuses: Vec<String> = self.statuses.iter().map(ToString::to_string).collect();
         let statuses = match statuses.is_empty() {
             true => "200-299".to_owned(),
@@ -163,28 +164,36 @@ impl Request {
     }
 
     /// Creates the error for an unexpected or missing response. `answer` describes the actual result.
-    pub(super) fn failure(&self, answer: &str) -> Error {
-        Error::message(format!("{self}: expected {}, got {answer}", self.expectation()))
+    pub(super) fn mismatch_error(&self, answer: &str) -> Error {
+        Error::message(format!(
+            "{self}: expected {}, got {answer}",
+            self.describe_expected_response()
+        ))
     }
 
     /// Sends a read-only request and compares the response with the expected one.
-    pub(super) fn ask(&self, system: &dyn ReadSystem) -> Result<Answer> {
+    pub(super) fn send_read_only(&self, system: &dyn ReadSystem) -> Result<RequestOutcome> {
         require_network(&self.url, system)?;
-        match self.to_local_question().and_then(|local| system.http_get_once(&local)) {
-            Some(Ok(response)) => self.compare(response.status, &String::from_utf8_lossy(&response.body), system),
-            Some(Err(SystemError::Http { why, .. })) => Ok(Answer::Missing(format!("no response: {why}"))),
+        match self
+            .to_builtin_client_request()
+            .and_then(|local| system.http_get_once(&local))
+        {
+            Some(Ok(response)) => {
+                self.compare_response(response.status, &String::from_utf8_lossy(&response.body), system)
+            }
+            Some(Err(SystemError::Http { why, .. })) => Ok(RequestOutcome::Missing(format!("no response: {why}"))),
             Some(Err(error)) => Err(error.into()),
             None => {
                 let (invocation, data) = self.prepare_command(system)?;
-                let output = system.capture_with(&invocation, &data, MAX_CHECKED_BYTES)?;
-                self.evaluate(&output, MAX_CHECKED_BYTES, system)
+                let output = system.capture_with(&invocation, &data, MAX_QUERY_RESPONSE_BYTES)?;
+                self.evaluate_curl_output(&output, MAX_QUERY_RESPONSE_BYTES, system)
             }
         }
     }
 
     /// Converts the request for the built-in HTTP client, which is much faster than starting `curl`. Only a plain `GET`
     /// to a loopback address can be converted. Returns `None` for all other requests.
-    fn to_local_question(&self) -> Option<HttpQuestion> {
+    fn to_builtin_client_request(&self) -> Option<HttpQuestion> {
         let server = host_and_port(&self.url);
         let target = self.url.strip_prefix("http://")?.strip_prefix(server)?;
         let address: SocketAddr = server.parse().ok()?;
@@ -203,11 +212,13 @@ impl Request {
     }
 
     /// Sends a request that changes the server. Fails unless the response is the expected one.
-    pub(super) fn send(&self, system: &dyn System) -> Result<()> {
+    pub(super) fn send_change(&self, system: &dyn System) -> Result<()> {
         let (invocation, data) = self.prepare_command(system)?;
-        match self.evaluate(&system.run_with(&invocation, &data)?, MAX_CHANGE_BYTES, system)? {
-            Answer::Expected => Ok(()),
-            Answer::Unexpected { description, .. } | Answer::Missing(description) => Err(self.failure(&description)),
+        match self.evaluate_curl_output(&system.run_with(&invocation, &data)?, MAX_CHANGE_RESPONSE_BYTES, system)? {
+            RequestOutcome::Expected => Ok(()),
+            RequestOutcome::Unexpected { description, .. } | RequestOutcome::Missing(description) => {
+                Err(self.mismatch_error(&description))
+            }
         }
     }
 
@@ -227,7 +238,7 @@ impl Request {
                 .into_iter()
                 .flat_map(|host| ["--noproxy", host]),
         );
-        let (invocation, mut data) = curl(&self.url, &options, self.timeout.0, system)?;
+        let (invocation, mut data) = build_curl_command(&self.url, &options, self.timeout.0, system)?;
         data.input = Some(self.render_configuration(system)?);
         data.file = self.body.as_ref().map(|body| body.reveal(system)).transpose()?;
         Ok((invocation, data))
@@ -275,18 +286,21 @@ impl Request {
     }
 
     /// Compares the output of `curl` with the expected response. `output` contains only the last `limit` bytes.
-    fn evaluate(&self, output: &Output, limit: usize, system: &dyn ReadSystem) -> Result<Answer> {
+    fn evaluate_curl_output(&self, output: &Output, limit: usize, system: &dyn ReadSystem) -> Result<RequestOutcome> {
         if output.ended != Ended::Exit(0) {
-            return Ok(Answer::Missing(format!("no response: {}", reason(output, system))));
+            return Ok(RequestOutcome::Missing(format!(
+                "no response: {}",
+                curl_failure_reason(output, system)
+            )));
         }
         let stdout = String::from_utf8_lossy(&output.stdout);
         let parts = stdout.rsplit_once('\n');
         let Some((body, Ok(status))) = parts.map(|(body, status)| (body, status.parse::<u16>())) else {
-            return Err(self.failure("no status from curl"));
+            return Err(self.mismatch_error("no status from curl"));
         };
-        match self.compare(status, body, system)? {
-            Answer::Unexpected { .. } if self.expects_status(status) && output.stdout.len() >= limit => {
-                Err(self.failure(&format!("a response that is too large to search: over {limit} bytes")))
+        match self.compare_response(status, body, system)? {
+            RequestOutcome::Unexpected { .. } if self.expects_status(status) && output.stdout.len() >= limit => {
+                Err(self.mismatch_error(&format!("a response that is too large to search: over {limit} bytes")))
             }
             answer => Ok(answer),
         }
@@ -297,24 +311,24 @@ impl Request {
     }
 
     /// Compares a response with the expected one.
-    fn compare(&self, status: u16, body: &str, system: &dyn ReadSystem) -> Result<Answer> {
+    fn compare_response(&self, status: u16, body: &str, system: &dyn ReadSystem) -> Result<RequestOutcome> {
         let is_success = (200..300).contains(&status);
         if !self.expects_status(status) {
             // Do not quote the body of a successful response, because it may be confidential.
             let quoted = match is_success {
                 true => String::new(),
-                false => quote(&self.hide_credentials(body, system)?, system),
+                false => format_error_suffix(&self.hide_credentials(body, system)?, system),
             };
-            return Ok(Answer::Unexpected {
+            return Ok(RequestOutcome::Unexpected {
                 description: format!("status {status}{quoted}"),
                 is_error: !is_success && !matches!(status, 404 | 410),
                 is_success,
             });
         }
         if self.text.as_ref().is_none_or(|text| body.contains(text)) {
-            return Ok(Answer::Expected);
+            return Ok(RequestOutcome::Expected);
         }
-        Ok(Answer::Unexpected {
+        Ok(RequestOutcome::Unexpected {
             description: format!("status {status} without the text"),
             is_error: false,
             is_success,
@@ -363,7 +377,7 @@ fn has_line_break_or_nul(value: &[u8]) -> bool {
 
 /// Builds a `curl` command for `url`. Also returns the command's private data, which holds the host's proxy settings as
 /// environment variables.
-pub(super) fn curl(
+pub(super) fn build_curl_command(
     url: &str,
     options: &[&str],
     timeout: Duration,
@@ -397,14 +411,14 @@ pub(super) fn require_network(url: &str, system: &dyn ReadSystem) -> Result<()> 
 }
 
 /// Returns the reason why `curl` failed.
-pub(super) fn reason(output: &Output, system: &dyn ReadSystem) -> String {
+pub(super) fn curl_failure_reason(output: &Output, system: &dyn ReadSystem) -> String {
     let stderr = system.redacted(String::from_utf8_lossy(&output.stderr).into_owned());
     stderr.lines().next().map_or_else(|| output.ended.to_string(), visible)
 }
 
 /// Returns a colon followed by the start of `text` on one line, for appending to an error message. Returns `""` if
 /// `text` is empty.
-pub(super) fn quote(text: &str, system: &dyn ReadSystem) -> String {
+pub(super) fn format_error_suffix(text: &str, system: &dyn ReadSystem) -> String {
     let text = system.redacted(text.to_owned());
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     match line.char_indices().nth(MAX_QUOTED_CHARS) {

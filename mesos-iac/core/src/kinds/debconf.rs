@@ -156,7 +156,7 @@ impl Database {
         Self(answers.collect())
     }
 
-    fn find(&self, question: &str) -> Option<&str> {
+    fn find_answer(&self, question: &str) -> Option<&str> {
         self.0.get(question).map(String::as_str)
     }
 }
@@ -179,14 +179,14 @@ impl Converge for Debconf {
         let mut diff = Diff::new();
         let database = Database::read(system, ANSWERS_FILE)?;
         for Answer { question, value, .. } in &self.answers {
-            diff.compare(question, database.find(question), Some(value));
+            diff.compare(question, database.find_answer(question), Some(value));
         }
         for (question, password) in &self.passwords {
             let (database, desired) = (
                 Database::read(system, PASSWORDS_FILE)?,
                 reveal_password(system, question, password)?,
             );
-            match database.find(question) {
+            match database.find_answer(question) {
                 Some(stored) if stored == desired => {}
                 // A missing password is not a change if the package is installed, because packages erase a password
                 // after using it.
@@ -228,11 +228,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_the_value_of_exactly_one_question() {
+    fn answers_are_found_by_exact_question_name() {
         let database =
             "Name: a/b\nValue:  x\n\nName: a/unset\nOwners: a\n\nName: a/empty\nValue: \nVariables:\n v = 1\n";
         let database = Database::parse(database);
-        let answers = ["a/b", "a/unset", "a/empty", "a"].map(|question| database.find(question));
+        let answers = ["a/b", "a/unset", "a/empty", "a"].map(|question| database.find_answer(question));
         assert_eq!(answers, [Some(" x"), None, Some(""), None]);
     }
 }

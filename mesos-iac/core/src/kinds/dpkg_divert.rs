@@ -8,7 +8,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
-const DATABASE: &str = "/var/lib/dpkg/diversions";
+const DIVERSIONS_PATH: &str = "/var/lib/dpkg/diversions";
 
 /// The value that dpkg's database stores in place of a package name for a local diversion.
 const LOCAL_DIVERSION_MARKER: &str = ":";
@@ -158,8 +158,8 @@ impl DpkgDivert {
 
 impl Converge for DpkgDivert {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let diversions = system.read_once(DATABASE, || {
-            let database = system.read(&AbsPath::new(DATABASE)?)?.unwrap_or_default();
+        let diversions = system.read_once(DIVERSIONS_PATH, || {
+            let database = system.read(&AbsPath::new(DIVERSIONS_PATH)?)?.unwrap_or_default();
             Ok(Diversions::parse(&String::from_utf8_lossy(&database)))
         })?;
         let mut diff = Diff::new();

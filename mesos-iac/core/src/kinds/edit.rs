@@ -14,7 +14,7 @@ use super::symlink::Symlink;
 use crate::model::{
     Catalog, Check, Content, ContentSource, Converge, Diff, Effect, Effects, Entry, Error, FileWrite, HostView,
     Kind as _, PathAttributes, PathChange, PathKind, ReadSystem, Resource, Result, Shown, System, SystemError, Work,
-    placeholders, with_sample_values,
+    find_placeholders, with_sample_values,
 };
 use crate::words::{AbsPath, CommandLine, Mode, ResourceId, visible};
 use mesos_iac_macros::Resource;
@@ -98,7 +98,7 @@ impl EditOptions {
     }
 
     /// Converts `text` to a pattern. An invalid regular expression is reported later, when the edit is built.
-    pub(super) fn pattern(&mut self, text: &str) -> Pattern {
+    pub(super) fn parse_pattern(&mut self, text: &str) -> Pattern {
         let pattern = Pattern(text.to_owned());
         self.deferred_error.catch(pattern.matcher());
         pattern
@@ -132,20 +132,21 @@ impl EditOptions {
         let sample = edit.sample_content();
         match &edit.rule {
             Rule::Replacement(pattern) => replacement::validate(pattern, sample.as_deref().unwrap_or_default())?,
-            _ => drop(edit.modify(&mut Lines::default(), sample.as_deref())?),
+            _ => drop(edit.apply_rule(&mut Lines::default(), sample.as_deref())?),
         }
         Ok(edit)
     }
 }
 
 /// Returns the bytes of the content, or `None` if it contains secrets or observed values.
-pub(super) fn constant(content: &Content) -> Option<Vec<u8>> {
-    let has_placeholders = |bytes: &[u8]| str::from_utf8(bytes).is_ok_and(|text| placeholders(text).next().is_some());
+pub(super) fn constant_bytes(content: &Content) -> Option<Vec<u8>> {
+    let has_placeholders =
+        |bytes: &[u8]| str::from_utf8(bytes).is_ok_and(|text| find_placeholders(text).next().is_some());
     content.plain_bytes().filter(|bytes| !has_placeholders(bytes))
 }
 
 /// The result of an edit that changes a file.
-pub(crate) struct Edited {
+pub(crate) struct EditResult {
     pub(crate) content: Vec<u8>,
     pub(crate) diff: Diff,
 }
@@ -187,14 +188,14 @@ impl Edit {
     /// Returns the content with sample values in place of its secrets and observed values.
     fn sample_content(&self) -> Option<Vec<u8>> {
         let content = self.content.as_ref()?;
-        Some(constant(content).unwrap_or_else(|| match self.rule {
+        Some(constant_bytes(content).unwrap_or_else(|| match self.rule {
             Rule::Host(_) => b"192.0.2.1".to_vec(),
-            _ => with_sample_values(&content.with_secrets_as("1")).into_bytes(),
+            _ => with_sample_values(&content.text_with_secrets_replaced("1")).into_bytes(),
         }))
     }
 
     /// Applies the edit's rule to `lines`, and returns whether they changed.
-    fn modify(&self, lines: &mut Lines<'_>, text: Option<&[u8]>) -> Result<bool> {
+    fn apply_rule(&self, lines: &mut Lines<'_>, text: Option<&[u8]>) -> Result<bool> {
         let (revision, whole) = (lines.revision, text.unwrap_or_default());
         match (&self.rule, self.absent) {
             (Rule::Line(line), false) => line.set(lines, whole)?,
@@ -220,7 +221,11 @@ impl Edit {
 
     /// Applies the edit to `current`, the content of the file (`None` if the file is missing). Returns `None` if
     /// nothing changes.
-    pub(crate) fn edit(&self, current: Option<&[u8]>, system: &dyn ReadSystem) -> Result<Option<Edited>> {
+    pub(crate) fn apply_to_content(
+        &self,
+        current: Option<&[u8]>,
+        system: &dyn ReadSystem,
+    ) -> Result<Option<EditResult>> {
         if current.is_none() && !self.create && !self.absent {
             return Err(self.missing_file_error(system));
         }
@@ -232,14 +237,17 @@ impl Edit {
             return Err(self.error("its lines end with CR only; expected LF or CRLF; convert the line endings"));
         }
         let text = self.reveal_content(system)?;
-        let modify = |lines: &mut Lines<'_>| self.modify(lines, text.as_deref()).map_err(|error| self.error(error));
+        let modify = |lines: &mut Lines<'_>| {
+            self.apply_rule(lines, text.as_deref())
+                .map_err(|error| self.error(error))
+        };
         let mut lines = Lines::parse(bytes);
         if !modify(&mut lines)? {
             return Ok(None);
         }
         let content = lines.to_bytes();
         if modify(&mut Lines::parse(&content))? {
-            return Err(self.error(NEVER_CONVERGES));
+            return Err(self.error(NEVER_CONVERGES_MESSAGE));
         }
         if let (Rule::Line(line), Some(text), true) = (&self.rule, &text, self.secret) {
             line.require_match(text).map_err(|error| self.error(error))?;
@@ -248,7 +256,7 @@ impl Edit {
         if current.is_none() {
             diff.push("exists", false, true);
         }
-        Ok(Some(Edited { content, diff }))
+        Ok(Some(EditResult { content, diff }))
     }
 
     fn missing_file_error(&self, system: &dyn ReadSystem) -> Error {
@@ -277,7 +285,7 @@ impl Edit {
 
     /// Compares the given content of the file with the desired state.
     pub(crate) fn compare(&self, current: Option<&[u8]>, system: &dyn ReadSystem) -> Result<Check> {
-        let Some(Edited { mut diff, .. }) = self.edit(current, system)? else {
+        let Some(EditResult { mut diff, .. }) = self.apply_to_content(current, system)? else {
             return Ok(Check::NoChange);
         };
         let (path, target) = (self.path(), system.resolve(self.path())?);
@@ -299,7 +307,7 @@ impl Edit {
         let content = self.content.as_ref();
         Some(Self {
             content: content
-                .filter(|content| is_needed && constant(content).is_some())
+                .filter(|content| is_needed && constant_bytes(content).is_some())
                 .cloned(),
             absent: true,
             create: false,
@@ -309,9 +317,9 @@ impl Edit {
 
     /// Returns whether `content` already has the line, block or setting that this edit manages, even with another
     /// value.
-    fn has_part_in(&self, content: &[u8]) -> bool {
+    fn is_present_in(&self, content: &[u8]) -> bool {
         self.removal_edit().is_some_and(|removal| {
-            let removed = removal.modify(&mut Lines::parse(content), removal.sample_content().as_deref());
+            let removed = removal.apply_rule(&mut Lines::parse(content), removal.sample_content().as_deref());
             removed.unwrap_or(true)
         })
     }
@@ -321,13 +329,13 @@ impl Edit {
     pub(crate) fn is_excluded_by(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
         let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
-            || any.downcast_ref().is_some_and(CopiedPath::is_only_if_missing);
+            || any.downcast_ref().is_some_and(CopiedPath::keeps_existing_content);
         owner.behavior().effects().removes || !(keeps_content || any.is::<Symlink>())
     }
 
     /// Returns the edit in `catalog` that has taken over the lines of an orphaned edit. `inverse` is the resource that
     /// would remove these lines during pruning.
-    pub(crate) fn successor<'c>(
+    pub(crate) fn find_successor<'c>(
         inverse: &dyn Resource,
         catalog: &'c Catalog,
         system: &dyn ReadSystem,
@@ -335,23 +343,23 @@ impl Edit {
         let any: &dyn Any = inverse;
         let removal = any.downcast_ref::<Self>()?;
         let before = system.read(removal.path()).ok()??;
-        let after = removal.edit(Some(&before), system).ok()??.content;
+        let after = removal.apply_to_content(Some(&before), system).ok()??.content;
         let file = system.resolve(removal.path()).ok()?;
         let is_same_file = |path: &AbsPath| system.resolve(path).is_ok_and(|real| real == file);
         let is_successor = |entry: &&Entry| {
-            entry
-                .as_kind::<Self>()
-                .is_some_and(|edit| is_same_file(edit.path()) && edit.has_part_in(&before) && !edit.has_part_in(&after))
+            entry.as_kind::<Self>().is_some_and(|edit| {
+                is_same_file(edit.path()) && edit.is_present_in(&before) && !edit.is_present_in(&after)
+            })
         };
         catalog.resources().find(is_successor).map(|entry| &entry.id)
     }
 
     /// Applies all `edits` of one file to sample content, to find two that contradict each other. Returns the index of
     /// the earlier edit and the index of the later edit that undoes it.
-    pub(crate) fn contradiction(edits: &[&Self]) -> Option<(usize, usize)> {
+    pub(crate) fn find_contradiction(edits: &[&Self]) -> Option<(usize, usize)> {
         let samples: Vec<_> = edits.iter().map(|edit| edit.sample_content()).collect();
         let changes = |index: usize, lines: &mut Lines<'_>| {
-            let changed = edits[index].modify(lines, samples[index].as_deref());
+            let changed = edits[index].apply_rule(lines, samples[index].as_deref());
             changed.unwrap_or(true)
         };
         // A replacement has no effect on an empty file, so start the sample content with the text that the replacement
@@ -378,7 +386,7 @@ impl Edit {
 }
 
 /// The error message for an edit that would change the file again in every run.
-pub(super) const NEVER_CONVERGES: &str = "the pattern matches the result, so every run would change the file again; expected a pattern that excludes the result";
+pub(super) const NEVER_CONVERGES_MESSAGE: &str = "the pattern matches the result, so every run would change the file again; expected a pattern that excludes the result";
 
 impl Converge for Edit {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
@@ -391,7 +399,7 @@ impl Converge for Edit {
         static EDIT_LOCK: Mutex<()> = Mutex::new(());
         let _editing = EDIT_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let current = system.read(self.path())?;
-        let Some(edited) = self.edit(current.as_deref(), system)? else {
+        let Some(edited) = self.apply_to_content(current.as_deref(), system)? else {
             return Ok(());
         };
         let is_private = current.is_none() && self.writes_secret();
@@ -421,7 +429,7 @@ impl Converge for Edit {
     fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
         let mut lines = diff.changes.iter().filter(|change| change.property.starts_with("line"));
         Ok(lines.all(|change| change.from == Shown::Absent)
-            && !self.has_part_in(&system.read(self.path())?.unwrap_or_default()))
+            && !self.is_present_in(&system.read(self.path())?.unwrap_or_default()))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {

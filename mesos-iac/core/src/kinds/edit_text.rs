@@ -1,6 +1,6 @@
 //! Line-based editing of file content, and patterns that select lines.
 
-use crate::model::{Diff, Error, Result, Shown, line_changes};
+use crate::model::{Diff, Error, Result, Shown, diff_lines};
 use memchr::memmem::Finder;
 use regex::bytes::{Captures, Regex, RegexBuilder};
 use regex_syntax::hir::{Hir, HirKind};
@@ -141,7 +141,7 @@ impl<'t> Lines<'t> {
         };
         let (old, new): (Vec<_>, Vec<_>) = (self.iter().collect(), new.iter().collect());
         let mut diff = Diff::new();
-        for operation in line_changes(&old, &new) {
+        for operation in diff_lines(&old, &new) {
             let (tag, from, to) = operation.as_tag_tuple();
             if tag != DiffTag::Equal {
                 // If the old or the new text has several lines, end both texts with a newline. Otherwise, the diff
@@ -295,7 +295,7 @@ fn parse_pieces(mut text: &[u8]) -> impl Iterator<Item = Piece> {
 }
 
 /// Returns `text` with its back references replaced by the captured groups and its line endings replaced by `newline`.
-pub(super) fn expand(text: &[u8], captures: &Captures<'_>, newline: &[u8]) -> Vec<u8> {
+pub(super) fn expand_replacement(text: &[u8], captures: &Captures<'_>, newline: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for piece in parse_pieces(text) {
         match piece {
@@ -320,17 +320,17 @@ pub(super) enum Position {
 impl Position {
     /// Returns the index at which to insert new lines. If the pattern of `After` or `Before` matches no line, returns
     /// the end of the file.
-    pub(super) fn index(&self, lines: &Lines<'_>) -> Result<usize> {
+    pub(super) fn insertion_index(&self, lines: &Lines<'_>) -> Result<usize> {
         let found = match self {
             Self::Start => Some(0),
             Self::End => None,
             Self::After(pattern) => {
                 let matcher = pattern.matcher()?;
-                find(lines, false, |line| matcher.is_match(line))?.map(|index| index + 1)
+                find_line(lines, false, |line| matcher.is_match(line))?.map(|index| index + 1)
             }
             Self::Before(pattern) => {
                 let matcher = pattern.matcher()?;
-                find(lines, true, |line| matcher.is_match(line))?
+                find_line(lines, true, |line| matcher.is_match(line))?
             }
         };
         Ok(found.unwrap_or(lines.len()))
@@ -338,7 +338,11 @@ impl Position {
 }
 
 /// Returns the index of the first line that passes `test`, or of the last such line if `is_first` is false.
-pub(super) fn find(lines: &Lines<'_>, is_first: bool, test: impl Fn(&[u8]) -> Result<bool>) -> Result<Option<usize>> {
+pub(super) fn find_line(
+    lines: &Lines<'_>,
+    is_first: bool,
+    test: impl Fn(&[u8]) -> Result<bool>,
+) -> Result<Option<usize>> {
     for step in 0..lines.len() {
         let index = if is_first { step } else { lines.len() - 1 - step };
         if test(lines.get(index))? {

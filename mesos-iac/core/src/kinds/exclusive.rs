@@ -1,6 +1,6 @@
 //! Removal of unmanaged entries from exclusive directories, with safeguards for system directories.
 
-use super::existing::describe;
+use super::existing::describe_entry;
 use crate::model::{Diff, Error, OwnedPaths, PathKind, ReadSystem, Result, Shown, System};
 use crate::words::AbsPath;
 use serde::{Deserialize, Serialize};
@@ -114,7 +114,7 @@ impl Exclusive {
 
     /// Adds every entry that must be removed to `diff`. The contents of subdirectories are included, so that a plan
     /// lists each file that would be deleted.
-    pub(super) fn compare(&self, diff: &mut Diff, directory: &AbsPath, system: &dyn ReadSystem) -> Result<()> {
+    pub(super) fn record_removals(&self, diff: &mut Diff, directory: &AbsPath, system: &dyn ReadSystem) -> Result<()> {
         let mut count = 0;
         let mut pending = system.list(directory)?.unwrap_or_default();
         pending.retain(|name| !self.keeps(name));
@@ -140,11 +140,11 @@ impl Exclusive {
 
 /// Adds the removal of an entry to a diff. A directory must be added before its content.
 pub(super) fn push_removal(diff: &mut Diff, name: &str, kind: &PathKind) {
-    diff.push(&format!("{PROPERTY_PREFIX}{name}"), describe(kind), Shown::Absent);
+    diff.push(&format!("{PROPERTY_PREFIX}{name}"), describe_entry(kind), Shown::Absent);
 }
 
 /// Returns the paths that a diff removes. The contents of a directory are listed before the directory itself.
-pub(super) fn removed(directory: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
+pub(super) fn removed_paths(directory: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
     let names = diff
         .changes
         .iter()
@@ -154,8 +154,8 @@ pub(super) fn removed(directory: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
 }
 
 /// Removes the entries in the diff. Entries that were created after the check are kept.
-pub(super) fn remove(directory: &AbsPath, diff: &Diff, system: &dyn System) -> Result<()> {
-    for path in removed(directory, diff) {
+pub(super) fn remove_listed_entries(directory: &AbsPath, diff: &Diff, system: &dyn System) -> Result<()> {
+    for path in removed_paths(directory, diff) {
         system.remove(&path)?;
     }
     Ok(())
@@ -164,7 +164,7 @@ pub(super) fn remove(directory: &AbsPath, diff: &Diff, system: &dyn System) -> R
 /// Rejects an archive's target directory if it is shared with packages, users or the system. Subdirectories such as
 /// `/usr/lib/jvm/jdk-17` are allowed, because unpacking replaces a directory only if it is empty or came from an
 /// archive.
-pub(super) fn reject_archive_directory(path: &AbsPath) -> Result<()> {
+pub(super) fn reject_shared_archive_directory(path: &AbsPath) -> Result<()> {
     let depth = path.as_str().split('/').filter(|part| !part.is_empty()).count();
     let is_packaged = ["/lib/", "/lib64/", "/usr/"]
         .iter()
@@ -186,7 +186,7 @@ pub(super) fn reject_shared_directory(label: &str, path: &AbsPath) -> Result<()>
 }
 
 /// Fails if the directory is protected from recursive removal.
-pub(super) fn reject_removal(path: &AbsPath) -> Result<()> {
+pub(super) fn reject_protected_removal(path: &AbsPath) -> Result<()> {
     let reason = shared_directory_reason(path).or_else(|| system_state_reason(path));
     reason.map_or(Ok(()), |reason| {
         Err(Error::message(format!(
@@ -334,7 +334,7 @@ mod tests {
 
     #[test]
     fn archives_may_be_unpacked_below_usr_lib() {
-        let is_rejected = |text: &str| reject_archive_directory(&AbsPath::new(text).unwrap()).is_err();
+        let is_rejected = |text: &str| reject_shared_archive_directory(&AbsPath::new(text).unwrap()).is_err();
         for path in [
             "/usr/lib/jvm/jdk-17",
             "/usr/lib/jvm",

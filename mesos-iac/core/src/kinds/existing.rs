@@ -17,7 +17,7 @@ const VOLATILE_DIRECTORIES: [&str; 3] = ["/run", "/var/run", "/var/lock"];
 const KERNEL_DIRECTORIES: [&str; 3] = ["/dev", "/proc", "/sys"];
 
 /// Returns whether a path is within one of the directories.
-fn is_in(path: &AbsPath, directories: &[&str]) -> bool {
+fn is_below_any(path: &AbsPath, directories: &[&str]) -> bool {
     let is_below = |directory: &&str| {
         let rest = path.as_str().strip_prefix(*directory);
         rest.is_some_and(|rest| rest.starts_with('/'))
@@ -38,8 +38,8 @@ pub(super) fn is_link_a_setting(path: &AbsPath) -> bool {
 /// to a package or the kernel, or is lost at boot. To change such a target, the definition must declare it directly.
 /// `way_out` is an alternative fix to suggest in the error message.
 pub(super) fn require_lasting_target(path: &AbsPath, target: &AbsPath, way_out: &str) -> Result<()> {
-    let leads_to = |directories: &[&str]| is_in(target, directories) && !is_in(path, directories);
-    let reason = if leads_to(&PACKAGE_DIRECTORIES) && !is_in(target, &["/usr/local"]) {
+    let leads_to = |directories: &[&str]| is_below_any(target, directories) && !is_below_any(path, directories);
+    let reason = if leads_to(&PACKAGE_DIRECTORIES) && !is_below_any(target, &["/usr/local"]) {
         "belongs to a package"
     } else if leads_to(&VOLATILE_DIRECTORIES) {
         "is lost at the next boot"
@@ -83,7 +83,7 @@ pub(super) fn create_parents(path: &AbsPath, private: &AbsPath, system: &dyn Sys
 }
 
 /// Describes an existing entry for a diff, without its content.
-pub(super) fn describe(kind: &PathKind) -> String {
+pub(super) fn describe_entry(kind: &PathKind) -> String {
     match kind {
         PathKind::Symlink(target) => format!("a symbolic link to {target}"),
         kind => kind.to_string(),
@@ -97,7 +97,7 @@ pub(super) fn path_conflict(path: &AbsPath, current: &PathKind, desired: &str) -
 
 /// Returns the same error as [`path_conflict`], but suggests `replace_existing`. Use it only for resource kinds that
 /// have that option.
-pub(super) fn replaceable_conflict(path: &AbsPath, current: &PathKind, desired: &str) -> SystemError {
+pub(super) fn path_conflict_with_replace_hint(path: &AbsPath, current: &PathKind, desired: &str) -> SystemError {
     match current {
         PathKind::File | PathKind::Symlink(_) | PathKind::Directory => {
             conflict_error(path, current, desired, "to replace it, add `.replace_existing()`")

@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::tree::missing;
+use super::tree::missing_path_error;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, System, Work,
 };
@@ -141,7 +141,9 @@ impl Converge for FileAttributes {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let flags = match system.entry(&system.resolve(&self.path)?)? {
             Some(_) => system.flags(&self.path)?,
-            None if system.is_simulated() && self.sets_any_attribute() => return Err(missing(&self.path, system)),
+            None if system.is_simulated() && self.sets_any_attribute() => {
+                return Err(missing_path_error(&self.path, system));
+            }
             None => 0,
         };
         let mut diff = Diff::new();

@@ -7,14 +7,14 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-const ATTRIBUTE: &str = "security.capability";
+const CAPABILITY_XATTR: &str = "security.capability";
 
 /// The first 32-bit word of the extended attribute. It selects format revision 2, which has 64 bits per capability set.
 /// The lowest bit of this word is reserved for the `effective` flag.
 const REVISION_2_HEADER: u32 = 0x0200_0000;
 
 /// The names of the Linux capabilities, ordered by bit number.
-const NAMES: &str = "chown dac_override dac_read_search fowner fsetid kill setgid setuid setpcap linux_immutable \
+const CAPABILITY_NAMES: &str = "chown dac_override dac_read_search fowner fsetid kill setgid setuid setpcap linux_immutable \
     net_bind_service net_broadcast net_admin net_raw ipc_lock ipc_owner sys_module sys_rawio sys_chroot sys_ptrace \
     sys_pacct sys_admin sys_boot sys_nice sys_resource sys_time sys_tty_config mknod lease audit_write audit_control \
     setfcap mac_override mac_admin syslog wake_alarm block_suspend audit_read perfmon bpf checkpoint_restore";
@@ -55,8 +55,8 @@ pub struct FileCapabilitiesBuilder {
 /// The example is equivalent to `cap_net_bind_service=ep`. The file must exist. Symbolic links are followed. The host
 /// does not need `setcap`. Sandboxes report the result as unknown.
 ///
-/// A file loses its capabilities if a package replaces it. To restore them in the same run, declare them `.after(…)` the
-/// package.
+/// A file loses its capabilities if a package replaces it. To restore them in the same run, declare them `.after(…)`
+/// the package.
 pub fn file_capabilities(path: impl Into<String>) -> FileCapabilitiesBuilder {
     FileCapabilitiesBuilder {
         path: path.into(),
@@ -98,11 +98,14 @@ impl FileCapabilitiesBuilder {
         let bit = |name: &str| {
             let lower = name.to_ascii_lowercase();
             let short = lower.strip_prefix("cap_").unwrap_or(&lower);
-            NAMES.split(' ').position(|known| known == short).ok_or_else(|| {
-                Error::message(format!(
-                    "unknown capability {name:?}: expected a name from capabilities(7), such as `cap_net_raw`"
-                ))
-            })
+            CAPABILITY_NAMES
+                .split(' ')
+                .position(|known| known == short)
+                .ok_or_else(|| {
+                    Error::message(format!(
+                        "unknown capability {name:?}: expected a name from capabilities(7), such as `cap_net_raw`"
+                    ))
+                })
         };
         let positions = names
             .into_iter()
@@ -149,7 +152,7 @@ fn format_capabilities(bytes: &[u8]) -> String {
         let flags: String = flags.iter().filter(|flag| flag.1).map(|flag| flag.0).collect();
         (has(4, bit) || has(8, bit)).then(|| format!("cap_{name}={flags}"))
     };
-    let mut words: Vec<String> = NAMES.split(' ').enumerate().filter_map(describe).collect();
+    let mut words: Vec<String> = CAPABILITY_NAMES.split(' ').enumerate().filter_map(describe).collect();
     words.extend((bytes.len() > 20).then(|| "(in a user namespace)".to_owned()));
     words.join(" ")
 }
@@ -175,7 +178,7 @@ impl Converge for FileCapabilities {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (mut diff, target) = (Diff::new(), system.resolve(&self.path)?);
         let current = match system.entry(&target)?.map(|entry| entry.kind) {
-            Some(PathKind::File) => system.extended_attribute(&self.path, ATTRIBUTE)?,
+            Some(PathKind::File) => system.extended_attribute(&self.path, CAPABILITY_XATTR)?,
             Some(other) => {
                 return Err(Error::message(format!(
                     "cannot set the capabilities of {}: it is {other}; expected a file",
@@ -199,7 +202,7 @@ impl Converge for FileCapabilities {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        Ok(system.set_extended_attribute(&self.path, ATTRIBUTE, self.encode_attribute().as_deref())?)
+        Ok(system.set_extended_attribute(&self.path, CAPABILITY_XATTR, self.encode_attribute().as_deref())?)
     }
 
     fn work(&self, _: &Diff) -> Work {

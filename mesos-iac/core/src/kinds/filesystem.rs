@@ -1,4 +1,6 @@
-use super::settings::{Signature, apply_simulated, check_word, compare_simulated, invalid, is_real, path_effect, run};
+use super::settings::{
+    Signature, apply_simulated, check_word, compare_simulated, invalid_error, is_real_host, path_effect, run,
+};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Result, Shown, System,
     with_sample_values,
@@ -8,7 +10,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
 /// The commands that create and label one type of file system.
-struct Tools {
+struct FilesystemTools {
     fstype: &'static str,
     package: &'static str,
     /// Command that creates the file system without asking for confirmation.
@@ -19,7 +21,7 @@ struct Tools {
     relabel: &'static [&'static str],
 }
 
-const EXT4: Tools = Tools {
+const EXT4: FilesystemTools = FilesystemTools {
     fstype: "ext4",
     package: "e2fsprogs",
     create: &["mkfs.ext4", "-F"],
@@ -28,19 +30,19 @@ const EXT4: Tools = Tools {
     relabel: &["e2label", "DEVICE", "LABEL"],
 };
 
-static TOOLS: [Tools; 6] = [
+static TOOLS: [FilesystemTools; 6] = [
     EXT4,
-    Tools {
+    FilesystemTools {
         fstype: "ext3",
         create: &["mkfs.ext3", "-F"],
         ..EXT4
     },
-    Tools {
+    FilesystemTools {
         fstype: "ext2",
         create: &["mkfs.ext2", "-F"],
         ..EXT4
     },
-    Tools {
+    FilesystemTools {
         fstype: "xfs",
         package: "xfsprogs",
         create: &["mkfs.xfs"],
@@ -48,7 +50,7 @@ static TOOLS: [Tools; 6] = [
         max_label: 12,
         relabel: &["xfs_admin", "-L", "LABEL", "DEVICE"],
     },
-    Tools {
+    FilesystemTools {
         fstype: "btrfs",
         package: "btrfs-progs",
         create: &["mkfs.btrfs"],
@@ -56,7 +58,7 @@ static TOOLS: [Tools; 6] = [
         max_label: 255,
         relabel: &["btrfs", "filesystem", "label", "DEVICE", "LABEL"],
     },
-    Tools {
+    FilesystemTools {
         fstype: "vfat",
         package: "dosfstools",
         create: &["mkfs.vfat"],
@@ -152,10 +154,10 @@ impl Declare for FilesystemBuilder {
 }
 
 impl Filesystem {
-    fn tools(&self) -> Result<&'static Tools> {
+    fn tools(&self) -> Result<&'static FilesystemTools> {
         let expected = "`.fstype(…)` with `ext2`, `ext3`, `ext4`, `xfs`, `btrfs` or `vfat`";
         let tools = TOOLS.iter().find(|tools| tools.fstype == self.fstype);
-        tools.ok_or_else(|| invalid("file system type", &self.fstype, expected))
+        tools.ok_or_else(|| invalid_error("file system type", &self.fstype, expected))
     }
 }
 
@@ -163,7 +165,7 @@ impl Converge for Filesystem {
     fn validate(&self) -> Result<()> {
         let max = self.tools()?.max_label;
         match &self.label {
-            Some(label) if with_sample_values(label).len() > max => Err(invalid(
+            Some(label) if with_sample_values(label).len() > max => Err(invalid_error(
                 "label",
                 label,
                 &format!("at most {max} characters for {}", self.fstype),
@@ -175,12 +177,12 @@ impl Converge for Filesystem {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        if !is_real(system)? {
+        if !is_real_host(system)? {
             compare_simulated(self, Some(self.fstype.clone()), &mut diff, system)?;
             return Ok(diff.into());
         }
-        let signature = Signature::of(system, &self.device)?;
-        match signature.content() {
+        let signature = Signature::read(system, &self.device)?;
+        match signature.describe_content() {
             Some(content) if content == self.fstype => {}
             Some(content) if !self.overwrite => {
                 return Err(Error::message(format!(
@@ -210,7 +212,7 @@ impl Converge for Filesystem {
         };
         if change.from != Shown::Absent {
             if !system.has_program(tools.create[0])? {
-                return Err(super::settings::missing("program", tools.create[0]));
+                return Err(super::settings::missing_error("program", tools.create[0]));
             }
             // Erase the old signatures with `wipefs`, which also refuses to touch a device that is in use.
             run(system, &["wipefs", "--all", &self.device])?;

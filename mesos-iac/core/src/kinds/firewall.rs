@@ -87,7 +87,7 @@ pub(super) fn read(system: &dyn ReadSystem, path: &str) -> Result<Option<String>
 }
 
 /// Finds the last assignment `NAME=VALUE` for `name` in a file, and returns the value without its quotes.
-pub(super) fn setting(system: &dyn ReadSystem, path: &str, name: &str) -> Result<Option<String>> {
+pub(super) fn read_setting(system: &dyn ReadSystem, path: &str, name: &str) -> Result<Option<String>> {
     let text = read(system, path)?.unwrap_or_default();
     let mut settings = text.lines().filter_map(|line| line.split_once('='));
     let value = settings.rfind(|(key, _)| key.trim() == name);
@@ -142,7 +142,7 @@ pub(super) fn format_range((first, last): (u16, u16), separator: char) -> String
 }
 
 /// Validates an address or a network, and returns its shortest form.
-pub(super) fn network(text: &str) -> Result<String> {
+pub(super) fn normalize_network(text: &str) -> Result<String> {
     let parse = || {
         let (address, length) = text.split_once('/').map_or((text, None), |(a, b)| (a, Some(b)));
         let address: IpAddr = address.parse().ok()?;
@@ -174,10 +174,10 @@ mod tests {
             ("0.0.0.0/0", "0.0.0.0/0"),
             ("2001:DB8:0::/32", "2001:db8::/32"),
         ] {
-            assert_eq!(network(text).unwrap(), short);
+            assert_eq!(normalize_network(text).unwrap(), short);
         }
         for text in ["10.0.0.1/8", "10.0.0.0/33", "10.0.0", "db", "::/"] {
-            assert!(network(text).is_err(), "{text}");
+            assert!(normalize_network(text).is_err(), "{text}");
         }
     }
 }

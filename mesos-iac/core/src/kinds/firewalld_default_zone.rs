@@ -1,9 +1,9 @@
 use super::firewall::{resolve_all, run};
 use super::firewalld_zone::{
-    BUILT_IN, CONFIG, default_zone, is_running, permanent_command, prerequisites, read_zone, reload, rules_effect,
-    validate_zone_name, zone_effect,
+    BUILT_IN_ZONES_DIRECTORY, CONFIG_PATH, default_zone, is_running, permanent_command, prerequisites, read_zone,
+    reload_resource, rules_effect, validate_zone_name, zone_effect,
 };
-use super::settings::{exists, missing};
+use super::settings::{exists, missing_error};
 use crate::model::{Check, Converge, Declare, Diff, Effects, HostView, ReadSystem, Resource, Result, Revert, System};
 use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
@@ -65,8 +65,8 @@ impl FirewalldDefaultZone {
 
 impl Converge for FirewalldDefaultZone {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        if exists(system, BUILT_IN)? && read_zone(system, &self.name)?.is_none() {
-            return Err(missing("firewalld zone", &self.name));
+        if exists(system, BUILT_IN_ZONES_DIRECTORY)? && read_zone(system, &self.name)?.is_none() {
+            return Err(missing_error("firewalld zone", &self.name));
         }
         let mut diff = Diff::new();
         diff.compare("default zone", Some(default_zone(system)?), Some(self.name.clone()));
@@ -97,10 +97,10 @@ impl Converge for FirewalldDefaultZone {
 
 impl Revert for FirewalldDefaultZone {
     fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        resolve_all(system, &[CONFIG])
+        resolve_all(system, &[CONFIG_PATH])
     }
 
     fn reload(&self, _: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
-        Ok(Some(reload()))
+        Ok(Some(reload_resource()))
     }
 }

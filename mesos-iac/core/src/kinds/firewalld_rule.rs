@@ -1,9 +1,10 @@
 use super::firewall::{
-    format_range, network, parse_port_range, query, read, resolve_all, run, validate_one_of, validate_plain_name,
+    format_range, normalize_network, parse_port_range, query, read, resolve_all, run, validate_one_of,
+    validate_plain_name,
 };
 use super::firewalld_zone::{
-    BUILT_IN, attribute, default_zone, find_elements, is_running, permanent_command, prerequisites, read_zone, reload,
-    rules_effect, validate_zone_name, zone_effect, zone_path,
+    BUILT_IN_ZONES_DIRECTORY, attribute_value, default_zone, find_elements, is_running, permanent_command,
+    prerequisites, read_zone, reload_resource, rules_effect, validate_zone_name, zone_effect, zone_path,
 };
 use super::rendered::validate_single_line;
 use crate::model::{
@@ -16,10 +17,10 @@ use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 
 /// Name of the diff property for the permanent configuration of firewalld.
-const PERMANENT: &str = "permanent";
+const PERMANENT_PROPERTY: &str = "permanent";
 
 /// Name of a diff property that is set if some ports of the declared range were already open before the change.
-const ALREADY_OPEN: &str = "open ports";
+const ALREADY_OPEN_PROPERTY: &str = "open ports";
 
 /// An entry in a zone of firewalld; see [`firewalld_rule()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -29,12 +30,12 @@ pub struct FirewalldRule {
     name: String,
     present: bool,
     zone: Option<String>,
-    item: Item,
+    item: ZoneItem,
 }
 
 /// The entry that a rule adds to a zone or removes from it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-enum Item {
+enum ZoneItem {
     Port((u16, u16), String),
     Service(String),
     Source(String),
@@ -48,7 +49,7 @@ enum Item {
 pub struct FirewalldRuleBuilder {
     present: bool,
     zone: Option<String>,
-    items: Vec<Result<Item>>,
+    items: Vec<Result<ZoneItem>>,
 }
 
 /// Ensures that a zone of firewalld has a port, service, source or rich rule, both in the permanent and in the runtime
@@ -87,26 +88,26 @@ impl FirewalldRuleBuilder {
         let (ports, protocol) = port.split_once('/').unwrap_or((&port, ""));
         let noun = format!("protocol after `{ports}/`:");
         let protocol = validate_one_of(&noun, protocol, &["tcp", "udp", "sctp", "dccp"]);
-        self.add_item(parse_port_range(ports).and_then(|range| Ok(Item::Port(range, protocol?))))
+        self.add_item(parse_port_range(ports).and_then(|range| Ok(ZoneItem::Port(range, protocol?))))
     }
 
     /// Opens the ports of a service that firewalld knows, such as `https`.
     pub fn service(self, name: &str) -> Self {
-        self.add_item(validate_plain_name("firewalld service", name, "_-.").map(Item::Service))
+        self.add_item(validate_plain_name("firewalld service", name, "_-.").map(ZoneItem::Service))
     }
 
     /// Assigns the traffic from an address or network to the zone. Requires [`zone`](Self::zone).
     pub fn source(self, source: impl ToString) -> Self {
         let source = source.to_string();
         // Validate the source but keep its declared spelling, because firewalld compares sources as text.
-        self.add_item(network(&source).map(|_| Item::Source(source)))
+        self.add_item(normalize_network(&source).map(|_| ZoneItem::Source(source)))
     }
 
     /// Adds a rule written in firewalld's rich rule syntax.
     pub fn rich_rule(self, rule: &str) -> Self {
         self.add_item(
             validate_single_line("rich rule", rule).and_then(|rule| match rule.starts_with("rule ") {
-                true => Ok(Item::RichRule(rule)),
+                true => Ok(ZoneItem::RichRule(rule)),
                 false => Err(Error::message(format!(
                     "invalid rich rule {rule:?}: expected text that starts with `rule`"
                 ))),
@@ -116,7 +117,7 @@ impl FirewalldRuleBuilder {
 
     /// Masquerades the IPv4 traffic that is forwarded to the zone.
     pub fn masquerade(self) -> Self {
-        self.add_item(Ok(Item::Masquerade))
+        self.add_item(Ok(ZoneItem::Masquerade))
     }
 
     /// Sets the zone. Defaults to the zone declared with `firewalld_default_zone`, or else to the host's current
@@ -132,7 +133,7 @@ impl FirewalldRuleBuilder {
         self
     }
 
-    fn add_item(mut self, item: Result<Item>) -> Self {
+    fn add_item(mut self, item: Result<ZoneItem>) -> Self {
         self.items.push(item);
         self
     }
@@ -147,7 +148,7 @@ impl FirewalldRuleBuilder {
         let (item, zone) = (item.clone()?, self.zone.as_deref().map(validate_zone_name).transpose()?);
         // Require an explicit zone for a source. Otherwise, a change of the default zone would break the rule: the
         // source would still be in the old zone, and firewalld allows a source in only one zone.
-        if let Item::Source(source) = &item
+        if let ZoneItem::Source(source) = &item
             && self.present
             && zone.is_none()
         {
@@ -157,7 +158,7 @@ impl FirewalldRuleBuilder {
         }
         let prefix = zone.as_ref().map(|zone| format!("{zone}: ")).unwrap_or_default();
         Ok(FirewalldRule {
-            name: prefix + &item.option().replacen('=', " ", 1),
+            name: prefix + &item.option_suffix().replacen('=', " ", 1),
             present: self.present,
             zone,
             item,
@@ -177,10 +178,10 @@ impl Declare for FirewalldRuleBuilder {
     }
 }
 
-impl Item {
+impl ZoneItem {
     /// Returns the `firewall-cmd` option for this item without the prefix `--add-` or `--remove-`, such as
     /// `port=80/tcp`.
-    fn option(&self) -> String {
+    fn option_suffix(&self) -> String {
         match self {
             Self::Port(range, protocol) => format!("port={}/{protocol}", format_range(*range, '-')),
             Self::Service(name) => format!("service={name}"),
@@ -207,7 +208,9 @@ impl Item {
     /// Returns the parts of this port range that are open in `xml`, the permanent configuration of a zone.
     fn permanently_open_ranges(&self, xml: &str) -> Vec<Self> {
         let ports = find_elements(xml, "port").into_iter();
-        self.find_overlaps(ports.filter_map(|port| attribute(port, "port").zip(attribute(port, "protocol"))))
+        self.find_overlaps(
+            ports.filter_map(|port| attribute_value(port, "port").zip(attribute_value(port, "protocol"))),
+        )
     }
 
     /// Returns the parts of this port range that are open in `zone` of the running daemon.
@@ -220,14 +223,14 @@ impl Item {
     fn is_permanent(&self, system: &dyn ReadSystem, zone: &str, xml: &str) -> Result<bool> {
         let has = |element, name, value: &str| {
             let mut all = find_elements(xml, element).into_iter();
-            all.any(|attributes| attribute(attributes, name) == Some(value))
+            all.any(|attributes| attribute_value(attributes, name) == Some(value))
         };
         Ok(match self {
             // Look for a range that covers the ports, because firewalld merges adjacent ports into ranges.
             Self::Port((first, last), protocol) => find_elements(xml, "port").into_iter().any(|port| {
-                let range = attribute(port, "port").and_then(|range| parse_port_range(range).ok());
+                let range = attribute_value(port, "port").and_then(|range| parse_port_range(range).ok());
                 range.is_some_and(|(start, end)| start <= *first && *last <= end)
-                    && attribute(port, "protocol") == Some(protocol)
+                    && attribute_value(port, "protocol") == Some(protocol)
             }),
             Self::Service(name) => has("service", "name", name),
             Self::Source(source) => has("source", "address", source),
@@ -296,12 +299,12 @@ impl FirewalldRule {
     pub fn tcp_ports(&self) -> Option<Vec<RangeInclusive<u16>>> {
         let range = match &self.item {
             _ if !self.present => None,
-            Item::Port((first, last), protocol) => (protocol == "tcp").then_some(*first..=*last),
-            Item::Service(name) if name == "ssh" => Some(22..=22),
-            Item::Service(name) if name == "http" => Some(80..=80),
-            Item::Service(name) if name == "https" => Some(443..=443),
-            Item::Masquerade => None,
-            Item::Service(_) | Item::Source(_) | Item::RichRule(_) => return None,
+            ZoneItem::Port((first, last), protocol) => (protocol == "tcp").then_some(*first..=*last),
+            ZoneItem::Service(name) if name == "ssh" => Some(22..=22),
+            ZoneItem::Service(name) if name == "http" => Some(80..=80),
+            ZoneItem::Service(name) if name == "https" => Some(443..=443),
+            ZoneItem::Masquerade => None,
+            ZoneItem::Service(_) | ZoneItem::Source(_) | ZoneItem::RichRule(_) => return None,
         };
         Some(range.into_iter().collect())
     }
@@ -313,15 +316,15 @@ impl FirewalldRule {
 
     /// Returns whether the rule closes a range of several ports. Such a range may be only partly open.
     const fn closes_range(&self) -> bool {
-        !self.present && matches!(self.item, Item::Port((first, last), _) if first < last)
+        !self.present && matches!(self.item, ZoneItem::Port((first, last), _) if first < last)
     }
 
     /// Closes each open part of the range separately. firewalld may ignore a request to close a range that is only
     /// partly open.
     fn close_range(&self, system: &dyn System, zone: &str, is_running: bool) -> Result<()> {
-        let close = |program: &[&str], parts: Vec<Item>| {
+        let close = |program: &[&str], parts: Vec<ZoneItem>| {
             parts.iter().try_for_each(|part| {
-                let option = format!("--remove-{}", part.option());
+                let option = format!("--remove-{}", part.option_suffix());
                 run(system, &[program, &["--zone", zone, &option]].concat())
             })
         };
@@ -333,7 +336,7 @@ impl FirewalldRule {
         Ok(())
     }
 
-    fn zone(&self, system: &dyn ReadSystem) -> Result<String> {
+    fn effective_zone(&self, system: &dyn ReadSystem) -> Result<String> {
         self.zone.clone().map_or_else(|| default_zone(system), Ok)
     }
 
@@ -341,9 +344,9 @@ impl FirewalldRule {
     fn require_zone_and_service(&self, system: &dyn ReadSystem, zone: &str, has_zone: bool) -> Result<()> {
         let exists = |path: &str| Ok::<_, Error>(system.entry(&AbsPath::new(path)?)?.is_some());
         let (what, name) = match &self.item {
-            _ if !exists(BUILT_IN)? => return Ok(()),
+            _ if !exists(BUILT_IN_ZONES_DIRECTORY)? => return Ok(()),
             _ if !has_zone => ("firewalld zone", zone),
-            Item::Service(name)
+            ZoneItem::Service(name)
                 if !exists(&format!("/usr/lib/firewalld/services/{name}.xml"))?
                     && !exists(&custom_service_path(name))? =>
             {
@@ -355,7 +358,7 @@ impl FirewalldRule {
         Err(match self.item {
             // Report a missing service as a plain message, not as `SystemError::Missing`. Only then does a plan
             // consider that an earlier resource may still create the service's file.
-            Item::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
+            ZoneItem::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
             _ => SystemError::Missing { what, name }.into(),
         })
     }
@@ -367,7 +370,7 @@ fn custom_service_path(name: &str) -> String {
 
 impl Converge for FirewalldRule {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let zone = self.zone(system)?;
+        let zone = self.effective_zone(system)?;
         let xml = read_zone(system, &zone)?;
         if self.present {
             self.require_zone_and_service(system, &zone, xml.is_some())?;
@@ -379,9 +382,9 @@ impl Converge for FirewalldRule {
             _ => false,
         };
         let mut diff = Diff::new();
-        diff.compare(PERMANENT, Some(is_permanent), Some(self.present));
+        diff.compare(PERMANENT_PROPERTY, Some(is_permanent), Some(self.present));
         if self.present && !is_permanent && !open.is_empty() {
-            diff.push(ALREADY_OPEN, "some", "all");
+            diff.push(ALREADY_OPEN_PROPERTY, "some", "all");
         }
         if diff.is_empty() && is_running(system)? {
             let is_active = match self.closes_range() {
@@ -394,19 +397,19 @@ impl Converge for FirewalldRule {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let (zone, is_running) = (self.zone(system)?, is_running(system)?);
+        let (zone, is_running) = (self.effective_zone(system)?, is_running(system)?);
         if self.closes_range() {
             return self.close_range(system, &zone, is_running);
         }
         let option = match &self.item {
-            item if self.present => format!("--add-{}", item.option()),
+            item if self.present => format!("--add-{}", item.option_suffix()),
             // Use `--remove-service-from-zone`, because `--remove-service` has another meaning in
             // `firewall-offline-cmd`.
-            Item::Service(name) if !is_running => format!("--remove-service-from-zone={name}"),
-            item => format!("--remove-{}", item.option()),
+            ZoneItem::Service(name) if !is_running => format!("--remove-service-from-zone={name}"),
+            item => format!("--remove-{}", item.option_suffix()),
         };
         let change = |program: &[&str]| run(system, &[program, &["--zone", &zone, &option]].concat());
-        if let Item::Service(name) = &self.item
+        if let ZoneItem::Service(name) = &self.item
             && self.present
             && is_running
             && read(system, &custom_service_path(name))?.is_some()
@@ -418,7 +421,7 @@ impl Converge for FirewalldRule {
                 run(system, &["firewall-cmd", "--reload"])?;
             }
         }
-        if diff.has(PERMANENT) {
+        if diff.has(PERMANENT_PROPERTY) {
             change(&permanent_command(is_running))?;
         }
         if is_running && self.item.is_active(system, &zone)? != self.present {
@@ -428,7 +431,7 @@ impl Converge for FirewalldRule {
     }
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(self.present && diff.has(PERMANENT) && !diff.has(ALREADY_OPEN))
+        Ok(self.present && diff.has(PERMANENT_PROPERTY) && !diff.has(ALREADY_OPEN_PROPERTY))
     }
 
     fn programs(&self) -> Vec<&str> {
@@ -458,10 +461,10 @@ impl Converge for FirewalldRule {
 
 impl Revert for FirewalldRule {
     fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        resolve_all(system, &[&zone_path(&self.zone(system)?)])
+        resolve_all(system, &[&zone_path(&self.effective_zone(system)?)])
     }
 
     fn reload(&self, _: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
-        Ok(Some(reload()))
+        Ok(Some(reload_resource()))
     }
 }

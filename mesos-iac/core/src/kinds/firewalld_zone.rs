@@ -1,5 +1,7 @@
 use super::builder::DeferredError;
-use super::firewall::{FirewallReload, query, read, resolve_all, run, setting, validate_one_of, validate_plain_name};
+use super::firewall::{
+    FirewallReload, query, read, read_setting, resolve_all, run, validate_one_of, validate_plain_name,
+};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Revert, Shown,
     System,
@@ -8,11 +10,11 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-pub(super) const CONFIG: &str = "/etc/firewalld/firewalld.conf";
+pub(super) const CONFIG_PATH: &str = "/etc/firewalld/firewalld.conf";
 const UNIT: &str = "firewalld.service";
 
 /// Directory of the zones that come with firewalld.
-pub(super) const BUILT_IN: &str = "/usr/lib/firewalld/zones";
+pub(super) const BUILT_IN_ZONES_DIRECTORY: &str = "/usr/lib/firewalld/zones";
 
 /// A zone of firewalld; see [`firewalld_zone()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -98,7 +100,7 @@ pub(super) fn validate_zone_name(name: &str) -> Result<String> {
 }
 
 pub(super) fn default_zone(system: &dyn ReadSystem) -> Result<String> {
-    Ok(setting(system, CONFIG, "DefaultZone")?.unwrap_or_else(|| "public".to_owned()))
+    Ok(read_setting(system, CONFIG_PATH, "DefaultZone")?.unwrap_or_else(|| "public".to_owned()))
 }
 
 pub(super) fn zone_path(zone: &str) -> String {
@@ -108,7 +110,7 @@ pub(super) fn zone_path(zone: &str) -> String {
 /// Returns the permanent configuration of a zone, or `None` if the zone does not exist.
 pub(super) fn read_zone(system: &dyn ReadSystem, zone: &str) -> Result<Option<String>> {
     match read(system, &zone_path(zone))? {
-        None => read(system, &format!("{BUILT_IN}/{zone}.xml")),
+        None => read(system, &format!("{BUILT_IN_ZONES_DIRECTORY}/{zone}.xml")),
         own => Ok(own),
     }
 }
@@ -132,7 +134,7 @@ pub(super) fn find_elements<'x>(xml: &'x str, name: &str) -> Vec<&'x str> {
 }
 
 /// Returns the value of the attribute `name`, given the attribute text of an XML element.
-pub(super) fn attribute<'x>(attributes: &'x str, name: &str) -> Option<&'x str> {
+pub(super) fn attribute_value<'x>(attributes: &'x str, name: &str) -> Option<&'x str> {
     let mut parts = attributes.split(['"', '\'']);
     while let (Some(key), Some(value)) = (parts.next(), parts.next()) {
         if key.trim().trim_end_matches('=').trim_end() == name {
@@ -173,7 +175,7 @@ pub(super) fn prerequisites() -> Effects {
 }
 
 /// Returns the resource that reloads firewalld after a revert has restored its files.
-pub(super) fn reload() -> Box<dyn Resource> {
+pub(super) fn reload_resource() -> Box<dyn Resource> {
     Box::new(FirewallReload {
         unit: Some(UNIT.to_owned()),
         ..FirewallReload::new("firewalld", &["firewall-cmd", "--reload"])
@@ -188,7 +190,7 @@ impl FirewalldZone {
     }
 
     /// Returns the target of the zone in the running daemon, or `None` if the daemon does not know the zone.
-    fn running_target(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
+    fn runtime_target(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let words = ["firewall-cmd", "--info-zone", &self.name];
         let info = query(system, &words, |_, error| error.contains("INVALID_ZONE"))?;
         Ok(info.map(|info| {
@@ -198,7 +200,7 @@ impl FirewalldZone {
     }
 
     fn require_deletable(&self, system: &dyn ReadSystem) -> Result<()> {
-        let reason = if read(system, &format!("{BUILT_IN}/{}.xml", self.name))?.is_some() {
+        let reason = if read(system, &format!("{BUILT_IN_ZONES_DIRECTORY}/{}.xml", self.name))?.is_some() {
             "it is built in"
         } else if default_zone(system)? == self.name {
             "it is the default zone; select another one with `firewalld_default_zone(…)`"
@@ -227,12 +229,12 @@ impl Converge for FirewalldZone {
         let target = xml.map(|xml| {
             let target = find_elements(&xml, "zone")
                 .first()
-                .and_then(|zone| attribute(zone, "target"));
+                .and_then(|zone| attribute_value(zone, "target"));
             target.unwrap_or("default").replace('%', "")
         });
         diff.compare("target", target, self.target.clone());
         if diff.is_empty() && is_running(system)? {
-            let target = self.running_target(system)?;
+            let target = self.runtime_target(system)?;
             diff.compare("exists now", Some(target.is_some()), Some(self.present));
             diff.compare("target now", target, self.target.clone());
         }
@@ -285,7 +287,7 @@ impl Revert for FirewalldZone {
     }
 
     fn reload(&self, _: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
-        Ok(Some(reload()))
+        Ok(Some(reload_resource()))
     }
 }
 
@@ -299,7 +301,7 @@ mod tests {
                    <port\n protocol='tcp' port = \"3\" /><source-port port=\"4\"/><masquerade/></zone>";
         let ports: Vec<_> = find_elements(xml, "port")
             .iter()
-            .map(|one| attribute(one, "port"))
+            .map(|one| attribute_value(one, "port"))
             .collect();
         assert_eq!(ports, [Some("3")]);
         assert_eq!(find_elements(xml, "masquerade"), [""]);

@@ -1,6 +1,6 @@
 //! Reads and writes the `/etc/fstab` entries of mounts and swap areas.
 
-use super::settings::{exists, is_real, read_text, require_writable, set_line, unescape};
+use super::settings::{exists, is_real_host, read_text, require_writable, set_line, unescape};
 use crate::model::{Diff, ReadSystem, Result, System};
 use std::fmt;
 
@@ -43,7 +43,8 @@ impl FstabEntry {
     }
 }
 
-/// Splits a line into its fields and its trailing comment. The comment includes the spaces before `#`, and may be empty.
+/// Splits a line into its fields and its trailing comment. The comment includes the spaces before `#`, and may be
+/// empty.
 fn split_comment(line: &str) -> (&str, &str) {
     let mut starts = line.match_indices('#').map(|(index, _)| index);
     let start = starts.find(|index| line[..*index].ends_with([' ', '\t']));
@@ -125,7 +126,7 @@ pub(super) fn write(system: &dyn System, is_own: Filter<'_>, entry: Option<&Fsta
         line.as_deref(),
     )?;
     // Reload systemd, because it generates units from `/etc/fstab` and would keep using the old units.
-    if is_real(system)? && exists(system, "/run/systemd/system")? {
+    if is_real_host(system)? && exists(system, "/run/systemd/system")? {
         system.reload_units()?;
     }
     Ok(())

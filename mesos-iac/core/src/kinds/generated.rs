@@ -3,7 +3,7 @@
 
 use super::File;
 use super::existing::require_lasting_target;
-use super::file::location;
+use super::file::resolve_location;
 use crate::model::{Check, Converge as _, Diff, FileWrite, PathChange, ReadSystem, Result, System};
 
 /// The diff properties that can be fixed without generating new content.
@@ -11,14 +11,14 @@ const ATTRIBUTE_PROPERTIES: [&str; 4] = ["mode", "owner", "group", "real path"];
 
 /// Adds the differences in owner, group and mode to `diff`. The caller has already put the differences in content into
 /// `diff`.
-pub(super) fn compare(file: &File, mut diff: Diff, system: &dyn ReadSystem) -> Result<Check> {
+pub(super) fn add_attribute_differences(file: &File, mut diff: Diff, system: &dyn ReadSystem) -> Result<Check> {
     if let Check::Change(own) = file.check(system)? {
         diff.changes
             .extend(own.changes.into_iter().filter(|change| change.property != "content"));
     }
     if needs_content(&diff) {
         let target = system.resolve(file.path())?;
-        if location(system, file.path(), false)?.as_ref() != Some(&target) {
+        if resolve_location(system, file.path(), false)?.as_ref() != Some(&target) {
             require_lasting_target(file.path(), &target, "")?;
         }
         system.require_changeable(&target, PathChange::Write)?;
@@ -33,7 +33,7 @@ pub(super) fn needs_content(diff: &Diff) -> bool {
 }
 
 /// Returns a request to write `content` with the owner, group and mode of `file`.
-pub(super) const fn write<'a>(file: &'a File, content: &'a [u8]) -> FileWrite<'a> {
+pub(super) const fn write_request<'a>(file: &'a File, content: &'a [u8]) -> FileWrite<'a> {
     FileWrite {
         content,
         attributes: file.attributes(),

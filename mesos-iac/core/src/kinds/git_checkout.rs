@@ -1,5 +1,5 @@
 use super::git_files::{Head, is_commit_id, read_head, read_origin};
-use super::tool::{Call, Tool, ToolOptions, check_location, require, tool_methods, unknowable};
+use super::tool::{Tool, ToolCall, ToolOptions, check_location, require_valid, tool_methods, unknowable_error};
 use crate::model::{
     Check, Content, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Result, Shown, System,
 };
@@ -15,7 +15,7 @@ const APPLIED_REFERENCE: &str = "refs/mesos-iac/applied";
 const FETCHED_REFERENCE: &str = "refs/mesos-iac/fetched";
 
 /// Arguments of `git rev-list` that exclude all commits that came from the remote repository.
-const NOT_REMOTE: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/mesos-iac/*"];
+const EXCLUDE_REMOTE_COMMITS: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/mesos-iac/*"];
 
 /// A Git credential helper that prints the login and token from environment variables. Git appends an action argument,
 /// so the helper ends with the no-op command `:`, which ignores it.
@@ -224,7 +224,7 @@ impl GitCheckout {
         self.tool.variables.contains_key("MESOS_IAC_TOKEN")
     }
 
-    fn git_command(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Call> {
+    fn git_command(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<ToolCall> {
         let server = self.http_server().filter(|_| self.has_token());
         let helper = server.map(|server| format!("credential.{server}.helper={CREDENTIAL_HELPER}"));
         let mut words = match self.options.ssh_key {
@@ -237,7 +237,7 @@ impl GitCheckout {
         }
         words.extend(arguments);
         let name = format!("git {}", arguments.first().unwrap_or(&""));
-        let mut call = self.tool.call(system, &name, &words)?;
+        let mut call = self.tool.prepare_call(system, &name, &words)?;
         let key = self.options.ssh_key.as_ref();
         call.data.file = key.map(|key| key.reveal(system)).transpose()?;
         // `GIT_CEILING_DIRECTORIES` keeps Git from using a repository in a parent directory if this repository is
@@ -259,22 +259,22 @@ impl GitCheckout {
         Ok(call)
     }
 
-    fn read(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<String> {
-        self.git_command(system, arguments)?.read(system)
+    fn read_git_output(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<String> {
+        self.git_command(system, arguments)?.query(system)
     }
 
-    fn run(&self, system: &dyn System, arguments: &[&str]) -> Result<()> {
+    fn run_git(&self, system: &dyn System, arguments: &[&str]) -> Result<()> {
         self.git_command(system, arguments)?.run(system)
     }
 
     /// Runs a read-only Git command and returns its output. Returns `None` on exit status 1, which means that the
     /// requested value does not exist.
-    fn read_optional(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Option<String>> {
+    fn read_optional_git_output(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<Option<String>> {
         let call = self.git_command(system, arguments)?;
         let output = call.probe(system)?;
         match output.ended {
             Ended::Exit(1) => Ok(None),
-            _ => call.text(&output, system).map(Some),
+            _ => call.stdout_or_error(&output, system).map(Some),
         }
     }
 
@@ -290,17 +290,17 @@ impl GitCheckout {
         if let Some(head) = read_head(system, &self.path) {
             return Ok(Some(head));
         }
-        let Some(commit) = self.read_optional(system, &["rev-parse", "--quiet", "--verify", "HEAD"])? else {
+        let Some(commit) = self.read_optional_git_output(system, &["rev-parse", "--quiet", "--verify", "HEAD"])? else {
             return Ok(None);
         };
-        let reference = self.read_optional(system, &["symbolic-ref", "--quiet", "HEAD"])?;
+        let reference = self.read_optional_git_output(system, &["symbolic-ref", "--quiet", "HEAD"])?;
         Ok(Some(Head { commit, reference }))
     }
 
     fn origin_url(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         match read_origin(system, &self.path) {
             Some(url) => Ok(Some(url)),
-            None => self.read_optional(system, &["config", "--local", "--get", "remote.origin.url"]),
+            None => self.read_optional_git_output(system, &["config", "--local", "--get", "remote.origin.url"]),
         }
     }
 
@@ -329,7 +329,7 @@ impl GitCheckout {
         // Any `{}` in a command is replaced with the path of the SSH key. To avoid that, write the suffix `^{}` as the
         // equivalent pattern `^[{]}`.
         let peeled = format!("{reference}^[{{]}}");
-        let listed = self.read(system, &["ls-remote", "--symref", &self.url, &reference, &peeled])?;
+        let listed = self.read_git_output(system, &["ls-remote", "--symref", &self.url, &reference, &peeled])?;
         let values = |name: &str| -> Vec<&str> {
             let lines = listed.lines().filter_map(|line| line.split_once('\t'));
             lines.filter(|line| line.1 == name).map(|line| line.0).collect()
@@ -357,10 +357,10 @@ impl GitCheckout {
             "--untracked-files=no",
             "--ignore-submodules=all",
         ];
-        let mut files = self.read(system, &status)?;
+        let mut files = self.read_git_output(system, &status)?;
         if self.options.submodules {
             let each = [&["submodule", "--quiet", "foreach", "--recursive", "git"], &status[..]].concat();
-            files = format!("{files}\n{}", self.read(system, &each)?);
+            files = format!("{files}\n{}", self.read_git_output(system, &each)?);
         }
         Ok(files.trim_matches('\n').to_owned())
     }
@@ -371,7 +371,7 @@ impl GitCheckout {
         if !self.options.submodules {
             return Ok(Vec::new());
         }
-        let status = self.read(system, &["submodule", "status", "--recursive"])?;
+        let status = self.read_git_output(system, &["submodule", "status", "--recursive"])?;
         Ok(status
             .lines()
             .filter(|line| !line.starts_with(' '))
@@ -392,12 +392,15 @@ impl GitCheckout {
         }
         let branch = format!("refs/heads/{}", target.branch.as_deref().unwrap_or("HEAD"));
         let tips = ["rev-list", "--max-count=1", "--ignore-missing", "HEAD", &branch];
-        let mut local = self.read(system, &[&tips[..], &NOT_REMOTE, &[&target.commit]].concat())?;
+        let mut local = self.read_git_output(
+            system,
+            &[&tips[..], &EXCLUDE_REMOTE_COMMITS, &[&target.commit]].concat(),
+        )?;
         if self.options.submodules && local.is_empty() {
             // `git submodule foreach` sets `$sha1` to the commit that the parent repository records for the submodule.
             let script = "git rev-list --max-count=1 --ignore-missing HEAD --not --remotes --tags --branches \
                           '--glob=refs/mesos-iac/*' $sha1";
-            local = self.read(system, &["submodule", "--quiet", "foreach", "--recursive", script])?;
+            local = self.read_git_output(system, &["submodule", "--quiet", "foreach", "--recursive", script])?;
         }
         match local.lines().next() {
             Some(commit) => reject(format!("the commit {commit} exists only on this host")),
@@ -410,7 +413,7 @@ impl GitCheckout {
         let fetch = |option: Option<&str>, references: &[&str]| {
             let mut words = vec!["fetch", "--quiet", "--no-recurse-submodules"];
             words.extend(option);
-            self.run(system, &[&words[..], &["origin"], references].concat())
+            self.run_git(system, &[&words[..], &["origin"], references].concat())
         };
         let (source, copy) = match (&self.revision, &target.branch) {
             (_, Some(name)) => (format!("refs/heads/{name}"), format!("refs/remotes/origin/{name}")),
@@ -421,17 +424,17 @@ impl GitCheckout {
                 }
                 // Old servers cannot send a commit by its ID, so fetch the whole history of all branches and tags
                 // instead.
-                let is_shallow = self.read(system, &["rev-parse", "--is-shallow-repository"])? == "true";
+                let is_shallow = self.read_git_output(system, &["rev-parse", "--is-shallow-repository"])? == "true";
                 let all = ["+refs/heads/*:refs/remotes/origin/*", "refs/tags/*:refs/tags/*"];
                 fetch(is_shallow.then_some("--unshallow"), &all)?;
                 let commit = format!("{}^{{commit}}", target.commit);
                 if self
-                    .read_optional(system, &["rev-parse", "--quiet", "--verify", &commit])?
+                    .read_optional_git_output(system, &["rev-parse", "--quiet", "--verify", &commit])?
                     .is_none()
                 {
                     return Err(Error::message(format!("{} has no commit {}", self.url, target.commit)));
                 }
-                return self.run(system, &["update-ref", FETCHED_REFERENCE, &target.commit]);
+                return self.run_git(system, &["update-ref", FETCHED_REFERENCE, &target.commit]);
             }
         };
         let references = [format!("+{source}:{copy}"), format!("+{source}:{FETCHED_REFERENCE}")];
@@ -449,25 +452,25 @@ impl GitCheckout {
         match &target.branch {
             Some(name) => {
                 let start = format!("refs/remotes/origin/{name}");
-                self.run(system, &["checkout", "--quiet", overwriting, "-B", name, &start, "--"])?;
+                self.run_git(system, &["checkout", "--quiet", overwriting, "-B", name, &start, "--"])?;
             }
-            None => self.run(
+            None => self.run_git(
                 system,
                 &["checkout", "--quiet", overwriting, "--detach", FETCHED_REFERENCE, "--"],
             )?,
         }
-        self.run(system, &["update-ref", APPLIED_REFERENCE, "HEAD"])
+        self.run_git(system, &["update-ref", APPLIED_REFERENCE, "HEAD"])
     }
 
     fn update_submodules(&self, system: &dyn System) -> Result<()> {
-        self.run(system, &["submodule", "--quiet", "sync", "--recursive"])?;
+        self.run_git(system, &["submodule", "--quiet", "sync", "--recursive"])?;
         let depth = self.options.depth.map(|depth| format!("--depth={depth}"));
         let mut words = vec!["submodule", "--quiet", "update", "--init", "--recursive", "--checkout"];
         words.extend(depth.as_deref());
         words.extend(self.options.discards.then_some("--force"));
-        self.run(system, &words)?;
+        self.run_git(system, &words)?;
         let record = format!("git update-ref {APPLIED_REFERENCE} HEAD");
-        self.run(system, &["submodule", "--quiet", "foreach", "--recursive", &record])
+        self.run_git(system, &["submodule", "--quiet", "foreach", "--recursive", &record])
     }
 }
 
@@ -475,26 +478,28 @@ impl Converge for GitCheckout {
     fn validate(&self) -> Result<()> {
         check_location("repository", &self.url, "`.token(…)`")?;
         let is_absolute = self.url.starts_with('/') || self.url.contains(':');
-        require(is_absolute, "repository", &self.url, "a URL or an absolute path")?;
+        require_valid(is_absolute, "repository", &self.url, "a URL or an absolute path")?;
         let can_log_in = !self.has_token() || self.http_server().is_some();
-        require(
+        require_valid(
             can_log_in,
             "repository",
             &self.url,
             "an HTTP or HTTPS URL for `.token(…)`",
         )?;
-        require(self.options.depth != Some(0), "depth", "0", "at least 1")?;
+        require_valid(self.options.depth != Some(0), "depth", "0", "at least 1")?;
         match &self.revision {
             Revision::DefaultBranch => Ok(()),
-            Revision::Branch(name) => require(is_valid_reference_name(name), "branch", name, "a name such as `main`"),
-            Revision::Tag(name) => require(is_valid_reference_name(name), "tag", name, "a name such as `v1.0`"),
-            Revision::Commit(id) => require(is_commit_id(id), "commit", id, "40 hexadecimal digits"),
+            Revision::Branch(name) => {
+                require_valid(is_valid_reference_name(name), "branch", name, "a name such as `main`")
+            }
+            Revision::Tag(name) => require_valid(is_valid_reference_name(name), "tag", name, "a name such as `v1.0`"),
+            Revision::Commit(id) => require_valid(is_commit_id(id), "commit", id, "40 hexadecimal digits"),
         }
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         if system.is_simulated() {
-            return Err(unknowable(format!("the commits of {}", self.url)));
+            return Err(unknowable_error(format!("the commits of {}", self.url)));
         }
         let mut diff = Diff::new();
         let Some(head) = self.head(system)? else {
@@ -550,12 +555,12 @@ impl Converge for GitCheckout {
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !self.is_repository(system)? {
             self.tool.create_directory(system, &self.path)?;
-            self.run(system, &["init", "--quiet"])?;
+            self.run_git(system, &["init", "--quiet"])?;
         }
         if diff.has("origin") {
             let branches = "+refs/heads/*:refs/remotes/origin/*";
-            self.run(system, &["config", "--replace-all", "remote.origin.url", &self.url])?;
-            self.run(system, &["config", "--replace-all", "remote.origin.fetch", branches])?;
+            self.run_git(system, &["config", "--replace-all", "remote.origin.url", &self.url])?;
+            self.run_git(system, &["config", "--replace-all", "remote.origin.fetch", branches])?;
         }
         let updates = ["commit", "branch", "detached", "local changes"]
             .iter()

@@ -12,7 +12,7 @@ pub(super) struct Head {
     pub(super) reference: Option<String>,
 }
 
-fn read(system: &dyn ReadSystem, checkout: &AbsPath, name: &str) -> Option<String> {
+fn read_git_file(system: &dyn ReadSystem, checkout: &AbsPath, name: &str) -> Option<String> {
     read_text(system, &checkout.join(&format!(".git/{name}")).ok()?).ok()?
 }
 
@@ -21,7 +21,7 @@ pub(super) fn is_commit_id(text: &str) -> bool {
 }
 
 pub(super) fn read_head(system: &dyn ReadSystem, checkout: &AbsPath) -> Option<Head> {
-    let head = read(system, checkout, "HEAD")?;
+    let head = read_git_file(system, checkout, "HEAD")?;
     let reference = head.trim_end().strip_prefix("ref: ");
     let commit = match reference {
         None => head.trim_end().to_owned(),
@@ -32,10 +32,10 @@ pub(super) fn read_head(system: &dyn ReadSystem, checkout: &AbsPath) -> Option<H
                 .ok()?
                 .is_some() =>
         {
-            read(system, checkout, name)?.trim_end().to_owned()
+            read_git_file(system, checkout, name)?.trim_end().to_owned()
         }
         Some(name) => {
-            let packed = read(system, checkout, "packed-refs")?;
+            let packed = read_git_file(system, checkout, "packed-refs")?;
             let mut lines = packed.lines().filter_map(|line| line.split_once(' '));
             lines.find(|line| line.1 == name)?.0.to_owned()
         }
@@ -48,7 +48,7 @@ pub(super) fn read_head(system: &dyn ReadSystem, checkout: &AbsPath) -> Option<H
 
 /// Returns the URL of the remote `origin`.
 pub(super) fn read_origin(system: &dyn ReadSystem, checkout: &AbsPath) -> Option<String> {
-    parse_origin(&read(system, checkout, "config")?).map(str::to_owned)
+    parse_origin(&read_git_file(system, checkout, "config")?).map(str::to_owned)
 }
 
 /// Returns the URL of `origin` from a Git configuration. Accepts only the form that Git writes, without quotes,

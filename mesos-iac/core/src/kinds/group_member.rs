@@ -1,4 +1,4 @@
-use super::builder::{account_name, missing_account_error};
+use super::builder::{missing_account_error, validate_account_name};
 use crate::model::{
     AccountChange, Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result,
     Shown, System,
@@ -70,20 +70,20 @@ impl Declare for GroupMemberBuilder {
 
 /// Returns the effect that identifies the membership of `user` in `group`. A resource writes this effect if it adds or
 /// removes the membership.
-pub(super) fn membership(group: &str, user: &str) -> Effect {
+pub(super) fn membership_effect(group: &str, user: &str) -> Effect {
     Effect::Object("group member".to_owned(), format!("{group}:{user}"))
 }
 
 /// Returns the effect that marks `user` as excluded from `group`. Only a resource that removes the membership writes
 /// this effect.
-pub(super) fn exclusion(group: &str, user: &str) -> Effect {
+pub(super) fn exclusion_effect(group: &str, user: &str) -> Effect {
     Effect::Object("absent group member".to_owned(), format!("{group}:{user}"))
 }
 
 impl Converge for GroupMember {
     fn validate(&self) -> Result<()> {
-        account_name(&self.group)?;
-        account_name(&self.user).map(drop)
+        validate_account_name(&self.group)?;
+        validate_account_name(&self.user).map(drop)
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
@@ -110,7 +110,8 @@ impl Converge for GroupMember {
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         if !system.is_simulated() {
-            // Unlike `usermod`, `gpasswd` also handles the users of a directory service, and users that no longer exist.
+            // Unlike `usermod`, `gpasswd` also handles the users of a directory service, and users that no longer
+            // exist.
             let option = if self.present { "--add" } else { "--delete" };
             system.run_checked(&crate::model::invoke(["gpasswd", option, &self.user, &self.group])?)?;
             return Ok(());
@@ -134,12 +135,12 @@ impl Converge for GroupMember {
 
     fn effects(&self) -> Effects {
         let effects = Effects::none()
-            .write(membership(&self.group, &self.user))
+            .write(membership_effect(&self.group, &self.user))
             .read(Effect::User(self.user.clone()))
             .read(Effect::Group(self.group.clone()));
         match self.present {
             true => effects,
-            false => effects.write(exclusion(&self.group, &self.user)).removing(true),
+            false => effects.write(exclusion_effect(&self.group, &self.user)).removing(true),
         }
     }
 }

@@ -184,7 +184,7 @@ impl CommandInputs {
 
     /// Runs the guard `probe` with these inputs. Returns `true` for exit status 0 and `false` for status 1. Any other
     /// status is an error.
-    pub(super) fn ask(&self, probe: &Probe, system: &dyn ReadSystem) -> Result<bool> {
+    pub(super) fn run_guard(&self, probe: &Probe, system: &dyn ReadSystem) -> Result<bool> {
         if self.is_empty() {
             return Ok(system.probe(probe)?);
         }

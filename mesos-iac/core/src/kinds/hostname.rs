@@ -1,5 +1,5 @@
 use super::rendered::root_file;
-use super::settings::{invalid, is_real, read_text, run};
+use super::settings::{invalid_error, is_real_host, read_text, run};
 use super::{File, parts};
 use crate::model::{Check, Converge, Declare, Diff, Effect, Effects, HostView, ReadSystem, Result, System};
 use crate::words::ResourceId;
@@ -55,7 +55,7 @@ impl Declare for HostnameBuilder {
         };
         if name.len() > 64 || !name.split('.').all(is_label) {
             let expected = "at most 64 characters: labels of letters, digits and inner `-`, separated by dots";
-            return Err(invalid("host name", &name, expected));
+            return Err(invalid_error("host name", &name, expected));
         }
         let file = root_file("/etc/hostname").content(format!("{name}\n")).build(host)?;
         Ok(Hostname { name, file })
@@ -66,7 +66,7 @@ impl Converge for Hostname {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         parts::compare(&self.file, &mut diff, system)?;
-        if is_real(system)? {
+        if is_real_host(system)? {
             let current = read_text(system, "/proc/sys/kernel/hostname")?;
             diff.compare(RUNNING_NAME_PROPERTY, Some(current.trim()), Some(&self.name));
         }

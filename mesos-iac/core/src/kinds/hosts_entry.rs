@@ -1,5 +1,5 @@
 use super::builder::verify_method;
-use super::edit::{Edit, EditOptions, Rule, constant};
+use super::edit::{Edit, EditOptions, Rule, constant_bytes};
 use super::edit_text::Lines;
 use crate::model::{Content, ContentSource, Declare, Error, HostView, IntoContent, Result};
 use crate::words::ResourceId;
@@ -82,7 +82,7 @@ impl Declare for HostsEntryBuilder {
             ));
         }
         // Show an invalid address only if it is a constant, because a constant contains no secret.
-        if let Some(text) = address.as_ref().and_then(constant)
+        if let Some(text) = address.as_ref().and_then(constant_bytes)
             && parse_address(&text).is_err()
         {
             return Err(Error::message(format!(
@@ -157,7 +157,7 @@ impl HostNames {
             Some(index) => lines.set(index, &new),
             None => lines.insert(lines.len(), &new),
         }
-        self.remove_at(lines, &others);
+        self.remove_from_lines(lines, &others);
         Ok(())
     }
 
@@ -167,12 +167,12 @@ impl HostNames {
         let address = text.map(parse_address).transpose()?;
         let mut found = self.find(lines);
         found.retain(|(_, other)| address.is_none_or(|address| address == *other));
-        self.remove_at(lines, &found);
+        self.remove_from_lines(lines, &found);
         Ok(())
     }
 
     /// Removes the host name and its aliases from the lines listed in `found`. Deletes each line that has no name left.
-    fn remove_at(&self, lines: &mut Lines<'_>, found: &[(usize, IpAddr)]) {
+    fn remove_from_lines(&self, lines: &mut Lines<'_>, found: &[(usize, IpAddr)]) {
         let mut empty = Vec::new();
         for &(index, _) in found {
             let line = lines.get(index);

@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, validate_time_limit};
-use super::curl::{Answer, Request, require_network};
+use super::curl::{Request, RequestOutcome, require_network};
 use crate::model::{
     Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, ReadSystem,
     RefreshAction, Refreshed, Rerun, Resource, Result, Shown, Step, System,
@@ -299,7 +299,7 @@ impl Declare for HttpRequestBuilder {
         let invalid = |problem: &str| Err(Error::message(format!("invalid request {name}: {problem}")));
         let guard = match self.guards.as_slice() {
             [] => None,
-            [(guard, _)] if !guard.request.is_safe() && guard.purposes != [Purpose::Check] => {
+            [(guard, _)] if !guard.request.has_safe_method() && guard.purposes != [Purpose::Check] => {
                 return invalid(
                     "plans send its guard, which must use `GET`, `HEAD` or `OPTIONS`, or be `.read_only()`",
                 );
@@ -312,7 +312,7 @@ impl Declare for HttpRequestBuilder {
         };
         let purpose = match (self.purposes.as_slice(), &guard) {
             ([], Some(_)) => Purpose::Change,
-            ([], None) if request.is_safe() => Purpose::Check,
+            ([], None) if request.has_safe_method() => Purpose::Check,
             ([], None) => {
                 return invalid(
                     "a change needs `.unless(…)`, `.only_if(…)`, `.refresh_only()` or `.on_every_apply()`; if the \
@@ -359,14 +359,16 @@ impl HttpRequest {
         let Some(RequestGuard { request, is_only_if }) = &self.guard else {
             return result(true, false);
         };
-        match request.ask(system)? {
-            Answer::Expected => result(*is_only_if, request.expects_success()),
-            Answer::Unexpected {
+        match request.send_read_only(system)? {
+            RequestOutcome::Expected => result(*is_only_if, request.expects_success()),
+            RequestOutcome::Unexpected {
                 is_error: false,
                 is_success,
                 ..
             } => result(!is_only_if, is_success),
-            Answer::Unexpected { description, .. } | Answer::Missing(description) => Err(request.failure(&description)),
+            RequestOutcome::Unexpected { description, .. } | RequestOutcome::Missing(description) => {
+                Err(request.mismatch_error(&description))
+            }
         }
     }
 
@@ -378,7 +380,7 @@ impl HttpRequest {
 
     /// Waits until the guard confirms the change. Fails if the guard never does, because every later run would send the
     /// change again.
-    fn confirm(&self, system: &dyn ReadSystem) -> Result<()> {
+    fn wait_for_guard_confirmation(&self, system: &dyn ReadSystem) -> Result<()> {
         let started = Instant::now();
         loop {
             let is_last = system.is_simulated() || self.until.is_none_or(|limit| started.elapsed() >= limit.0);
@@ -407,12 +409,14 @@ impl Converge for HttpRequest {
         let mut diff = Diff::new();
         match self.purpose {
             Purpose::RefreshOnly => {}
-            Purpose::Check => match self.request.ask(system)? {
-                Answer::Expected => {}
-                Answer::Unexpected { description, .. } | Answer::Missing(description) => match self.until {
-                    Some(_) => diff.push("answer", description, self.request.expectation()),
-                    None => return Err(self.request.failure(&description)),
-                },
+            Purpose::Check => match self.request.send_read_only(system)? {
+                RequestOutcome::Expected => {}
+                RequestOutcome::Unexpected { description, .. } | RequestOutcome::Missing(description) => {
+                    match self.until {
+                        Some(_) => diff.push("answer", description, self.request.describe_expected_response()),
+                        None => return Err(self.request.mismatch_error(&description)),
+                    }
+                }
             },
             Purpose::Change | Purpose::EveryApply => {
                 require_network(&self.request.url, system)?;
@@ -432,9 +436,9 @@ impl Converge for HttpRequest {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        self.request.send(system)?;
+        self.request.send_change(system)?;
         match self.purpose {
-            Purpose::Change => self.confirm(system),
+            Purpose::Change => self.wait_for_guard_confirmation(system),
             _ => Ok(()),
         }
     }
@@ -457,7 +461,7 @@ impl Converge for HttpRequest {
         if self.purpose == Purpose::Check || !self.is_due(system)? {
             return Ok(Refreshed::Needless);
         }
-        self.request.send(system)?;
+        self.request.send_change(system)?;
         Ok(Refreshed::Done)
     }
 
@@ -483,7 +487,8 @@ impl Converge for HttpRequest {
 
     fn effects(&self) -> Effects {
         let effects = Effects::none().read(Effect::Package("curl".to_owned()));
-        self.requests().fold(effects, |all, request| request.add_effects(all))
+        self.requests()
+            .fold(effects, |all, request| request.add_certificate_dependencies(all))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {

@@ -1,6 +1,6 @@
 use super::builder::compare_attributes;
 use super::existing::path_conflict;
-use super::file::{File, location, path_digest};
+use super::file::{File, path_digest, resolve_location};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, FileDraft, FileWrite, HostView, PathAttributes, PathKind,
     ReadSystem, Resource, Result, Shown, System, Work,
@@ -136,7 +136,7 @@ impl Converge for InstalledAgent {
     }
 
     fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
-        location(system, &self.path, false)
+        resolve_location(system, &self.path, false)
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {

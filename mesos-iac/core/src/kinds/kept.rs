@@ -32,7 +32,7 @@ pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
 
 /// Returns whether a resource performs host-wide package maintenance, such as an upgrade. Such a resource owns no
 /// object, but pruning must still explain why its changes are not undone.
-pub(crate) fn is_maintenance(id: &ResourceId) -> bool {
+pub(crate) fn is_package_maintenance(id: &ResourceId) -> bool {
     [PackageAutoremove::KIND, PackageLists::KIND, PackageUpgrade::KIND].contains(&id.kind.as_str())
 }
 

@@ -1,6 +1,8 @@
 use super::builder::DeferredError;
 use super::rendered::root_file;
-use super::settings::{check_word, create_parents, exists, inspect, invalid, is_real, missing, read_text, run};
+use super::settings::{
+    check_word, create_parents, exists, invalid_error, is_real_host, missing_error, read_text, run, run_read_only,
+};
 use super::{File, parts};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Resource, Result, Shown,
@@ -12,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Name of the diff property that shows whether the module is loaded in the running kernel.
-const LOADED: &str = "loaded";
+const LOADED_PROPERTY: &str = "loaded";
 
 /// A kernel module; see [`kernel_module()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -115,7 +117,7 @@ impl Declare for KernelModuleBuilder {
         for (option, value) in &self.options {
             if value.is_empty() || value.contains(|c: char| c.is_control() || "\"\\".contains(c)) {
                 let expected = "one line without quotes and backslashes";
-                return Err(invalid(
+                return Err(invalid_error(
                     &format!("value of the module parameter {option}"),
                     value,
                     expected,
@@ -177,15 +179,15 @@ impl KernelModule {
         if desired && !is_listed {
             // The dry run prints the steps that are needed to load the module. It prints nothing if the name is an
             // alias of a loaded module.
-            let steps = inspect(system, &["modprobe", "--dry-run", "--verbose", &self.name])?;
+            let steps = run_read_only(system, &["modprobe", "--dry-run", "--verbose", &self.name])?;
             if steps.ended != Ended::Exit(0) {
-                return Err(missing("kernel module", &self.name));
+                return Err(missing_error("kernel module", &self.name));
             }
             if steps.stdout.is_empty() {
                 return Ok(());
             }
         }
-        diff.compare(LOADED, Some(is_listed), Some(desired));
+        diff.compare(LOADED_PROPERTY, Some(is_listed), Some(desired));
         Ok(())
     }
 }
@@ -197,7 +199,7 @@ impl Converge for KernelModule {
             parts::compare(file, &mut diff, system)?;
         }
         if let Some(desired) = self.loaded
-            && is_real(system)?
+            && is_real_host(system)?
         {
             self.compare_loaded(desired, &mut diff, system)?;
         }
@@ -212,7 +214,7 @@ impl Converge for KernelModule {
                 }
                 parts::apply(file, diff, system)?;
             }
-            match self.loaded.filter(|_| diff.has(LOADED)) {
+            match self.loaded.filter(|_| diff.has(LOADED_PROPERTY)) {
                 Some(true) => run(system, &["modprobe", &self.name]),
                 Some(false) => run(system, &["modprobe", "--remove", &self.name]),
                 None => Ok(()),

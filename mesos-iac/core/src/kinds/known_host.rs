@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::edit::constant;
+use super::edit::constant_bytes;
 use super::edit_text::Lines;
 use super::existing::require_lasting_target;
 use super::ssh_key::{fingerprint, is_entry, is_key};
@@ -153,8 +153,8 @@ impl Declare for KnownHostBuilder {
         }
         for source in self.keys {
             let content = source.resolve(host)?;
-            if let Some(text) = constant(&content) {
-                known.parse(&text, &mut Keys::new())?;
+            if let Some(text) = constant_bytes(&content) {
+                known.parse_keys_into(&text, &mut Keys::new())?;
             }
             known.keys.push(content);
         }
@@ -170,7 +170,7 @@ impl KnownHost {
     }
 
     /// Parses the public keys in `text` and adds them to `keys`. The error omits the text, which may be a private key.
-    fn parse(&self, text: &[u8], keys: &mut Keys) -> Result<()> {
+    fn parse_keys_into(&self, text: &[u8], keys: &mut Keys) -> Result<()> {
         let text = String::from_utf8_lossy(text);
         let key = |line: &str| {
             let words: Vec<&str> = line.split_whitespace().take(3).collect();
@@ -208,10 +208,10 @@ impl KnownHost {
     }
 
     /// Returns the new content of the file, the server's current keys, and its declared keys.
-    fn edit(&self, system: &dyn ReadSystem) -> Result<(Vec<u8>, Keys, Keys)> {
+    fn compute_edit(&self, system: &dyn ReadSystem) -> Result<(Vec<u8>, Keys, Keys)> {
         let (mut current, mut desired) = (Keys::new(), Keys::new());
         for content in &self.keys {
-            self.parse(&content.reveal(system)?, &mut desired)?;
+            self.parse_keys_into(&content.reveal(system)?, &mut desired)?;
         }
         let content = system.read(&self.path)?.unwrap_or_default();
         let (mut lines, mut removed) = (Lines::parse(&content), Vec::new());
@@ -257,7 +257,7 @@ impl KnownHost {
 
 impl Converge for KnownHost {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let (_, current, desired) = self.edit(system)?;
+        let (_, current, desired) = self.compute_edit(system)?;
         let mut diff = Diff::new();
         for key_type in if desired.is_empty() { &current } else { &desired }.keys() {
             let shown = |keys: &Keys| {
@@ -270,7 +270,7 @@ impl Converge for KnownHost {
         }
         if !diff.is_empty() {
             let target = system.resolve(&self.path)?;
-            if super::file::location(system, &self.path, false)?.as_ref() != Some(&target) {
+            if super::file::resolve_location(system, &self.path, false)?.as_ref() != Some(&target) {
                 require_lasting_target(&self.path, &target, "")?;
             }
             system.require_changeable(&target, PathChange::Write)?;
@@ -280,7 +280,7 @@ impl Converge for KnownHost {
 
     /// Writes the edited file. Does not run in parallel with other resources, because they may edit the same file.
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        Ok(system.write_file(&self.path, &FileWrite::new(&self.edit(system)?.0))?)
+        Ok(system.write_file(&self.path, &FileWrite::new(&self.compute_edit(system)?.0))?)
     }
 
     fn makes(&self, _: &Diff) -> Option<&AbsPath> {
@@ -288,7 +288,7 @@ impl Converge for KnownHost {
     }
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
-        Ok(self.edit(system)?.1.is_empty())
+        Ok(self.compute_edit(system)?.1.is_empty())
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {

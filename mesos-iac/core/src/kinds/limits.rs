@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::rendered::{RenderedFile, declare_rendered_file, file_name, validate_single_line};
+use super::rendered::{RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line};
 use crate::model::{Error, Result};
 use crate::words::AbsPath;
 use std::fmt::Write as _;
@@ -123,7 +123,7 @@ declare_rendered_file!(LimitsBuilder);
 
 impl RenderedFile for LimitsBuilder {
     fn path(&self) -> Result<AbsPath> {
-        file_name("limits", &self.name, "-_")?;
+        validate_config_file_name("limits", &self.name, "-_")?;
         Ok(AbsPath::new(format!("/etc/security/limits.d/{}.conf", self.name))?)
     }
 
@@ -131,7 +131,7 @@ impl RenderedFile for LimitsBuilder {
         self.present
     }
 
-    fn text(self) -> Result<String> {
+    fn render_content(self) -> Result<String> {
         self.deferred_error.check()?;
         if self.lines.is_empty() {
             return Err(Error::message(format!(
@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn formats_valid_limits_and_rejects_others() {
+    fn only_valid_limits_are_formatted() {
         assert_eq!(
             format_limit("@ops", "-", "nofile", "65536").unwrap(),
             "@ops - nofile 65536"

@@ -1,6 +1,6 @@
 use super::builder::{create_method, position_methods, verify_method};
-use super::edit::{Edit, EditOptions, Rule, constant};
-use super::edit_text::{Lines, Pattern, Position, expand, find, is_line_break};
+use super::edit::{Edit, EditOptions, Rule, constant_bytes};
+use super::edit_text::{Lines, Pattern, Position, expand_replacement, find_line, is_line_break};
 use crate::model::{Content, ContentSource, Declare, Error, HostView, IntoContent, Result};
 use crate::words::ResourceId;
 use serde::{Deserialize, Serialize};
@@ -47,7 +47,7 @@ impl LineBuilder {
 
     /// Sets the regular expression that finds the line to replace, or the lines to remove.
     pub fn matching(mut self, pattern: &str) -> Self {
-        self.rule.pattern = Some(self.options.pattern(pattern));
+        self.rule.pattern = Some(self.options.parse_pattern(pattern));
         self
     }
 
@@ -86,7 +86,7 @@ impl LineBuilder {
     }
 
     /// Returns an error message if the options conflict or are incomplete.
-    fn find_option_conflict(&self, content: Option<&Content>) -> Option<&'static str> {
+    fn find_option_error(&self, content: Option<&Content>) -> Option<&'static str> {
         let (rule, is_absent) = (&self.rule, self.options.absent);
         let has_pattern = rule.pattern.is_some();
         Some(if is_absent && has_pattern == content.is_some() {
@@ -99,7 +99,7 @@ impl LineBuilder {
             "`.backrefs()` and `.first_match()` need `.matching(…)`"
         } else if rule.backrefs && (self.options.create || rule.position != Position::End) {
             "`.backrefs()` never adds a line, so it cannot be combined with a position or `.create()`"
-        } else if !has_pattern && content.and_then(constant).is_none() {
+        } else if !has_pattern && content.and_then(constant_bytes).is_none() {
             "a line with a secret or an observed value needs `.matching(…)`, to find the line after the value changes"
         } else {
             return None;
@@ -119,7 +119,7 @@ impl Declare for LineBuilder {
 
     fn build(mut self, host: &HostView<'_>) -> Result<Edit> {
         let content = self.options.take_content(host)?;
-        if let Some(mistake) = self.find_option_conflict(content.as_ref()) {
+        if let Some(mistake) = self.find_option_error(content.as_ref()) {
             return Err(Error::message(format!("invalid line: {mistake}")));
         }
         let part = self.edit_label(content.as_ref());
@@ -145,10 +145,10 @@ impl Line {
         let matcher = self.pattern.as_ref().map(Pattern::matcher).transpose()?;
         if let Some(matcher) = matcher.as_ref().filter(|_| self.backrefs) {
             matcher.has_references(text)?;
-            if let Some(index) = find(lines, self.first_match, |line| matcher.is_match(line))?
+            if let Some(index) = find_line(lines, self.first_match, |line| matcher.is_match(line))?
                 && let Some(captures) = matcher.regex()?.captures(lines.get(index))
             {
-                let expanded = expand(text, &captures, b"\n");
+                let expanded = expand_replacement(text, &captures, b"\n");
                 lines.set(index, &expanded);
             }
             return Ok(());
@@ -159,9 +159,9 @@ impl Line {
             Some(matcher) if line != text => matcher.is_match(line),
             _ => Ok(line == text),
         };
-        match find(lines, self.first_match, is_own)? {
+        match find_line(lines, self.first_match, is_own)? {
             Some(index) => lines.set(index, text),
-            None => lines.insert(self.position.index(lines)?, text),
+            None => lines.insert(self.position.insertion_index(lines)?, text),
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 use super::settings::{
-    apply_simulated, changed_files, check_word, compare_simulated, exists, invalid, is_real, path_effect, query,
-    read_text, run, set_line, variable,
+    apply_simulated, changed_files, check_word, compare_simulated, exists, invalid_error, is_real_host, path_effect,
+    query, read_text, run, set_line, variable_value,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, ReadSystem, Resource, Result, Shown,
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 /// Debian's list of the locales to generate. An upgrade of the C library deletes the locales that are not listed.
 const LOCALE_GEN: &str = "/etc/locale.gen";
-const DEBIAN_DEFAULT: &str = "/etc/default/locale";
+const DEBIAN_LOCALE_FILE: &str = "/etc/default/locale";
 const SYSTEMD_LOCALE_FILE: &str = "/etc/locale.conf";
 
 /// Name of the diff property that shows whether the locale is compiled.
@@ -81,7 +81,7 @@ impl Declare for LocaleBuilder {
         let locale = self.0;
         check_word("locale", &locale.name, "_.@-")?;
         if !locale.present && (locale.system_default || locale.is_built_in()) {
-            return Err(invalid(
+            return Err(invalid_error(
                 "absent locale",
                 &locale.name,
                 "one that is neither built in nor the default",
@@ -100,7 +100,7 @@ fn split_name(name: &str) -> (String, &str) {
 
 /// Splits a locale name into its source file and its character set. Normalizes the character set, so that spellings
 /// such as `UTF-8` and `utf8` are equal.
-fn normalize(name: &str) -> (String, String) {
+fn split_and_normalize_name(name: &str) -> (String, String) {
     let (source, charset) = split_name(name);
     (source, charset.replace(['-', '_'], "").to_lowercase())
 }
@@ -113,7 +113,7 @@ impl Locale {
     /// Returns whether a line starts with the name of this locale.
     fn is_named_in(&self, line: &str) -> bool {
         let name = line.split_whitespace().next();
-        name.is_some_and(|name| normalize(name) == normalize(&self.name))
+        name.is_some_and(|name| split_and_normalize_name(name) == split_and_normalize_name(&self.name))
     }
 
     /// Returns the locale name and the character set in the spelling that `/etc/locale.gen` uses.
@@ -124,8 +124,14 @@ impl Locale {
             return Ok((name.to_owned(), charset.trim().to_owned()));
         }
         let charset = match split_name(&self.name).1 {
-            "" => return Err(invalid("locale", &self.name, "a character set, as in `en_US.UTF-8`")),
-            _ if normalize(&self.name).1 == "utf8" => "UTF-8",
+            "" => {
+                return Err(invalid_error(
+                    "locale",
+                    &self.name,
+                    "a character set, as in `en_US.UTF-8`",
+                ));
+            }
+            _ if split_and_normalize_name(&self.name).1 == "utf8" => "UTF-8",
             charset => charset,
         };
         Ok((self.name.clone(), charset.to_owned()))
@@ -177,7 +183,7 @@ impl Locale {
 fn find_default_locale_file(system: &dyn ReadSystem) -> Result<AbsPath> {
     let is_debian = exists(system, "/etc/debian_version")? || system.facts()?.os.family() == Some(Family::Debian);
     Ok(system.resolve(&AbsPath::new(if is_debian {
-        DEBIAN_DEFAULT
+        DEBIAN_LOCALE_FILE
     } else {
         SYSTEMD_LOCALE_FILE
     })?)?)
@@ -186,7 +192,7 @@ fn find_default_locale_file(system: &dyn ReadSystem) -> Result<AbsPath> {
 impl Converge for Locale {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        match is_real(system)? {
+        match is_real_host(system)? {
             true => self.compare_generated(&mut diff, system)?,
             false => compare_simulated(
                 self,
@@ -198,7 +204,7 @@ impl Converge for Locale {
         if self.system_default {
             let file = find_default_locale_file(system)?;
             let text = read_text(system, file.as_str())?;
-            let current = variable(&text, "LANG");
+            let current = variable_value(&text, "LANG");
             if !current.is_some_and(|current| self.is_named_in(current)) {
                 let line = |name: &str| format!("LANG={name}");
                 diff.push(file.as_str(), current.map(line), line(&self.name));
@@ -230,7 +236,7 @@ impl Converge for Locale {
         for change in diff.changes.iter().filter(|change| change.property.starts_with('/')) {
             let is_own = |line: &str| match change.property == LOCALE_GEN {
                 true => self.is_named_in(line),
-                false => variable(line, "LANG").is_some(),
+                false => variable_value(line, "LANG").is_some(),
             };
             let line = self.present.then(|| change.to.to_string());
             set_line(system, &change.property, &is_own, line.as_deref())?;
@@ -239,7 +245,7 @@ impl Converge for Locale {
     }
 
     fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(self.present && (diff.has(GENERATED_PROPERTY) || !is_real(system)?))
+        Ok(self.present && (diff.has(GENERATED_PROPERTY) || !is_real_host(system)?))
     }
 
     /// Returns the resource that removes the locale. The default locale is never removed, because logins need it until
@@ -257,7 +263,7 @@ impl Converge for Locale {
     }
 
     fn effects(&self) -> Effects {
-        let (source, charset) = normalize(&self.name);
+        let (source, charset) = split_and_normalize_name(&self.name);
         let mut effects = Effects::none()
             .write(Effect::Setting(format!("locale {source}.{charset}")))
             .read(Effect::Package(self.language_pack()))
@@ -267,7 +273,7 @@ impl Converge for Locale {
             .reads
             .extend(packages.map(|name| Effect::Package(name.to_owned())));
         effects.reads.extend(
-            [LOCALE_GEN, DEBIAN_DEFAULT, SYSTEMD_LOCALE_FILE]
+            [LOCALE_GEN, DEBIAN_LOCALE_FILE, SYSTEMD_LOCALE_FILE]
                 .into_iter()
                 .filter_map(path_effect),
         );

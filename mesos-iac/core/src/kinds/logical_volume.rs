@@ -1,11 +1,11 @@
 use super::settings::{
-    Signature, apply_simulated, compare_simulated, exists, invalid, is_real, missing, parse_size, path_effect, run,
-    show_size,
+    Signature, apply_simulated, compare_simulated, exists, format_size, invalid_error, is_real_host, missing_error,
+    parse_size, path_effect, run,
 };
-use super::volume_group::{check_lvm_name, report};
+use super::volume_group::{check_lvm_name, query_lvm_report};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource as _, Result, Shown, System,
-    placeholders,
+    find_placeholders,
 };
 use crate::words::ResourceId;
 use mesos_iac_macros::Resource;
@@ -87,11 +87,11 @@ enum Size {
 
 impl LogicalVolume {
     /// Returns the names of the group and of the volume.
-    fn names(&self) -> (&str, &str) {
+    fn group_and_volume_names(&self) -> (&str, &str) {
         self.name.split_once('/').unwrap_or_default()
     }
 
-    fn size(&self) -> Result<Size> {
+    fn parsed_size(&self) -> Result<Size> {
         let percent = |number: &str| number.parse().ok().filter(|percent| (1..=100).contains(percent));
         let size = match self.size.split_once('%') {
             Some((number, "VG")) => percent(number).map(Size::PercentOfGroup),
@@ -99,7 +99,7 @@ impl LogicalVolume {
             _ => parse_size(&self.size).map(Size::Bytes),
         };
         size.ok_or_else(|| {
-            invalid(
+            invalid_error(
                 "volume size",
                 &self.size,
                 "`.size(…)` such as `20G`, `50%VG` or `100%FREE`",
@@ -110,18 +110,18 @@ impl LogicalVolume {
     /// Returns the current and the desired size in bytes. The desired size is `None` unless the volume must be created
     /// or extended.
     fn current_and_desired_size(&self, system: &dyn ReadSystem) -> Result<(Option<u64>, Option<u64>)> {
-        let (group, name) = self.names();
-        let groups = report(
+        let (group, name) = self.group_and_volume_names();
+        let groups = query_lvm_report(
             system,
             "vgs",
             "vg_uuid,vg_name,vg_extent_size,vg_extent_count,vg_free_count",
         )?;
         let found = groups.iter().find(|row| row.group == group);
-        let [extent, total, free] = found.ok_or_else(|| missing("volume group", group))?.numbers;
-        let volumes = report::<1>(system, "lvs", "lv_name,vg_name,lv_size")?;
+        let [extent, total, free] = found.ok_or_else(|| missing_error("volume group", group))?.numbers;
+        let volumes = query_lvm_report::<1>(system, "lvs", "lv_name,vg_name,lv_size")?;
         let volume = volumes.iter().find(|row| row.group == group && row.name == name);
         let current = volume.map(|row| row.numbers[0]);
-        let extents = match self.size()? {
+        let extents = match self.parsed_size()? {
             Size::Bytes(bytes) => bytes.div_ceil(extent.max(1)),
             // If `lvcreate` options are set, never extend the volume to match a percentage. The options may select
             // RAID, where the percentage includes mirrors and parity, so the volume would always look too small.
@@ -135,9 +135,9 @@ impl LogicalVolume {
         if needed > free * extent {
             return Err(Error::message(format!(
                 "cannot allocate {} for the volume {}: the group has only {} free; add a device to the group",
-                show_size(needed),
+                format_size(needed),
                 self.name,
-                show_size(free * extent)
+                format_size(free * extent)
             )));
         }
         Ok((current, (needed > 0).then_some(desired)))
@@ -147,21 +147,21 @@ impl LogicalVolume {
 impl Converge for LogicalVolume {
     fn validate(&self) -> Result<()> {
         if !self.name.contains('/') {
-            return Err(invalid("logical volume", &self.name, "`GROUP/VOLUME`"));
+            return Err(invalid_error("logical volume", &self.name, "`GROUP/VOLUME`"));
         }
-        check_lvm_name("volume group", self.names().0)?;
-        check_lvm_name("logical volume", self.names().1)?;
-        if placeholders(&self.size).next().is_none() {
-            self.size()?;
+        check_lvm_name("volume group", self.group_and_volume_names().0)?;
+        check_lvm_name("logical volume", self.group_and_volume_names().1)?;
+        if find_placeholders(&self.size).next().is_none() {
+            self.parsed_size()?;
         }
         Ok(())
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        if is_real(system)? {
+        if is_real_host(system)? {
             let (current, desired) = self.current_and_desired_size(system)?;
-            diff.compare("size", current.map(show_size), desired.map(show_size));
+            diff.compare("size", current.map(format_size), desired.map(format_size));
         } else {
             compare_simulated(self, Some(self.size.clone()), &mut diff, system)?;
         }
@@ -176,10 +176,10 @@ impl Converge for LogicalVolume {
         let (_, Some(bytes)) = self.current_and_desired_size(system)? else {
             return Ok(());
         };
-        let (group, name) = self.names();
+        let (group, name) = self.group_and_volume_names();
         if diff.change("size").is_some_and(|change| change.from == Shown::Absent) {
             // Pass a percentage unchanged, so that LVM can adapt the size to the layout, such as stripes or mirrors.
-            let size = match self.size()? {
+            let size = match self.parsed_size()? {
                 Size::Bytes(_) => format!("--size={bytes}b"),
                 _ => format!("--extents={}", self.size),
             };
@@ -193,7 +193,7 @@ impl Converge for LogicalVolume {
         let mut words = vec!["lvm", "lvextend", &size, &self.name];
         if exists(system, &device)?
             && matches!(
-                Signature::of(system, &device)?.tag("TYPE"),
+                Signature::read(system, &device)?.tag("TYPE"),
                 Some("ext2" | "ext3" | "ext4" | "xfs")
             )
         {
@@ -207,7 +207,7 @@ impl Converge for LogicalVolume {
     }
 
     fn effects(&self) -> Effects {
-        let (group, name) = self.names();
+        let (group, name) = self.group_and_volume_names();
         let mut effects = Effects::none()
             .write(Effect::Setting(format!("logical volume {}", self.name)))
             .read(Effect::Package("lvm2".to_owned()))

@@ -1,6 +1,6 @@
 use super::builder::DeferredError;
-use super::rendered::{RenderedFile, declare_rendered_file, file_name, validate_single_line};
-use super::settings::{check_word, invalid, parse_size};
+use super::rendered::{RenderedFile, declare_rendered_file, validate_config_file_name, validate_single_line};
+use super::settings::{check_word, invalid_error, parse_size};
 use crate::model::{Error, Result};
 use crate::words::{AbsPath, Mode};
 
@@ -58,7 +58,7 @@ impl LogrotateBuilder {
     pub fn path(mut self, path: &str) -> Self {
         let is_valid = path.starts_with('/') && !path.contains(|c: char| c.is_control() || "\"\\{}".contains(c));
         self.paths.push(format!("\"{path}\""));
-        self.require(
+        self.defer_error_unless(
             is_valid,
             "log path",
             path,
@@ -70,7 +70,7 @@ impl LogrotateBuilder {
     pub fn frequency(self, frequency: &str) -> Self {
         let is_valid = ["hourly", "daily", "weekly", "monthly", "yearly"].contains(&frequency);
         let expected = "`hourly`, `daily`, `weekly`, `monthly` or `yearly`";
-        self.require(is_valid, "frequency", frequency, expected)
+        self.defer_error_unless(is_valid, "frequency", frequency, expected)
             .directive(frequency)
     }
 
@@ -82,7 +82,7 @@ impl LogrotateBuilder {
     /// Rotates a log file early if it grows larger than `size`, such as `100M`.
     pub fn maxsize(self, size: &str) -> Self {
         let bytes = parse_size(size);
-        self.require(
+        self.defer_error_unless(
             bytes.is_some(),
             "log size",
             size,
@@ -114,13 +114,13 @@ impl LogrotateBuilder {
     /// Creates the new log file with this mode, owner and group.
     pub fn create<M: TryInto<Mode, Error: Into<Error>>>(mut self, mode: M, user: &str, group: &str) -> Self {
         let mode = self.deferred_error.catch(mode.try_into()).unwrap_or(Mode::FILE);
-        self.with_accounts(&format!("create {mode}"), user, group)
+        self.add_user_and_group_directive(&format!("create {mode}"), user, group)
     }
 
     /// Rotates the files as this user and group. logrotate requires this setting if users other than root can write to
     /// the directory.
     pub fn su(self, user: &str, group: &str) -> Self {
-        self.with_accounts("su", user, group)
+        self.add_user_and_group_directive("su", user, group)
     }
 
     /// Sets a shell script that runs before the rotation.
@@ -142,7 +142,7 @@ impl LogrotateBuilder {
         let word = line.split_whitespace().next().unwrap_or_default();
         let is_valid = word.starts_with(|c: char| c.is_ascii_lowercase()) && word != "endscript";
         let expected = "a directive that neither starts nor ends a script";
-        self.require(
+        self.defer_error_unless(
             is_valid && !SCRIPT_DIRECTIVES.contains(&word),
             "logrotate directive",
             line,
@@ -156,7 +156,7 @@ impl LogrotateBuilder {
         self
     }
 
-    fn with_accounts(mut self, directive: &str, user: &str, group: &str) -> Self {
+    fn add_user_and_group_directive(mut self, directive: &str, user: &str, group: &str) -> Self {
         self.deferred_error.catch(check_word("user", user, "_-.@$"));
         self.deferred_error.catch(check_word("group", group, "_-.@$"));
         self.directive(&format!("{directive} {user} {group}"))
@@ -167,7 +167,7 @@ impl LogrotateBuilder {
         self.directives
             .push(format!("{directive}\n{}\n    endscript", script.trim_end()));
         let is_valid = !script.lines().any(|line| line.trim_start().starts_with("endscript"));
-        self.require(
+        self.defer_error_unless(
             is_valid,
             "logrotate script",
             script,
@@ -175,9 +175,10 @@ impl LogrotateBuilder {
         )
     }
 
-    fn require(mut self, is_valid: bool, label: &str, value: &str, expected: &str) -> Self {
+    fn defer_error_unless(mut self, is_valid: bool, label: &str, value: &str, expected: &str) -> Self {
         if !is_valid {
-            self.deferred_error.catch(Err::<(), _>(invalid(label, value, expected)));
+            self.deferred_error
+                .catch(Err::<(), _>(invalid_error(label, value, expected)));
         }
         self
     }
@@ -189,7 +190,7 @@ impl RenderedFile for LogrotateBuilder {
     fn path(&self) -> Result<AbsPath> {
         // Reject dots in the name, because logrotate ignores files that end in `.bak`, `.disabled` and many other
         // extensions.
-        file_name("logrotate", &self.name, "-_")?;
+        validate_config_file_name("logrotate", &self.name, "-_")?;
         Ok(AbsPath::new(format!("/etc/logrotate.d/{}", self.name))?)
     }
 
@@ -197,7 +198,7 @@ impl RenderedFile for LogrotateBuilder {
         self.present
     }
 
-    fn text(self) -> Result<String> {
+    fn render_content(self) -> Result<String> {
         self.deferred_error.check()?;
         if self.paths.is_empty() {
             return Err(Error::message(format!(

@@ -169,7 +169,7 @@ pub use hosts_entry::{HostsEntryBuilder, hosts_entry};
 pub use http_request::{HttpRequest, HttpRequestBuilder, http_request};
 pub use ini_setting::{IniSettingBuilder, ini_setting};
 pub use installed_agent::{InstalledAgent, InstalledAgentBuilder, installed_agent};
-pub(crate) use kept::{is_maintenance, reason_to_hand_over, reason_to_keep};
+pub(crate) use kept::{is_package_maintenance, reason_to_hand_over, reason_to_keep};
 pub use kernel_module::{KernelModule, KernelModuleBuilder, kernel_module};
 pub use known_host::{KnownHost, KnownHostBuilder, known_host};
 pub use limits::{LimitsBuilder, limits};

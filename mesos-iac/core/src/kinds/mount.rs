@@ -1,7 +1,7 @@
 use super::fstab::{self, FSTAB, FstabEntry};
 use super::settings::{
-    Signature, changed_files, check_word, create_parents, exists, inspect, invalid, is_real, parse_size, path_effect,
-    read_text, real_path, run, unescape,
+    Signature, changed_files, check_word, create_parents, exists, invalid_error, is_real_host, parse_size, path_effect,
+    read_text, real_path, run, run_read_only, unescape,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, FileWrite, HostView, PathAttributes, PathKind,
@@ -12,14 +12,14 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
 /// Name of the diff property for the mounted file system.
-const MOUNTED: &str = "mounted";
+const MOUNTED_PROPERTY: &str = "mounted";
 
 /// Name of the diff property for the options of the mounted file system.
-const OPTIONS: &str = "options";
+const OPTIONS_PROPERTY: &str = "options";
 
 /// Mount flags, each paired with the option that clears it. The kernel's mount table lists a flag if and only if the
 /// flag is set.
-const FLAGS: [(&str, &str); 5] = [
+const MOUNT_FLAGS: [(&str, &str); 5] = [
     ("ro", "rw"),
     ("nosuid", "suid"),
     ("nodev", "dev"),
@@ -202,12 +202,12 @@ impl MountTableEntry {
         })
     }
 
-    fn has(&self, option: &str) -> bool {
-        has(&self.flags, option) || has(&self.options, option)
+    fn has_option(&self, option: &str) -> bool {
+        contains_option(&self.flags, option) || contains_option(&self.options, option)
     }
 }
 
-fn has(options: &str, option: &str) -> bool {
+fn contains_option(options: &str, option: &str) -> bool {
     options.split(',').any(|one| one == option)
 }
 
@@ -227,12 +227,12 @@ fn size_option(options: &str) -> Option<u64> {
 }
 
 impl Mount {
-    fn is_wanted(&self) -> bool {
+    fn should_be_listed_or_mounted(&self) -> bool {
         self.listed == Some(true) || self.mounted == Some(true)
     }
 
     fn is_bind(&self) -> bool {
-        has(&self.options, "bind") || has(&self.options, "rbind")
+        contains_option(&self.options, "bind") || contains_option(&self.options, "rbind")
     }
 
     /// Returns the desired entry of `/etc/fstab`. The fields `dump` and `pass` are copied from the existing entry
@@ -258,7 +258,8 @@ impl Mount {
 
     fn current_mount(&self, system: &dyn ReadSystem) -> Result<Option<MountTableEntry>> {
         let table = read_text(system, "/proc/self/mountinfo")?;
-        // Resolve links only if the path is not in the mount table, because resolving blocks if a file server does not respond.
+        // Resolve links only if the path is not in the mount table, because resolving blocks if a file server does not
+        // respond.
         let below_link = || MountTableEntry::find(&table, &real_path(system, self.path.as_str()));
         Ok(MountTableEntry::find(&table, self.path.as_str()).or_else(below_link))
     }
@@ -285,7 +286,7 @@ impl Mount {
         system: &dyn ReadSystem,
     ) -> Result<bool> {
         if self.is_bind() {
-            let same = inspect(system, &["test", &self.source, "-ef", self.path.as_str()])?;
+            let same = run_read_only(system, &["test", &self.source, "-ef", self.path.as_str()])?;
             return Ok(same.ended != Ended::Exit(0));
         }
         if self.fstype == "tmpfs" || current.fstype == "tmpfs" {
@@ -316,10 +317,10 @@ impl Mount {
 
     fn needs_remount(&self, current: &MountTableEntry, old: Option<&FstabEntry>) -> bool {
         let is_read_only = ["iso9660", "squashfs", "udf", "erofs"].contains(&current.fstype.as_str());
-        let flag_differs = FLAGS.into_iter().any(|flag| {
+        let flag_differs = MOUNT_FLAGS.into_iter().any(|flag| {
             let default = (flag.0 == "ro" && !self.is_bind() && !is_read_only).then_some(false);
             let desired = self.declared_flag(flag).or(default);
-            desired.is_some_and(|desired| desired != has(&current.flags, flag.0))
+            desired.is_some_and(|desired| desired != contains_option(&current.flags, flag.0))
         });
         // Ignore small differences in size, because the kernel rounds sizes up to whole pages.
         let sizes = size_option(&self.options).zip(size_option(&current.options));
@@ -327,8 +328,8 @@ impl Mount {
         // Compare all other options with the old `/etc/fstab` entry, because the kernel's mount table rewrites or omits
         // them.
         let old = old.map_or("", |old| &old.options);
-        let is_added = |option| !has(old, option) && !current.has(option);
-        let is_dropped = |option: &str| !option.is_empty() && !has(&self.options, option);
+        let is_added = |option| !contains_option(old, option) && !current.has_option(option);
+        let is_dropped = |option: &str| !option.is_empty() && !contains_option(&self.options, option);
         let entry_differs = kernel_options(&self.options).any(is_added) || kernel_options(old).any(is_dropped);
         flag_differs || size_differs || self.listed.is_some() && entry_differs
     }
@@ -336,8 +337,8 @@ impl Mount {
     fn compare_mounted(&self, old: Option<&FstabEntry>, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
         let desired = (self.mounted == Some(true)).then(|| self.source.clone());
         match self.current_mount(system)? {
-            None => diff.compare(MOUNTED, None, desired),
-            Some(current) if desired.is_none() => diff.push(MOUNTED, current.source, desired),
+            None => diff.compare(MOUNTED_PROPERTY, None, desired),
+            Some(current) if desired.is_none() => diff.push(MOUNTED_PROPERTY, current.source, desired),
             // An automount point counts as mounted, because the file system is mounted on first access.
             Some(current) if current.fstype == "autofs" => {}
             Some(current) if self.has_other_source(&current, old, system)? => {
@@ -347,11 +348,11 @@ impl Mount {
                         self.source, current.source
                     )));
                 }
-                diff.push(MOUNTED, current.source, desired);
+                diff.push(MOUNTED_PROPERTY, current.source, desired);
             }
             Some(current) if self.needs_remount(&current, old) => {
                 diff.push(
-                    OPTIONS,
+                    OPTIONS_PROPERTY,
                     format!("{},{}", current.flags, current.options),
                     &*self.options,
                 );
@@ -373,7 +374,7 @@ impl Mount {
         }
         // Fall back to `findfs`, because the links in `/dev/disk` exist only with udev, and their names escape some
         // characters.
-        let found = inspect(system, &["findfs", &self.source])?;
+        let found = run_read_only(system, &["findfs", &self.source])?;
         Ok((found.ended == Ended::Exit(0)).then(|| String::from_utf8_lossy(&found.stdout).trim().to_owned()))
     }
 
@@ -397,7 +398,7 @@ impl Mount {
             let Some(device) = self.find_device(system)? else {
                 return reject(format!("the device {} does not exist", self.source));
             };
-            let signature = Signature::of(system, &device)?;
+            let signature = Signature::read(system, &device)?;
             let Some(found) = signature.tag("TYPE") else {
                 return reject(format!("the device {} has no file system", self.source));
             };
@@ -464,10 +465,16 @@ impl Mount {
         let mut options = vec!["remount"];
         options.extend(self.is_bind().then_some("bind"));
         // Keep the current flags that did not come from `/etc/fstab`, such as `nosuid` on `/dev/shm`.
-        for (set, clear) in FLAGS.into_iter().filter(|flag| self.declared_flag(*flag).is_none()) {
-            if old.as_ref().is_some_and(|old| has(&old.options, set)) || set == "ro" && !self.is_bind() {
+        for (set, clear) in MOUNT_FLAGS
+            .into_iter()
+            .filter(|flag| self.declared_flag(*flag).is_none())
+        {
+            if old.as_ref().is_some_and(|old| contains_option(&old.options, set)) || set == "ro" && !self.is_bind() {
                 options.push(clear);
-            } else if current.as_ref().is_some_and(|current| has(&current.flags, set)) {
+            } else if current
+                .as_ref()
+                .is_some_and(|current| contains_option(&current.flags, set))
+            {
                 options.push(set);
             }
         }
@@ -481,7 +488,7 @@ impl Converge for Mount {
         let problem = match (self.listed, self.mounted) {
             (None, None) => "`.fstab_only()` cannot be combined with `.now_only()`",
             (_, Some(false)) if self.path == AbsPath::root() => "the root file system cannot be unmounted",
-            _ if !self.is_wanted() => return Ok(()),
+            _ if !self.should_be_listed_or_mounted() => return Ok(()),
             _ if self.source.is_empty() => "`.source(…)` is required",
             _ if self.fstype == "swap" => "swap areas have no mount point; use `swap(…)`",
             _ => "",
@@ -490,7 +497,7 @@ impl Converge for Mount {
             return Err(Error::message(format!("invalid mount {}: {problem}", self.path)));
         }
         if self.source.starts_with(['-', '#']) || self.source.contains(char::is_control) {
-            return Err(invalid(
+            return Err(invalid_error(
                 "mount source",
                 &self.source,
                 "a device, a tag such as `UUID=…`, or a share",
@@ -504,11 +511,11 @@ impl Converge for Mount {
             )));
         }
         if options.contains(|c: char| c.is_whitespace() || c.is_control())
-            || has(&options, "")
-            || has(&options, "remount")
+            || contains_option(&options, "")
+            || contains_option(&options, "remount")
         {
             let expected = "options separated by commas, without spaces and without `remount`";
-            return Err(invalid("mount options", &self.options, expected));
+            return Err(invalid_error("mount options", &self.options, expected));
         }
         check_word("file system type", &self.fstype, "._-,")
     }
@@ -517,17 +524,17 @@ impl Converge for Mount {
         let mut diff = Diff::new();
         let entries = self.current_entries(system)?;
         fstab::compare(&entries, self.desired_entry(entries.last()).as_ref(), &mut diff, system)?;
-        if self.mounted.is_some() && is_real(system)? {
+        if self.mounted.is_some() && is_real_host(system)? {
             self.compare_mounted(entries.last(), &mut diff, system)?;
         }
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if diff.has(FSTAB) && !diff.has(MOUNTED) && self.mounted == Some(true) && is_real(system)? {
+        if diff.has(FSTAB) && !diff.has(MOUNTED_PROPERTY) && self.mounted == Some(true) && is_real_host(system)? {
             self.verify_entry(system)?;
         }
-        if let Some(change) = diff.change(MOUNTED) {
+        if let Some(change) = diff.change(MOUNTED_PROPERTY) {
             let was_mounted = change.from != Shown::Absent;
             if was_mounted {
                 // For each file system that it has changed, the run holds a directory open. An open directory would
@@ -549,7 +556,7 @@ impl Converge for Mount {
                 }
                 return Err(error);
             }
-        } else if diff.has(OPTIONS) {
+        } else if diff.has(OPTIONS_PROPERTY) {
             self.remount(system)?;
         }
         // Write `/etc/fstab` last, because an entry that cannot be mounted stops the next boot.
@@ -565,12 +572,12 @@ impl Converge for Mount {
 
     fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
         let is_new = |property| diff.change(property).is_some_and(|change| change.from == Shown::Absent);
-        let is_new_mount = self.mounted != Some(true) || is_new(MOUNTED) || !is_real(system)?;
-        Ok(self.is_wanted() && is_new_mount && (self.listed.is_none() || is_new(FSTAB)))
+        let is_new_mount = self.mounted != Some(true) || is_new(MOUNTED_PROPERTY) || !is_real_host(system)?;
+        Ok(self.should_be_listed_or_mounted() && is_new_mount && (self.listed.is_none() || is_new(FSTAB)))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
-        self.is_wanted().then(|| {
+        self.should_be_listed_or_mounted().then(|| {
             Box::new(Self {
                 listed: self.listed.map(|_| false),
                 mounted: self.mounted.filter(|mounted| *mounted).map(|_| false),
@@ -587,7 +594,7 @@ impl Converge for Mount {
         let mut effects = Effects::none()
             .write(Effect::Mount(self.path.clone()))
             .read_if(path_effect(FSTAB))
-            .removing(!self.is_wanted());
+            .removing(!self.should_be_listed_or_mounted());
         if self.mounted != Some(true) {
             return effects;
         }

@@ -1,4 +1,6 @@
-use super::sql::{EXISTS, Mysql, existence, impl_declare, invalid, not_empty_error, option_file_method};
+use super::sql::{
+    EXISTS_PROPERTY, Mysql, existence_diff, impl_declare, invalid_error, not_empty_error, option_file_method,
+};
 use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -25,8 +27,8 @@ pub struct MysqlDatabaseBuilder(MysqlDatabase);
 
 /// Ensures that a `MySQL` or `MariaDB` database exists.
 ///
-/// The character set and the collation are defaults for new tables; existing tables are not converted. `--prune` drops the
-/// database only if it is empty.
+/// The character set and the collation are defaults for new tables; existing tables are not converted. `--prune` drops
+/// the database only if it is empty.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -73,7 +75,7 @@ impl MysqlDatabase {
     }
 
     fn is_empty(&self, system: &dyn ReadSystem) -> Result<bool> {
-        let name = Mysql::text(&self.name);
+        let name = Mysql::quote_string(&self.name);
         let queries = ["TABLE", "ROUTINE", "EVENT"].map(|object| {
             format!("SELECT 'content' FROM information_schema.{object}S WHERE {object}_SCHEMA = {name} LIMIT 1;")
         });
@@ -92,7 +94,7 @@ impl Converge for MysqlDatabase {
         let is_internal =
             ["mysql", "sys", "information_schema", "performance_schema"].contains(&&*self.name.to_lowercase());
         match !self.present && is_internal {
-            true => Err(invalid(
+            true => Err(invalid_error(
                 "database to drop",
                 &self.name,
                 "one that the server does not need",
@@ -107,11 +109,11 @@ impl Converge for MysqlDatabase {
             true => self.name.to_lowercase(),
             false => self.name.clone(),
         };
-        let database = rows.first(&["database", &name]);
+        let database = rows.find_first(&["database", &name]);
         if self.keeps_data && database.is_some() && !self.is_empty(system)? {
             return Err(not_empty_error("database", &self.name));
         }
-        let mut diff = existence(database.is_some(), self.present);
+        let mut diff = existence_diff(database.is_some(), self.present);
         if let Some([encoding, collation]) = database.filter(|_| self.present) {
             // Treat `utf8mb3` as `utf8`, because servers report this character set under either name.
             let plain = |name: &str| name.to_lowercase().replace("utf8mb3", "utf8");
@@ -126,22 +128,22 @@ impl Converge for MysqlDatabase {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let verb = match diff.has(EXISTS) {
+        let verb = match diff.has(EXISTS_PROPERTY) {
             true if self.present => "CREATE",
             true => "DROP",
             false => "ALTER",
         };
-        let mut words = vec![format!("{verb} DATABASE {}", Mysql::identifier(&self.name))];
+        let mut words = vec![format!("{verb} DATABASE {}", Mysql::quote_identifier(&self.name))];
         if self.present {
             words.extend(
                 self.encoding
                     .iter()
-                    .map(|name| format!("CHARACTER SET {}", Mysql::text(name))),
+                    .map(|name| format!("CHARACTER SET {}", Mysql::quote_string(name))),
             );
             words.extend(
                 self.collation
                     .iter()
-                    .map(|name| format!("COLLATE {}", Mysql::text(name))),
+                    .map(|name| format!("COLLATE {}", Mysql::quote_string(name))),
             );
         }
         self.server.client(system)?.execute(system, &[words.join(" ")])
@@ -161,7 +163,7 @@ impl Converge for MysqlDatabase {
     fn effects(&self) -> Effects {
         self.server
             .effects()
-            .write(Mysql::object("database", &self.name))
+            .write(Mysql::object_effect("database", &self.name))
             .removing(!self.present)
     }
 }

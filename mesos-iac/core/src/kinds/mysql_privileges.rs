@@ -1,8 +1,8 @@
 use super::sql::{
-    Mysql, account_host_method, impl_declare, invalid, option_file_method, privilege_methods, require_converged,
-    unknown,
+    Mysql, account_host_method, impl_declare, invalid_error, option_file_method, privilege_methods, require_converged,
+    unknown_object_error,
 };
-use super::sql_privileges::{GRANT_OPTION, Held, Privileges};
+use super::sql_privileges::{GRANT_OPTION, HeldPrivileges, Privileges};
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -107,12 +107,12 @@ impl MysqlPrivileges {
 
     /// Returns the privileges that the account has, and the target to write after `ON` in a `GRANT` statement. Returns
     /// `None` if the account is missing and nothing is to be granted.
-    fn read_held_privileges(&self, system: &dyn ReadSystem) -> Result<Option<(Held, String)>> {
+    fn read_held_privileges(&self, system: &dyn ReadSystem) -> Result<Option<(HeldPrivileges, String)>> {
         let rows = self.server.account_rows(system)?;
         if !rows.has(&["user", &self.user, &self.host]) {
             return match self.privileges.grant.is_empty() {
                 true => Ok(None),
-                false => Err(unknown("account", &format!("{}@{}", self.user, self.host))),
+                false => Err(unknown_object_error("account", &format!("{}@{}", self.user, self.host))),
             };
         }
         let is_possible = |name: &String| match self.possible_privileges() {
@@ -120,12 +120,13 @@ impl MysqlPrivileges {
             None => ![GRANT_OPTION, "PROXY", "USAGE"].contains(&name.as_str()),
         };
         let known = rows.privilege_names().map(str::to_uppercase).filter(is_possible);
-        let mut held = Held {
+        let mut held = HeldPrivileges {
             known: known.collect(),
-            ..Held::default()
+            ..HeldPrivileges::default()
         };
         let grantee = format!("'{}'@'{}'", self.user, self.host);
-        let has_grants = |database: &str| rows.has(&["grant", &grantee, &Mysql::printed(database), ""]);
+        let has_grants =
+            |database: &str| rows.has(&["grant", &grantee, &Mysql::escape_like_client_output(database), ""]);
         let escaped = self.database.replace('_', "\\_").replace('%', "\\%");
         // In a grant, `_` and `%` in a database name are wildcards, so the name is normally escaped. Use the unescaped
         // name in two cases:
@@ -139,11 +140,11 @@ impl MysqlPrivileges {
             None if is_plain => (&*self.database, ""),
             None => (&*escaped, ""),
         };
-        let grants = rows.all(&["grant", &grantee, &Mysql::printed(database), table]);
+        let grants = rows.find_all(&["grant", &grantee, &Mysql::escape_like_client_output(database), table]);
         held.add(grants.map(|[name, option]| (name, option == "YES")), 1);
         let level = [database, table].map(|name| match name {
             "" => "*".to_owned(),
-            name => Mysql::identifier(name),
+            name => Mysql::quote_identifier(name),
         });
         Ok(Some((held, level.join("."))))
     }
@@ -158,7 +159,7 @@ impl Converge for MysqlPrivileges {
         if let Some(table) = &self.table {
             Mysql::check_name("table name", table, 64)?;
             if self.database == "*" || table == "*" {
-                return Err(invalid(
+                return Err(invalid_error(
                     "table",
                     &format!("{}.{table}", self.database),
                     "one table of one database",
@@ -189,7 +190,7 @@ impl Converge for MysqlPrivileges {
         let Some((held, level)) = self.read_held_privileges(system)? else {
             return Ok(());
         };
-        let account = Mysql::account(&self.user, &self.host);
+        let account = Mysql::quote_account(&self.user, &self.host);
         let statements = self.privileges.statements(&held, &level, &account, GRANT_OPTION)?;
         self.server.client(system)?.execute(system, &statements)?;
         require_converged(self, system, "inspect the account with `SHOW GRANTS`")
@@ -197,7 +198,7 @@ impl Converge for MysqlPrivileges {
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
         self.read_held_privileges(system)?
-            .map_or(Ok(false), |(held, _)| self.privileges.are_new(&held))
+            .map_or(Ok(false), |(held, _)| self.privileges.are_all_grants_new(&held))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
@@ -214,8 +215,8 @@ impl Converge for MysqlPrivileges {
     fn effects(&self) -> Effects {
         self.server
             .effects()
-            .write(Mysql::object("privileges of", &self.key))
-            .read(Mysql::object("user", &format!("{}@{}", self.user, self.host)))
-            .read(Mysql::object("database", &self.database))
+            .write(Mysql::object_effect("privileges of", &self.key))
+            .read(Mysql::object_effect("user", &format!("{}@{}", self.user, self.host)))
+            .read(Mysql::object_effect("database", &self.database))
     }
 }

@@ -1,14 +1,15 @@
 use super::sql::{
-    EXISTS, Mysql, Rows, account_host_method, existence, impl_declare, option_file_method, require_converged,
+    EXISTS_PROPERTY, Mysql, Rows, account_host_method, existence_diff, impl_declare, option_file_method,
+    require_converged,
 };
-use super::sql_password::{Password, without_hash};
+use super::sql_password::{Password, redact_hash};
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
 use crate::words::Secret;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-const NATIVE: &str = "mysql_native_password";
-const SHA2: &str = "caching_sha2_password";
+const NATIVE_PLUGIN: &str = "mysql_native_password";
+const SHA2_PLUGIN: &str = "caching_sha2_password";
 
 /// A `MySQL` or `MariaDB` account; see [`mysql_user()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
@@ -93,25 +94,28 @@ impl MysqlUser {
     /// already uses a supported password plugin, returns that plugin.
     fn desired_plugin(&self, rows: &Rows) -> Result<&'static str> {
         let is_old = rows
-            .first(&["version"])
+            .find_first(&["version"])
             .is_some_and(|[version]| version.starts_with("5."));
         Ok(
-            match rows.first(&["user", &self.name, &self.host]).map(|[plugin]| plugin) {
+            match rows
+                .find_first(&["user", &self.name, &self.host])
+                .map(|[plugin]| plugin)
+            {
                 _ if self.unix_socket && is_mariadb(rows) => "unix_socket",
                 _ if self.unix_socket => "auth_socket",
-                Some(NATIVE) => NATIVE,
-                Some(SHA2) => SHA2,
+                Some(NATIVE_PLUGIN) => NATIVE_PLUGIN,
+                Some(SHA2_PLUGIN) => SHA2_PLUGIN,
                 None | Some("" | "unix_socket" | "auth_socket") => {
                     if is_mariadb(rows) || is_old {
-                        NATIVE
+                        NATIVE_PLUGIN
                     } else {
-                        SHA2
+                        SHA2_PLUGIN
                     }
                 }
                 Some(other) => {
                     return Err(Error::message(format!(
-                        "cannot verify the password of `{}`: the account uses the plugin {other}, expected {NATIVE} or \
-                     {SHA2}; change the plugin with `ALTER USER`",
+                        "cannot verify the password of `{}`: the account uses the plugin {other}, expected {NATIVE_PLUGIN} or \
+                     {SHA2_PLUGIN}; change the plugin with `ALTER USER`",
                         self.key
                     )));
                 }
@@ -138,8 +142,8 @@ impl Converge for MysqlUser {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let rows = self.server.account_rows(system)?;
-        let mut diff = existence(rows.has(&["user", &self.name, &self.host]), self.present);
-        let user = rows.first(&["user", &self.name, &self.host]);
+        let mut diff = existence_diff(rows.has(&["user", &self.name, &self.host]), self.present);
+        let user = rows.find_first(&["user", &self.name, &self.host]);
         if self.present {
             diff.compare(
                 "plugin",
@@ -157,7 +161,7 @@ impl Converge for MysqlUser {
             let limit = self.connection_limit.map(|limit| limit.to_string());
             diff.compare("connection limit", user.map(|[_, _, limit]| limit), limit.as_deref());
         }
-        if rows.first(&["login"]) == Some([&self.key]) && (diff.has(EXISTS) || diff.has("plugin")) {
+        if rows.find_first(&["login"]) == Some([&self.key]) && (diff.has(EXISTS_PROPERTY) || diff.has("plugin")) {
             return Err(Error::message(format!(
                 "cannot drop `{}` or change its login method: mesos-iac logs in with this account; select another \
                  login with `.option_file(…)`",
@@ -169,7 +173,7 @@ impl Converge for MysqlUser {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let client = self.server.client(system)?;
-        let account = Mysql::account(&self.name, &self.host);
+        let account = Mysql::quote_account(&self.name, &self.host);
         if !self.present {
             return client.execute(system, &[format!("DROP USER {account}")]);
         }
@@ -177,20 +181,20 @@ impl Converge for MysqlUser {
         let plugin = self.desired_plugin(&rows)?;
         let password = self.password.as_ref().map(|secret| Password::reveal(system, secret));
         let hash = match password.transpose()? {
-            Some(password) if plugin == SHA2 => Some(password.mysql_sha2()?),
-            password => password.map(|password| password.mysql_native()),
+            Some(password) if plugin == SHA2_PLUGIN => Some(password.mysql_sha2_hash()?),
+            password => password.map(|password| password.mysql_native_hash()),
         };
-        let quoted = hash.as_deref().map(Mysql::text);
+        let quoted = hash.as_deref().map(Mysql::quote_string);
         let mut statements = Vec::new();
         match quoted {
             _ if !diff.has("plugin") && !diff.has("password") => {}
             // Unlike `ALTER USER`, `SET PASSWORD` keeps additional login methods, such as the socket login that `root`
             // has in MariaDB.
-            Some(hash) if !diff.has("plugin") && plugin == NATIVE && is_mariadb(&rows) => {
+            Some(hash) if !diff.has("plugin") && plugin == NATIVE_PLUGIN && is_mariadb(&rows) => {
                 statements.push(format!("SET PASSWORD FOR {account} = {hash}"));
             }
             hash => {
-                let verb = if diff.has(EXISTS) { "CREATE" } else { "ALTER" };
+                let verb = if diff.has(EXISTS_PROPERTY) { "CREATE" } else { "ALTER" };
                 let hash = hash.map(|hash| format!(" AS {hash}")).unwrap_or_default();
                 statements.push(format!("{verb} USER {account} IDENTIFIED WITH {plugin}{hash}"));
             }
@@ -200,17 +204,17 @@ impl Converge for MysqlUser {
         }
         client
             .execute(system, &statements)
-            .map_err(|error| without_hash(error, hash.as_deref()))?;
+            .map_err(|error| redact_hash(error, hash.as_deref()))?;
         // Verify the result, unless the `mysql` client logs in with the account that just changed. That login could now
         // fail, because the client's option file may still have the old password.
-        match rows.first(&["login"]) == Some([&self.key]) {
+        match rows.find_first(&["login"]) == Some([&self.key]) {
             true => Ok(()),
             false => require_converged(self, system, "inspect the account with `SHOW CREATE USER`"),
         }
     }
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(self.present && diff.has(EXISTS))
+        Ok(self.present && diff.has(EXISTS_PROPERTY))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
@@ -227,13 +231,13 @@ impl Converge for MysqlUser {
     fn effects(&self) -> Effects {
         self.server
             .effects()
-            .write(Mysql::object("user", &self.key))
+            .write(Mysql::object_effect("user", &self.key))
             .removing(!self.present)
     }
 }
 
 fn is_mariadb(rows: &Rows) -> bool {
-    rows.first(&["version"])
+    rows.find_first(&["version"])
         .is_some_and(|[version]| version.contains("MariaDB"))
 }
 

@@ -1,4 +1,4 @@
-use super::sql::{Mysql, impl_declare, invalid, option_file_method, require_converged};
+use super::sql::{Mysql, impl_declare, invalid_error, option_file_method, require_converged};
 use super::tool::is_word;
 use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Result, System};
 use mesos_iac_macros::Resource;
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// Length at which `SHOW VARIABLES` may truncate a value.
-const MAX_LISTED_BYTES: usize = 1023;
+const SHOW_VARIABLES_MAX_BYTES: usize = 1023;
 
 /// A global variable of a running `MySQL` or `MariaDB` server; see [`mysql_variable()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -62,8 +62,8 @@ impl MysqlVariable {
         let query = |sql: &str| self.server.client(system)?.query(system, sql);
         let key = format!("MySQL variables {:?}", self.server.option_file);
         let listed = system.ask_once(&key, || query("SHOW GLOBAL VARIABLES;"))?;
-        if let Some([value]) = listed.first(&[&self.name])
-            && value.len() < MAX_LISTED_BYTES
+        if let Some([value]) = listed.find_first(&[&self.name])
+            && value.len() < SHOW_VARIABLES_MAX_BYTES
         {
             return Ok(value.to_owned());
         }
@@ -73,7 +73,7 @@ impl MysqlVariable {
             "SELECT 'value', IFNULL(CAST(@@GLOBAL.{} AS CHAR), '');",
             self.name
         ))?;
-        let [value] = rows.first(&["value"]).unwrap_or_default();
+        let [value] = rows.find_first(&["value"]).unwrap_or_default();
         Ok(value.to_owned())
     }
 }
@@ -98,10 +98,14 @@ fn normalize_value(value: &str) -> BTreeSet<String> {
 impl Converge for MysqlVariable {
     fn validate(&self) -> Result<()> {
         if !is_word(&self.name, "_.") {
-            return Err(invalid("variable name", &self.name, "letters, digits, `_` and `.`"));
+            return Err(invalid_error(
+                "variable name",
+                &self.name,
+                "letters, digits, `_` and `.`",
+            ));
         }
         if self.value.contains(|c: char| c.is_control() || c == '\\') {
-            return Err(invalid(
+            return Err(invalid_error(
                 "variable value",
                 &self.value,
                 "no control characters and no `\\`",
@@ -124,7 +128,7 @@ impl Converge for MysqlVariable {
         let value = if is_literal {
             self.value.clone()
         } else {
-            Mysql::text(&self.value)
+            Mysql::quote_string(&self.value)
         };
         let statement = format!("SET GLOBAL {} = {value}", self.name);
         self.server.client(system)?.execute(system, &[statement])?;
@@ -132,6 +136,8 @@ impl Converge for MysqlVariable {
     }
 
     fn effects(&self) -> Effects {
-        self.server.effects().write(Mysql::object("variable", &self.name))
+        self.server
+            .effects()
+            .write(Mysql::object_effect("variable", &self.name))
     }
 }

@@ -10,13 +10,13 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
 /// Directory of the rule files.
-const DIRECTORY: &str = "/etc/mesos-iac-nftables";
+const RULES_DIRECTORY: &str = "/etc/mesos-iac-nftables";
 
 /// Name of the diff property for the table in the running kernel.
-const RUNNING_TABLE: &str = "now";
+const RUNNING_TABLE_PROPERTY: &str = "now";
 
 /// Name of the diff property for the link that enables the unit.
-const AT_BOOT: &str = "loaded at boot";
+const AT_BOOT_PROPERTY: &str = "loaded at boot";
 
 /// An nftables table; see [`nftables_table()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -124,12 +124,12 @@ impl Declare for NftablesTableBuilder {
         if !rules.redacted().is_some_and(|text| stays_in_table(&text)) {
             return invalid("expected chains and sets with balanced braces, without `table` or `flush ruleset`");
         }
-        let start = Content::text(format!("{}table {table} {{\n", resource.delete_commands()));
-        let rules = root_file(&resource.path("nft"))
+        let start = Content::text(format!("{}table {table} {{\n", resource.deletion_commands()));
+        let rules = root_file(&resource.path_with_extension("nft"))
             .content(start.and(rules).and(Content::text("\n}\n")))
             .verify(["nft", "-c", "-f", "{}"]);
         let unit = root_file(&resource.unit_path()).content(resource.unit_text());
-        let load = format!("-/usr/sbin/nft -f {}", resource.path("nft"));
+        let load = format!("-/usr/sbin/nft -f {}", resource.path_with_extension("nft"));
         let drop_in = format!("[Service]\nExecStartPost={load}\nExecReload={load}\n");
         let drop_in = root_file(&resource.drop_in_path()).content(drop_in);
         resource.files = vec![rules.build(host)?, unit.build(host)?, drop_in.build(host)?];
@@ -160,7 +160,8 @@ fn stays_in_table(rules: &str) -> bool {
     depth == 0
 }
 
-/// Returns the listing without the elements of dynamic sets. Packet rules or other programs fill these sets at run time.
+/// Returns the listing without the elements of dynamic sets. Packet rules or other programs fill these sets at run
+/// time.
 fn without_dynamic_elements(listing: &str) -> String {
     let (mut is_dynamic, mut is_skipping) = (false, false);
     let is_kept = |line: &&str| {
@@ -178,20 +179,20 @@ fn without_dynamic_elements(listing: &str) -> String {
 }
 
 impl NftablesTable {
-    fn path(&self, extension: &str) -> String {
-        format!("{DIRECTORY}/{}.{extension}", self.table.replace(' ', "-"))
+    fn path_with_extension(&self, extension: &str) -> String {
+        format!("{RULES_DIRECTORY}/{}.{extension}", self.table.replace(' ', "-"))
     }
 
-    fn unit(&self) -> String {
+    fn unit_name(&self) -> String {
         format!("mesos-iac-nftables-{}.service", self.table.replace(' ', "-"))
     }
 
     fn unit_path(&self) -> String {
-        format!("/etc/systemd/system/{}", self.unit())
+        format!("/etc/systemd/system/{}", self.unit_name())
     }
 
     fn unit_text(&self) -> String {
-        let (table, rules) = (&self.table, self.path("nft"));
+        let (table, rules) = (&self.table, self.path_with_extension("nft"));
         format!(
             "[Unit]
 Description=nftables table {table}
@@ -218,19 +219,19 @@ WantedBy=sysinit.target
 
     /// Returns the link that enables the unit.
     fn enabling_link(&self) -> Result<AbsPath> {
-        let link = format!("/etc/systemd/system/sysinit.target.wants/{}", self.unit());
+        let link = format!("/etc/systemd/system/sysinit.target.wants/{}", self.unit_name());
         Ok(AbsPath::new(link)?)
     }
 
     fn all_paths(&self) -> Result<Vec<AbsPath>> {
-        let [rules, record] = ["nft", "loaded"].map(|extension| self.path(extension));
+        let [rules, record] = ["nft", "loaded"].map(|extension| self.path_with_extension(extension));
         let files = [rules, record, self.unit_path(), self.drop_in_path()];
         let files = files.into_iter().map(|path| Ok(AbsPath::new(path)?));
         files.chain([self.enabling_link()]).collect()
     }
 
     /// Returns the commands that delete the table. The first one creates the table, so that the second cannot fail.
-    fn delete_commands(&self) -> String {
+    fn deletion_commands(&self) -> String {
         format!("table {0}\ndelete table {0}\n", self.table)
     }
 
@@ -248,7 +249,7 @@ WantedBy=sysinit.target
     /// the `.loaded` file is the output of `nft list table` after the last load. The check compares the running table
     /// with that output instead of the declared rules, because `nft` reformats rules.
     fn loaded_file_header(&self, system: &dyn ReadSystem) -> Result<String> {
-        let digest = system.digest(&AbsPath::new(self.path("nft"))?)?;
+        let digest = system.digest(&AbsPath::new(self.path_with_extension("nft"))?)?;
         let digest = digest.map(|digest| digest.to_string()).unwrap_or_default();
         Ok(format!(
             "# The table after loading the rules with the digest {digest}\n"
@@ -258,7 +259,7 @@ WantedBy=sysinit.target
     fn check_absent(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if let Some(listing) = self.read_kernel_table(system)? {
-            diff.push(RUNNING_TABLE, listing, Shown::Absent);
+            diff.push(RUNNING_TABLE_PROPERTY, listing, Shown::Absent);
         }
         for path in self.all_paths()? {
             if system.entry(&path)?.is_some() {
@@ -269,7 +270,7 @@ WantedBy=sysinit.target
     }
 
     fn remove(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if diff.has(RUNNING_TABLE) {
+        if diff.has(RUNNING_TABLE_PROPERTY) {
             run(system, &["nft", &format!("delete table {}", self.table)])?;
         }
         for path in self.all_paths()?.iter().rev() {
@@ -300,14 +301,14 @@ impl Converge for NftablesTable {
             parts::compare(file, &mut diff, system)?;
         }
         let is_enabled = system.entry(&self.enabling_link()?)?.is_some();
-        diff.compare(AT_BOOT, Some(is_enabled), Some(true));
+        diff.compare(AT_BOOT_PROPERTY, Some(is_enabled), Some(true));
         // Compare the table in the kernel only if the rule file is unchanged, because changed rules are loaded anyway.
-        if !system.is_simulated() && !diff.has(&format!("{} content", self.path("nft"))) {
+        if !system.is_simulated() && !diff.has(&format!("{} content", self.path_with_extension("nft"))) {
             let current = self.read_kernel_table(system)?.as_deref().map(without_dynamic_elements);
-            let record = read(system, &self.path("loaded"))?.unwrap_or_default();
+            let record = read(system, &self.path_with_extension("loaded"))?.unwrap_or_default();
             match record.strip_prefix(&self.loaded_file_header(system)?) {
-                Some(loaded) => diff.compare(RUNNING_TABLE, current, Some(loaded.to_owned())),
-                None => diff.push(RUNNING_TABLE, "unknown rules", "the declared rules"),
+                Some(loaded) => diff.compare(RUNNING_TABLE_PROPERTY, current, Some(loaded.to_owned())),
+                None => diff.push(RUNNING_TABLE_PROPERTY, "unknown rules", "the declared rules"),
             }
         }
         Ok(diff.into())
@@ -317,22 +318,22 @@ impl Converge for NftablesTable {
         if self.files.is_empty() {
             return self.remove(system, diff);
         }
-        let rules = self.path("nft");
+        let rules = self.path_with_extension("nft");
         parts::revert_on_error(self.files.iter(), system, || {
             for file in &self.files {
                 create_parent(system, file.path())?;
                 parts::apply(file, diff, system)?;
             }
-            if system.is_simulated() || !diff.has(RUNNING_TABLE) && !diff.has(&format!("{rules} content")) {
+            if system.is_simulated() || !diff.has(RUNNING_TABLE_PROPERTY) && !diff.has(&format!("{rules} content")) {
                 return Ok(());
             }
             run(system, &["nft", "-f", &rules])?;
             let listing = without_dynamic_elements(&self.read_kernel_table(system)?.unwrap_or_default());
             let record = self.loaded_file_header(system)? + &listing;
-            let path = AbsPath::new(self.path("loaded"))?;
+            let path = AbsPath::new(self.path_with_extension("loaded"))?;
             Ok(system.write_file(&path, &FileWrite::new(record.as_bytes()))?)
         })?;
-        if diff.has(AT_BOOT) {
+        if diff.has(AT_BOOT_PROPERTY) {
             create_parent(system, &self.enabling_link()?)?;
             system.write_symlink(&self.enabling_link()?, &self.unit_path())?;
         }
@@ -379,7 +380,7 @@ impl Revert for NftablesTable {
             return Ok(None);
         }
         Ok(Some(Box::new(FirewallReload {
-            file: Some(self.delete_commands() + &self.read_kernel_table(system)?.unwrap_or_default()),
+            file: Some(self.deletion_commands() + &self.read_kernel_table(system)?.unwrap_or_default()),
             ..FirewallReload::new(&format!("table {}", self.table), &["nft", "-f", "{}"])
         })))
     }

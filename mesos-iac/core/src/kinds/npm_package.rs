@@ -1,5 +1,6 @@
 use super::tool::{
-    Call, Tool, ToolOptions, check_location, is_word, require, tool_methods, unknowable, version_methods,
+    Tool, ToolCall, ToolOptions, check_location, is_word, require_valid, tool_methods, unknowable_error,
+    version_methods,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// The installation prefix of global packages. Its `bin` directory is in the `PATH` on all systems.
-const PREFIX: &str = "/usr/local";
+const DEFAULT_PREFIX: &str = "/usr/local";
 
 /// A Node.js package; see [`npm_package()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -63,7 +64,7 @@ pub fn npm_package(name: impl Into<String>) -> NpmPackageBuilder {
             present: true,
             version: None,
             latest: false,
-            prefix: PREFIX.to_owned(),
+            prefix: DEFAULT_PREFIX.to_owned(),
             is_global: true,
             source: None,
             registry: None,
@@ -119,7 +120,7 @@ impl Declare for NpmPackageBuilder {
     fn identity(&self) -> Result<ResourceId> {
         let NpmPackage { name, prefix, .. } = &self.package;
         let key = match self.package.is_global {
-            true if prefix == PREFIX => name.clone(),
+            true if prefix == DEFAULT_PREFIX => name.clone(),
             true => format!("{name} in {prefix}/lib"),
             false => format!("{name} in {prefix}"),
         };
@@ -149,12 +150,12 @@ impl NpmPackage {
     }
 
     /// Returns an npm command with the options that select the prefix and the registry.
-    fn npm_command(&self, system: &dyn ReadSystem, action: &str, arguments: &[&str]) -> Result<Call> {
+    fn npm_command(&self, system: &dyn ReadSystem, action: &str, arguments: &[&str]) -> Result<ToolCall> {
         let mut words = vec!["npm", action, "--no-update-notifier", "--prefix", &self.prefix];
         words.extend(self.is_global.then_some("--global"));
         words.extend(self.registry.iter().flat_map(|url| ["--registry", url]));
         words.extend(arguments);
-        self.tool.call(system, &format!("npm {action}"), &words)
+        self.tool.prepare_call(system, &format!("npm {action}"), &words)
     }
 
     /// Returns the version that the package must have, or `None` if any version is accepted.
@@ -163,7 +164,7 @@ impl NpmPackage {
             return Ok(self.version.clone());
         }
         let arguments = ["--no-json", "--logs-max=0", &format!("{}@latest", self.name), "version"];
-        let version = self.npm_command(system, "view", &arguments)?.read(system)?;
+        let version = self.npm_command(system, "view", &arguments)?.query(system)?;
         match is_exact_version(&version) {
             true => Ok(Some(version)),
             false => Err(Error::message(format!(
@@ -187,20 +188,20 @@ impl Converge for NpmPackage {
             Some((scope, name)) => is_word(scope, "._-") && is_word(name, "._-"),
             None => is_word(&self.name, "._-"),
         };
-        require(
+        require_valid(
             is_name,
             "npm package",
             &self.name,
             "`NAME` or `@SCOPE/NAME`, without a version",
         )?;
         if let Some(version) = &self.version {
-            require(
+            require_valid(
                 is_exact_version(version),
                 "version",
                 version,
                 "an exact version such as `1.2.0`",
             )?;
-            require(self.present, "version", version, "no version with `.absent()`")?;
+            require_valid(self.present, "version", version, "no version with `.absent()`")?;
         }
         if self.latest && (self.version.is_some() || self.source.is_some() || !self.present) {
             return Err(Error::message(format!(
@@ -211,14 +212,14 @@ impl Converge for NpmPackage {
         for location in self.source.iter().chain(&self.registry) {
             check_location("package source", location, "`.variable(…)`")?;
             let is_absolute = location.starts_with('/') || location.contains(':');
-            require(is_absolute, "package source", location, "a URL or an absolute path")?;
+            require_valid(is_absolute, "package source", location, "a URL or an absolute path")?;
         }
         Ok(())
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         if !system.runs_commands() {
-            return Err(unknowable(format!("the npm package {}", self.key)));
+            return Err(unknowable_error(format!("the npm package {}", self.key)));
         }
         let mut diff = Diff::new();
         match (self.installed_version(system)?, self.present) {

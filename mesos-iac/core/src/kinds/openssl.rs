@@ -1,7 +1,7 @@
 //! Helpers that run `openssl`. This module also has the types that describe the subject and extensions of a certificate
 //! or signing request.
 
-use super::tool::{is_word, require};
+use super::tool::{is_word, require_valid};
 use crate::model::{Diff, Effect, Effects, Ended, Error, PrivateData, ReadSystem, Result, System, invoke, probe};
 use crate::words::AbsPath;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ const PRINT_OPTIONS: [&str; 6] = [
 ];
 
 /// The subject fields other than the common name, each with its maximum length.
-const FIELDS: [(&str, usize); 6] = [
+const SUBJECT_FIELDS: [(&str, usize); 6] = [
     ("C", 2),
     ("ST", 128),
     ("L", 128),
@@ -76,7 +76,7 @@ pub(super) fn exists(system: &dyn ReadSystem, path: &AbsPath) -> Result<bool> {
     Ok(system.entry(&system.resolve(path)?)?.is_some())
 }
 
-pub(super) fn effects(effects: Effects) -> Effects {
+pub(super) fn depend_on_openssl(effects: Effects) -> Effects {
     effects.read(Effect::Package(PROGRAM.to_owned()))
 }
 
@@ -103,7 +103,7 @@ impl Description {
     /// Reads the existing request or certificate at `path`. If the file is missing, blank or damaged, records that
     /// difference in `diff` and returns `None`. Fails if the file contains unrelated data, so that this data is not
     /// overwritten.
-    pub(super) fn current(
+    pub(super) fn read_existing(
         system: &dyn ReadSystem,
         subcommand: &str,
         path: &AbsPath,
@@ -149,7 +149,7 @@ impl Description {
         let name = |name: &str| normalize_host_name(name.trim_start_matches("DNS:").trim_start_matches("IP Address:"));
         Self {
             subject: after("subject=").unwrap_or_default(),
-            public_key: public_key(text),
+            public_key: extract_public_key(text),
             names: names.into_iter().flatten().map(name).collect(),
             is_authority: extension("X509v3 Basic Constraints:").is_some_and(|line| line.contains("CA:TRUE")),
             expiry: after("Not After :"),
@@ -168,7 +168,7 @@ impl Description {
 }
 
 /// Extracts the Base64 text of the public key from the output of `openssl`.
-pub(super) fn public_key(text: &str) -> String {
+pub(super) fn extract_public_key(text: &str) -> String {
     let block = text.lines().skip_while(|line| *line != "-----BEGIN PUBLIC KEY-----");
     block.skip(1).take_while(|line| !line.starts_with('-')).collect()
 }
@@ -204,7 +204,7 @@ impl Profile {
             let mut labels = name.strip_prefix("*.").unwrap_or(name).split('.');
             let is_valid =
                 name.parse::<IpAddr>().is_ok() || labels.all(|label| is_word(label, "-_") && label.len() < 64);
-            require(
+            require_valid(
                 is_valid,
                 "name in a certificate",
                 name,
@@ -221,8 +221,8 @@ impl Profile {
             ));
         }
         for (field, _) in &self.fields {
-            let is_known = FIELDS.iter().any(|(known, _)| known == field);
-            require(
+            let is_known = SUBJECT_FIELDS.iter().any(|(known, _)| known == field);
+            require_valid(
                 is_known,
                 "subject field",
                 field,
@@ -230,7 +230,7 @@ impl Profile {
             )?;
         }
         self.subject().try_for_each(|(field, value)| {
-            let max = FIELDS
+            let max = SUBJECT_FIELDS
                 .iter()
                 .find(|(known, _)| *known == field)
                 .map_or(64, |found| found.1);
@@ -238,7 +238,7 @@ impl Profile {
             let is_plain = value.trim() == value && !value.contains(char::is_control) && !value.contains("{}");
             let expected =
                 format!("{min} to {max} characters, without control characters, `{{}}` and spaces at the ends");
-            require(
+            require_valid(
                 is_plain && (min..=max).contains(&value.chars().count()),
                 &format!("subject field {field}"),
                 value,
@@ -281,7 +281,7 @@ impl Profile {
     }
 
     /// Creates a certificate signing request, and returns it in PEM format.
-    pub(super) fn request(&self, system: &dyn System, key: &AbsPath) -> Result<Vec<u8>> {
+    pub(super) fn create_signing_request(&self, system: &dyn System, key: &AbsPath) -> Result<Vec<u8>> {
         let escaped = |value: &str| value.replace('\\', "\\\\").replace('/', "\\/").replace('+', "\\+");
         let subject: Vec<_> = self
             .subject()

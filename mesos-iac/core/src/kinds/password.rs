@@ -5,7 +5,7 @@ use crate::words::{AbsPath, Secret};
 use serde::{Deserialize, Serialize};
 
 /// Name of the diff property for the password.
-pub(super) const PASSWORD: &str = "password";
+pub(super) const PASSWORD_PROPERTY: &str = "password";
 
 /// The desired password of a user.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -38,12 +38,12 @@ impl Password {
             }
         };
         match self {
-            Self::Locked if !current.starts_with(['!', '*']) => diff.push(PASSWORD, "not locked", "locked"),
+            Self::Locked if !current.starts_with(['!', '*']) => diff.push(PASSWORD_PROPERTY, "not locked", "locked"),
             Self::Locked => {}
             Self::InitialHash(_) if !current.trim_start_matches(['!', '*']).is_empty() => {}
             Self::Hash(secret) | Self::InitialHash(secret) => {
                 if reveal_hash(secret, user, system)? != current {
-                    diff.push(PASSWORD, Shown::Secret, Shown::Secret);
+                    diff.push(PASSWORD_PROPERTY, Shown::Secret, Shown::Secret);
                 }
             }
         }

@@ -1,5 +1,6 @@
 use super::tool::{
-    Call, Tool, ToolOptions, check_location, is_word, read_text, require, tool_methods, unknowable, version_methods,
+    Tool, ToolCall, ToolOptions, check_location, is_word, read_text, require_valid, tool_methods, unknowable_error,
+    version_methods,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathKind, ReadSystem, Resource,
@@ -13,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Maximum number of files to read when following the includes of a requirements file, counting that file itself.
-const MAX_FILES: usize = 100;
+const MAX_REQUIREMENTS_FILES: usize = 100;
 
 /// The installed versions, by normalized package name.
 type Versions = BTreeMap<String, String>;
@@ -262,7 +263,7 @@ impl Requirements {
     /// Reads a requirements file and the files that it includes. Returns `None` if any file is missing.
     fn read(system: &dyn ReadSystem, path: &AbsPath) -> Result<Option<Self>> {
         let (mut digest, mut packages, mut files) = (Sha256::new(), Vec::new(), vec![(path.clone(), false)]);
-        for _ in 0..MAX_FILES {
+        for _ in 0..MAX_REQUIREMENTS_FILES {
             let Some((file, has_constraints)) = files.pop() else {
                 let digest = hex(&digest.finalize());
                 return Ok(Some(Self { digest, packages }));
@@ -289,22 +290,22 @@ impl Requirements {
             }
         }
         Err(Error::message(format!(
-            "invalid requirements file {path}: it includes itself or more than {MAX_FILES} files"
+            "invalid requirements file {path}: it includes itself or more than {MAX_REQUIREMENTS_FILES} files"
         )))
     }
 }
 
 impl PipPackage {
-    fn python_command(&self, system: &dyn ReadSystem, name: &str, arguments: &[&str]) -> Result<Call> {
+    fn python_command(&self, system: &dyn ReadSystem, name: &str, arguments: &[&str]) -> Result<ToolCall> {
         let own = self.virtualenv.as_ref().map(|path| format!("{path}/bin/python"));
         let program = own.as_deref().unwrap_or(&self.python);
-        self.tool.call(system, name, &[&[program], arguments].concat())
+        self.tool.prepare_call(system, name, &[&[program], arguments].concat())
     }
 
     /// Returns whether the virtual environment contains pip. Returns `true` if no environment is declared. The
     /// directory alone proves nothing: without the system's `venv` package, `python -m venv` fails before it installs
     /// pip.
-    fn has_environment(&self, system: &dyn ReadSystem) -> Result<bool> {
+    fn is_environment_ready(&self, system: &dyn ReadSystem) -> Result<bool> {
         let Some(path) = &self.virtualenv else { return Ok(true) };
         Ok(system.entry(&path.join("bin/pip")?)?.is_some())
     }
@@ -327,7 +328,7 @@ impl PipPackage {
     /// Returns the installed versions by package. The result is cached for all resources that use the same environment.
     fn installed_versions(&self, system: &dyn ReadSystem) -> Result<Arc<Versions>> {
         let from_files = system.read_once(&format!("pip {:?}", self.virtualenv), || {
-            if !self.has_environment(system)? {
+            if !self.is_environment_ready(system)? {
                 return Ok(Some(Arc::<Versions>::default()));
             }
             let directories = self.virtualenv_directories(system)?;
@@ -338,13 +339,13 @@ impl PipPackage {
         // makes the plan assume that earlier changes can affect this check, and a requirements file needs that
         // assumption.
         if let Some(installed) = &*from_files
-            && (self.requirements.is_none() || !self.has_environment(system)?)
+            && (self.requirements.is_none() || !self.is_environment_ready(system)?)
         {
             return Ok(Arc::clone(installed));
         }
         let script = "import sys; print('\\n'.join(sys.path))";
         let paths = self.python_command(system, "python", &["-B", "-c", script])?;
-        let paths = paths.read_shared(system)?;
+        let paths = paths.query_cached(system)?;
         system.read_once(&format!("pip {:?} {paths}", self.virtualenv), || {
             self.read_versions(
                 system,
@@ -413,12 +414,12 @@ impl PipPackage {
 
     /// Asks the index for the latest release. The alternative, `pip list --outdated`, would cover all packages at once,
     /// but it reports every package as up to date if the index is unreachable.
-    fn latest_version(&self, system: &dyn ReadSystem) -> Result<String> {
+    fn query_latest_version(&self, system: &dyn ReadSystem) -> Result<String> {
         let mut words = vec!["-B", "-m", "pip", "index", "versions", "--no-cache-dir", &self.name];
         words.extend(self.index_options());
         let listed = self
             .python_command(system, "pip index versions", &words)?
-            .read(system)?;
+            .query(system)?;
         let mut lines = listed.lines();
         let versions = lines.find_map(|line| line.strip_prefix("Available versions: "));
         let latest = versions.and_then(|versions| versions.split(", ").next());
@@ -432,11 +433,11 @@ impl PipPackage {
 
     fn install(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if let Some(path) = &self.virtualenv
-            && !self.has_environment(system)?
+            && !self.is_environment_ready(system)?
         {
             self.tool.create_directory(system, path)?;
             let words = [&self.python, "-m", "venv", path.as_str()];
-            self.tool.call(system, "python -m venv", &words)?.run(system)?;
+            self.tool.prepare_call(system, "python -m venv", &words)?.run(system)?;
         }
         let mut words = vec!["-m", "pip", "install", "--quiet"];
         words.extend(self.index_options());
@@ -479,18 +480,18 @@ impl Converge for PipPackage {
         let expected =
             "letters, digits, `.`, `_` and `-`; use `.version(…)`, `.extra(…)` or `.requirements(…)` for more";
         for name in std::iter::once(&self.name).chain(&self.extras) {
-            require(is_word(name, "._-"), "Python package", name, expected)?;
+            require_valid(is_word(name, "._-"), "Python package", name, expected)?;
         }
         if let Some(version) = &self.version {
             let is_exact = is_word(version, ".+!-") && version.starts_with(|c: char| c.is_ascii_digit());
             let expected = "an exact version such as `1.2.0`; put ranges in a requirements file";
-            require(is_exact, "version", version, expected)?;
+            require_valid(is_exact, "version", version, expected)?;
         }
         for url in self.index_url.iter().chain(&self.find_links) {
             check_location("package index", url, "`.variable(\"PIP_INDEX_URL\", …)`")?;
         }
         let is_program = is_word(self.python.trim_start_matches('/'), "/._-+@");
-        require(is_program, "interpreter", &self.python, "a name or an absolute path")?;
+        require_valid(is_program, "interpreter", &self.python, "a name or an absolute path")?;
         let is_single = self.version.is_some() || !self.extras.is_empty() || !self.present;
         let problem = match (&self.requirements, &self.virtualenv) {
             (requirements, _) if self.latest && (requirements.is_some() || self.version.is_some() || !self.present) => {
@@ -509,7 +510,7 @@ impl Converge for PipPackage {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         if !system.runs_commands() {
-            return Err(unknowable(format!("the Python package {}", self.key)));
+            return Err(unknowable_error(format!("the Python package {}", self.key)));
         }
         if let Some(path) = &self.requirements {
             return Ok(self.compare_requirements(system, path)?.into());
@@ -520,7 +521,10 @@ impl Converge for PipPackage {
             .get(&normalize_name(&self.name))
             .cloned();
         if self.latest {
-            let latest = installed.as_ref().map(|_| self.latest_version(system)).transpose()?;
+            let latest = installed
+                .as_ref()
+                .map(|_| self.query_latest_version(system))
+                .transpose()?;
             match installed.zip(latest) {
                 None => diff.push("version", Shown::Absent, "latest"),
                 Some((installed, latest)) if is_newer(&installed, &latest) => {}
@@ -647,7 +651,7 @@ mod tests {
     }
 
     #[test]
-    fn parses_lines_of_requirements() {
+    fn parses_requirement_and_include_lines() {
         let parsed = parse_requirement("Zope.Interface[test] == 6.0  --hash=sha256:00");
         assert_eq!(parsed, Some(("zope-interface".to_owned(), Some("6.0"))));
         for line in ["a", "a>=1,<2", "a==1.*", "a @ https://example.org/a.zip"] {

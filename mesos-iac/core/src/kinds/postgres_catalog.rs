@@ -6,7 +6,7 @@ use crate::model::{ReadSystem, Result};
 use std::sync::Arc;
 
 /// Role attributes, as pairs of the SQL keyword and the column in `pg_authid`.
-pub(super) const ATTRIBUTES: [(&str, &str); 7] = [
+pub(super) const ROLE_ATTRIBUTES: [(&str, &str); 7] = [
     ("login", "rolcanlogin"),
     ("superuser", "rolsuper"),
     ("createdb", "rolcreatedb"),
@@ -17,12 +17,12 @@ pub(super) const ATTRIBUTES: [(&str, &str); 7] = [
 ];
 
 /// A query for the databases and their access lists, in the columns that [`select_privileges`] expects.
-const DATABASES: &str =
+const DATABASES_QUERY: &str =
     "SELECT 'd'::text, ''::name, datname, coalesce(datacl, acldefault('d', datdba)) FROM pg_database";
 
 /// A query for the schemas, tables, sequences and default privileges of a database. An access list that was never
 /// changed is null, so the query uses the result of `acldefault` in its place.
-const DATABASE_OBJECTS: &str = "\
+const DATABASE_OBJECTS_QUERY: &str = "\
     SELECT 'n'::text, ''::name, nspname, coalesce(nspacl, acldefault('n', nspowner)) FROM pg_namespace \
     UNION ALL SELECT 'r', nspname, relname, coalesce(relacl, acldefault('r', relowner)) \
     FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p', 'v', 'm', 'f') \
@@ -64,7 +64,7 @@ impl Postgres {
     /// Returns the roles, memberships and databases of the server, and the privileges on the databases.
     pub(super) fn server_rows(self, system: &dyn ReadSystem) -> Result<Arc<Rows>> {
         system.ask_once(&format!("PostgreSQL {:?}", self.port), || {
-            let attributes = ATTRIBUTES.map(|(_, column)| column);
+            let attributes = ROLE_ATTRIBUTES.map(|(_, column)| column);
             let user = [&["rolname", "rolconnlimit", "rolpassword"], &attributes[..]].concat();
             let membership = ["pg_get_userbyid(member)", "pg_get_userbyid(roleid)"];
             let database = [
@@ -79,7 +79,7 @@ impl Postgres {
                 select("user", &user, "pg_authid"),
                 select("member", &membership, "pg_auth_members"),
                 select("database", &database, "pg_database"),
-                select_privileges(DATABASES, &['d']),
+                select_privileges(DATABASES_QUERY, &['d']),
             ];
             let sql = format!("{}\n{}", Self::PRINT_CONNECTION, queries.join(";"));
             self.client(Self::ADMIN)?.query(system, &sql)
@@ -105,7 +105,7 @@ impl Postgres {
                 &["nspname", "pg_get_userbyid(nspowner)", has_objects],
                 "pg_namespace n",
             );
-            let privileges = select_privileges(DATABASE_OBJECTS, &['n', 'r', 's']);
+            let privileges = select_privileges(DATABASE_OBJECTS_QUERY, &['n', 'r', 's']);
             self.direct_client(system, &server, database)?
                 .query(system, &format!("{extensions}; {schemas}; {privileges}"))
         });

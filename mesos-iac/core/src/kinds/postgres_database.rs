@@ -1,4 +1,7 @@
-use super::sql::{EXISTS, Postgres, existence, impl_declare, invalid, not_empty_error, port_method, unknown};
+use super::sql::{
+    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, invalid_error, not_empty_error, port_method,
+    unknown_object_error,
+};
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -103,7 +106,7 @@ impl_declare!(PostgresDatabaseBuilder, PostgresDatabase);
 
 impl PostgresDatabase {
     fn key(&self) -> String {
-        self.server.key(&self.name)
+        self.server.resource_key(&self.name)
     }
 
     fn is_empty(&self, system: &dyn ReadSystem) -> Result<bool> {
@@ -121,23 +124,23 @@ impl PostgresDatabase {
     fn resolve_encoding(&self, system: &dyn ReadSystem, name: &str) -> Result<String> {
         let sql = format!(
             "SELECT 'encoding', pg_encoding_to_char(id) FROM pg_char_to_encoding({}) id WHERE id >= 0;",
-            Postgres::text(name)
+            Postgres::quote_string(name)
         );
         let query = || self.server.client(Postgres::ADMIN)?.query(system, &sql);
         let rows = system.ask_once(&format!("{sql} {:?}", self.server.port), query)?;
-        let resolved = rows.first(&["encoding"]).map(|[name]| name.to_owned());
-        resolved.ok_or_else(|| invalid("encoding", name, "one that PostgreSQL knows, such as `UTF8`"))
+        let resolved = rows.find_first(&["encoding"]).map(|[name]| name.to_owned());
+        resolved.ok_or_else(|| invalid_error("encoding", name, "one that PostgreSQL knows, such as `UTF8`"))
     }
 
-    fn create_statement(&self) -> String {
+    fn create_database_statement(&self) -> String {
         let has_own_locale = self.encoding.is_some() || self.lc_collate.is_some() || self.lc_ctype.is_some();
         let template = self.template.as_deref().or(has_own_locale.then_some("template0"));
         let options = [
-            ("OWNER", self.owner.as_deref().map(Postgres::identifier)),
-            ("TEMPLATE", template.map(Postgres::identifier)),
-            ("ENCODING", self.encoding.as_deref().map(Postgres::text)),
-            ("LC_COLLATE", self.lc_collate.as_deref().map(Postgres::text)),
-            ("LC_CTYPE", self.lc_ctype.as_deref().map(Postgres::text)),
+            ("OWNER", self.owner.as_deref().map(Postgres::quote_identifier)),
+            ("TEMPLATE", template.map(Postgres::quote_identifier)),
+            ("ENCODING", self.encoding.as_deref().map(Postgres::quote_string)),
+            ("LC_COLLATE", self.lc_collate.as_deref().map(Postgres::quote_string)),
+            ("LC_CTYPE", self.lc_ctype.as_deref().map(Postgres::quote_string)),
             ("CONNECTION LIMIT", self.connection_limit.map(|limit| limit.to_string())),
         ];
         let options = options
@@ -145,7 +148,7 @@ impl PostgresDatabase {
             .filter_map(|(option, value)| Some(format!(" {option} {}", value?)));
         format!(
             "CREATE DATABASE {}{}",
-            Postgres::identifier(&self.name),
+            Postgres::quote_identifier(&self.name),
             options.collect::<String>()
         )
     }
@@ -186,30 +189,30 @@ impl Converge for PostgresDatabase {
             value.iter().try_for_each(|value| Postgres::check_name(noun, value))?;
         }
         if !self.present && [Postgres::ADMIN, "template0", "template1"].contains(&&*self.name) {
-            return Err(invalid(
+            return Err(invalid_error(
                 "database to drop",
                 &self.name,
                 "one that the server does not need",
             ));
         }
         match self.connection_limit {
-            Some(limit @ ..-1) => Err(invalid("connection limit", &limit.to_string(), "-1 or more")),
+            Some(limit @ ..-1) => Err(invalid_error("connection limit", &limit.to_string(), "-1 or more")),
             _ => Ok(()),
         }
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let rows = self.server.server_rows(system)?;
-        let database = rows.first::<5>(&["database", &self.name]);
-        let mut diff = existence(database.is_some(), self.present);
+        let database = rows.find_first::<5>(&["database", &self.name]);
+        let mut diff = existence_diff(database.is_some(), self.present);
         if !self.present {
-            if self.keeps_data && diff.has(EXISTS) && !self.is_empty(system)? {
+            if self.keeps_data && diff.has(EXISTS_PROPERTY) && !self.is_empty(system)? {
                 return Err(not_empty_error("database", &self.name));
             }
             return Ok(diff.into());
         }
         if let Some(owner) = self.owner.as_ref().filter(|owner| !rows.has(&["user", owner])) {
-            return Err(unknown("user", owner));
+            return Err(unknown_object_error("user", owner));
         }
         let desired_encoding = match &self.encoding {
             Some(name)
@@ -234,17 +237,17 @@ impl Converge for PostgresDatabase {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let name = Postgres::identifier(&self.name);
+        let name = Postgres::quote_identifier(&self.name);
         let mut statements = Vec::new();
         if !self.present {
             statements.push(format!("DROP DATABASE {name}"));
-        } else if diff.has(EXISTS) {
-            statements.push(self.create_statement());
+        } else if diff.has(EXISTS_PROPERTY) {
+            statements.push(self.create_database_statement());
         }
         if let Some(owner) = self.owner.as_ref().filter(|_| diff.has("owner")) {
             statements.push(format!(
                 "ALTER DATABASE {name} OWNER TO {}",
-                Postgres::identifier(owner)
+                Postgres::quote_identifier(owner)
             ));
         }
         if let Some(limit) = self.connection_limit.filter(|_| diff.has("connection limit")) {
@@ -268,14 +271,14 @@ impl Converge for PostgresDatabase {
         let server = self.server;
         server
             .effects()
-            .write(server.object("database", &self.name))
-            .read_if(self.owner.as_ref().map(|owner| server.object("user", owner)))
+            .write(server.object_effect("database", &self.name))
+            .read_if(self.owner.as_ref().map(|owner| server.object_effect("user", owner)))
             .read_if(
                 self.template
                     .as_ref()
-                    .map(|template| server.object("database", template)),
+                    .map(|template| server.object_effect("database", template)),
             )
-            .read(server.dropped_users())
+            .read(server.dropped_users_effect())
             .removing(!self.present)
     }
 

@@ -1,4 +1,6 @@
-use super::sql::{EXISTS, Postgres, existence, impl_declare, not_empty_error, port_method, unknown};
+use super::sql::{
+    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, not_empty_error, port_method, unknown_object_error,
+};
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -78,14 +80,14 @@ impl_declare!(PostgresExtensionBuilder, PostgresExtension);
 
 impl PostgresExtension {
     fn key(&self) -> String {
-        self.server.key(&format!("{} in {}", self.name, self.database))
+        self.server.resource_key(&format!("{} in {}", self.name, self.database))
     }
 
     fn has_tables(&self, system: &dyn ReadSystem) -> Result<bool> {
         let sql = format!(
             "SELECT 'table' FROM pg_extension e JOIN pg_depend ON refobjid = e.oid AND deptype = 'e' \
              JOIN pg_class c ON c.oid = objid WHERE extname = {} AND relkind IN ('r', 'p', 'm') LIMIT 1;",
-            Postgres::text(&self.name)
+            Postgres::quote_string(&self.name)
         );
         Ok(self.server.client(&self.database)?.query(system, &sql)?.has(&["table"]))
     }
@@ -114,12 +116,12 @@ impl Converge for PostgresExtension {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let Some(rows) = self.server.database_rows(system, &self.database)? else {
             return match self.present {
-                true => Err(unknown("database", &self.database)),
+                true => Err(unknown_object_error("database", &self.database)),
                 false => Ok(Check::NoChange),
             };
         };
-        let extension = rows.first(&["extension", &self.name]);
-        let mut diff = existence(extension.is_some(), self.present);
+        let extension = rows.find_first(&["extension", &self.name]);
+        let mut diff = existence_diff(extension.is_some(), self.present);
         match extension {
             Some([version, schema]) if self.present => {
                 diff.compare("version", Some(version), self.version.as_deref());
@@ -141,13 +143,13 @@ impl Converge for PostgresExtension {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let name = Postgres::identifier(&self.name);
-        let schema = self.schema.as_deref().map(Postgres::identifier);
-        let version = self.version.as_deref().map(Postgres::identifier);
+        let name = Postgres::quote_identifier(&self.name);
+        let schema = self.schema.as_deref().map(Postgres::quote_identifier);
+        let version = self.version.as_deref().map(Postgres::quote_identifier);
         let mut statements = Vec::new();
         if !self.present {
             statements.push(format!("DROP EXTENSION {name}"));
-        } else if diff.has(EXISTS) {
+        } else if diff.has(EXISTS_PROPERTY) {
             let mut words = vec![format!("CREATE EXTENSION {name}")];
             words.extend(schema.map(|schema| format!("SCHEMA {schema}")));
             words.extend(version.map(|version| format!("VERSION {version}")));
@@ -180,11 +182,11 @@ impl Converge for PostgresExtension {
         let server = self.server;
         let effects = server
             .effects()
-            .write(server.object("extension", &format!("{} in {}", self.name, self.database)))
-            .read(server.object("database", &self.database))
+            .write(server.object_effect("extension", &format!("{} in {}", self.name, self.database)))
+            .read(server.object_effect("database", &self.database))
             .removing(!self.present);
         match self.present {
-            true => effects.provide(server.object("extensions in", &self.database)),
+            true => effects.provide(server.object_effect("extensions in", &self.database)),
             false => effects,
         }
     }

@@ -1,5 +1,5 @@
-use super::sql::{Postgres, impl_declare, port_method, privilege_methods, require_converged, unknown};
-use super::sql_privileges::{Held, Privileges};
+use super::sql::{Postgres, impl_declare, port_method, privilege_methods, require_converged, unknown_object_error};
+use super::sql_privileges::{HeldPrivileges, Privileges};
 use crate::model::{Check, Converge, Diff, Effect, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 const PUBLIC: &str = "PUBLIC";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-enum Relation {
+enum RelationKind {
     Table,
     Sequence,
 }
 
-impl Relation {
+impl RelationKind {
     const fn noun(self) -> &'static str {
         match self {
             Self::Table => "table",
@@ -29,10 +29,10 @@ enum Target {
     #[default]
     Database,
     Schema(String),
-    One(Relation, String, String),
-    All(Relation, String),
+    One(RelationKind, String, String),
+    All(RelationKind, String),
     /// The objects that a user will create in the schema. The second string is the name of that user.
-    Future(Relation, String, String),
+    Future(RelationKind, String, String),
 }
 
 impl Target {
@@ -46,13 +46,13 @@ impl Target {
     }
 
     /// Returns the type code of the target objects, as PostgreSQL's function `acldefault` expects it.
-    const fn code(&self) -> char {
+    const fn acl_type_code(&self) -> char {
         match self {
             Self::Database => 'd',
             Self::Schema(_) => 'n',
             Self::One(relation, ..) | Self::All(relation, _) | Self::Future(relation, ..) => match relation {
-                Relation::Table => 'r',
-                Relation::Sequence => 's',
+                RelationKind::Table => 'r',
+                RelationKind::Sequence => 's',
             },
         }
     }
@@ -112,37 +112,37 @@ impl PostgresPrivilegesBuilder {
 
     /// Selects a table or view.
     pub fn on_table(mut self, schema: impl Into<String>, name: impl Into<String>) -> Self {
-        self.0.target = Target::One(Relation::Table, schema.into(), name.into());
+        self.0.target = Target::One(RelationKind::Table, schema.into(), name.into());
         self
     }
 
     /// Selects a sequence.
     pub fn on_sequence(mut self, schema: impl Into<String>, name: impl Into<String>) -> Self {
-        self.0.target = Target::One(Relation::Sequence, schema.into(), name.into());
+        self.0.target = Target::One(RelationKind::Sequence, schema.into(), name.into());
         self
     }
 
     /// Selects all tables and views that a schema has at the time of the run.
     pub fn on_all_tables(mut self, schema: impl Into<String>) -> Self {
-        self.0.target = Target::All(Relation::Table, schema.into());
+        self.0.target = Target::All(RelationKind::Table, schema.into());
         self
     }
 
     /// Selects all sequences that a schema has at the time of the run.
     pub fn on_all_sequences(mut self, schema: impl Into<String>) -> Self {
-        self.0.target = Target::All(Relation::Sequence, schema.into());
+        self.0.target = Target::All(RelationKind::Sequence, schema.into());
         self
     }
 
     /// Sets the default privileges for tables that the user `creator` creates in a schema.
     pub fn on_future_tables(mut self, schema: impl Into<String>, creator: impl Into<String>) -> Self {
-        self.0.target = Target::Future(Relation::Table, schema.into(), creator.into());
+        self.0.target = Target::Future(RelationKind::Table, schema.into(), creator.into());
         self
     }
 
     /// Sets the default privileges for sequences that the user `creator` creates in a schema.
     pub fn on_future_sequences(mut self, schema: impl Into<String>, creator: impl Into<String>) -> Self {
-        self.0.target = Target::Future(Relation::Sequence, schema.into(), creator.into());
+        self.0.target = Target::Future(RelationKind::Sequence, schema.into(), creator.into());
         self
     }
 
@@ -162,10 +162,11 @@ impl PostgresPrivileges {
                 format!("future {}s of {schema} by {creator} in ", relation.noun())
             }
         };
-        self.server.key(&format!("{} on {objects}{}", self.user, self.database))
+        self.server
+            .resource_key(&format!("{} on {objects}{}", self.user, self.database))
     }
 
-    fn users(&self) -> impl Iterator<Item = &str> {
+    fn referenced_users(&self) -> impl Iterator<Item = &str> {
         let creator = match &self.target {
             Target::Future(_, _, creator) => Some(creator.as_str()),
             _ => None,
@@ -177,16 +178,16 @@ impl PostgresPrivileges {
     }
 
     /// Reads the privileges that the user has. Returns `None` if an object is missing and nothing is to be granted.
-    fn read_held_privileges(&self, system: &dyn ReadSystem) -> Result<Option<Held>> {
+    fn read_held_privileges(&self, system: &dyn ReadSystem) -> Result<Option<HeldPrivileges>> {
         let missing = |noun, name| match self.privileges.grant.is_empty() {
             true => Ok(None),
-            false => Err(unknown(noun, name)),
+            false => Err(unknown_object_error(noun, name)),
         };
         let server = self.server.server_rows(system)?;
         if !server.has(&["database", &self.database]) {
             return missing("database", &self.database);
         }
-        if let Some(user) = self.users().find(|user| !server.has(&["user", user])) {
+        if let Some(user) = self.referenced_users().find(|user| !server.has(&["user", user])) {
             return missing("user", user);
         }
         let rows = match self.target.schema() {
@@ -196,9 +197,9 @@ impl PostgresPrivileges {
                 _ => return missing("schema", schema),
             },
         };
-        let code = &self.target.code().to_string();
+        let code = &self.target.acl_type_code().to_string();
         let list =
-            |code: &str, schema: &str, name: &str| rows.first(&["object", code, schema, name]).map(|[list]| list);
+            |code: &str, schema: &str, name: &str| rows.find_first(&["object", code, schema, name]).map(|[list]| list);
         let lists: Vec<&str> = match &self.target {
             Target::Database => Vec::from_iter(list(code, "", &self.database)),
             Target::Schema(schema) => Vec::from_iter(list(code, "", schema)),
@@ -206,7 +207,7 @@ impl PostgresPrivileges {
                 Some(list) => vec![list],
                 None => return missing(relation.noun(), name),
             },
-            Target::All(_, schema) => rows.all(&["object", code, schema]).map(|[_, list]| list).collect(),
+            Target::All(_, schema) => rows.find_all(&["object", code, schema]).map(|[_, list]| list).collect(),
             Target::Future(_, schema, creator) => {
                 vec![list(&format!("future {code}"), schema, creator).unwrap_or_default()]
             }
@@ -215,13 +216,13 @@ impl PostgresPrivileges {
         for list in lists {
             *objects_by_list.entry(list).or_default() += 1;
         }
-        let mut held = Held {
-            known: rows.all(&["known", code]).map(|[name]| name.to_owned()).collect(),
-            ..Held::default()
+        let mut held = HeldPrivileges {
+            known: rows.find_all(&["known", code]).map(|[name]| name.to_owned()).collect(),
+            ..HeldPrivileges::default()
         };
         let grantee = if self.user == PUBLIC { "" } else { &self.user };
         for (list, objects) in objects_by_list {
-            let grants = rows.all(&["grant", list, grantee]);
+            let grants = rows.find_all(&["grant", list, grantee]);
             held.add(grants.map(|[name, option]| (name, option == "true")), objects);
         }
         Ok(Some(held))
@@ -231,7 +232,7 @@ impl PostgresPrivileges {
 impl Converge for PostgresPrivileges {
     fn validate(&self) -> Result<()> {
         Postgres::check_name("database name", &self.database)?;
-        self.users()
+        self.referenced_users()
             .try_for_each(|user| Postgres::check_name("user name", user))?;
         if let Some(schema) = self.target.schema() {
             Postgres::check_name("schema name", schema)?;
@@ -244,7 +245,7 @@ impl Converge for PostgresPrivileges {
                 "invalid grant option for PUBLIC: expected a user or role",
             ));
         }
-        self.privileges.validate(Some(match self.target.code() {
+        self.privileges.validate(Some(match self.target.acl_type_code() {
             'd' => &["CONNECT", "CREATE", "TEMPORARY"],
             'n' => &["CREATE", "USAGE"],
             's' => &["SELECT", "UPDATE", "USAGE"],
@@ -272,7 +273,7 @@ impl Converge for PostgresPrivileges {
         let Some(held) = self.read_held_privileges(system)? else {
             return Ok(());
         };
-        let quote = Postgres::identifier;
+        let quote = Postgres::quote_identifier;
         let mut prefix = String::new();
         let on = match &self.target {
             Target::Database => format!("DATABASE {}", quote(&self.database)),
@@ -303,7 +304,7 @@ impl Converge for PostgresPrivileges {
 
     fn creates(&self, system: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {
         self.read_held_privileges(system)?
-            .map_or(Ok(false), |held| self.privileges.are_new(&held))
+            .map_or(Ok(false), |held| self.privileges.are_all_grants_new(&held))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
@@ -319,12 +320,12 @@ impl Converge for PostgresPrivileges {
         let mut effects = server
             .effects()
             .write(Effect::Object("PostgreSQL privileges of".to_owned(), self.key.clone()))
-            .read(server.object("database", &self.database))
-            .read(server.object("extensions in", &self.database))
-            .read(server.dropped_users());
+            .read(server.object_effect("database", &self.database))
+            .read(server.object_effect("extensions in", &self.database))
+            .read(server.dropped_users_effect());
         effects
             .reads
-            .extend(self.users().map(|user| server.object("user", user)));
+            .extend(self.referenced_users().map(|user| server.object_effect("user", user)));
         effects
     }
 

@@ -1,4 +1,6 @@
-use super::sql::{EXISTS, Postgres, existence, impl_declare, invalid, port_method, unknown};
+use super::sql::{
+    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, invalid_error, port_method, unknown_object_error,
+};
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -62,7 +64,7 @@ impl_declare!(PostgresSchemaBuilder, PostgresSchema);
 
 impl PostgresSchema {
     fn key(&self) -> String {
-        self.server.key(&format!("{} in {}", self.name, self.database))
+        self.server.resource_key(&format!("{} in {}", self.name, self.database))
     }
 }
 
@@ -70,7 +72,7 @@ impl Converge for PostgresSchema {
     fn validate(&self) -> Result<()> {
         Postgres::check_name("schema name", &self.name)?;
         if self.name.starts_with("pg_") || self.name == "information_schema" {
-            return Err(invalid(
+            return Err(invalid_error(
                 "schema name",
                 &self.name,
                 "a name that the server does not reserve",
@@ -85,7 +87,7 @@ impl Converge for PostgresSchema {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let Some(rows) = self.server.database_rows(system, &self.database)? else {
             return match self.present {
-                true => Err(unknown("database", &self.database)),
+                true => Err(unknown_object_error("database", &self.database)),
                 false => Ok(Check::NoChange),
             };
         };
@@ -93,25 +95,25 @@ impl Converge for PostgresSchema {
         if let Some(owner) = owner
             && !self.server.server_rows(system)?.has(&["user", owner])
         {
-            return Err(unknown("user", owner));
+            return Err(unknown_object_error("user", owner));
         }
-        let schema = rows.first(&["schema", &self.name]);
+        let schema = rows.find_first(&["schema", &self.name]);
         if !self.present && schema.is_some_and(|[_, has_objects]| has_objects == "true") {
             return Err(Error::message(format!(
                 "cannot drop the schema `{}`: it is not empty; drop its objects first, or run `forget` to keep it",
                 self.name
             )));
         }
-        let mut diff = existence(schema.is_some(), self.present);
+        let mut diff = existence_diff(schema.is_some(), self.present);
         diff.compare("owner", schema.map(|[owner, _]| owner), owner);
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let name = Postgres::identifier(&self.name);
-        let owner = Postgres::identifier(self.owner.as_deref().unwrap_or(Postgres::ADMIN));
+        let name = Postgres::quote_identifier(&self.name);
+        let owner = Postgres::quote_identifier(self.owner.as_deref().unwrap_or(Postgres::ADMIN));
         let statement = match self.present {
-            true if diff.has(EXISTS) => format!("CREATE SCHEMA {name} AUTHORIZATION {owner}"),
+            true if diff.has(EXISTS_PROPERTY) => format!("CREATE SCHEMA {name} AUTHORIZATION {owner}"),
             true => format!("ALTER SCHEMA {name} OWNER TO {owner}"),
             false => format!("DROP SCHEMA {name} RESTRICT"),
         };
@@ -130,15 +132,15 @@ impl Converge for PostgresSchema {
         let server = self.server;
         let effects = server
             .effects()
-            .write(server.object("schema", &format!("{} in {}", self.name, self.database)))
-            .read(server.object("database", &self.database))
-            .read_if(self.owner.as_ref().map(|owner| server.object("user", owner)))
-            .read(server.dropped_users())
+            .write(server.object_effect("schema", &format!("{} in {}", self.name, self.database)))
+            .read(server.object_effect("database", &self.database))
+            .read_if(self.owner.as_ref().map(|owner| server.object_effect("user", owner)))
+            .read(server.dropped_users_effect())
             .removing(!self.present);
         match self.present {
             // Privileges may refer to this schema, so the schema must be applied first. Every privileges resource
             // already depends on the effect `extensions in DATABASE`, so reuse that effect.
-            true => effects.provide(server.object("extensions in", &self.database)),
+            true => effects.provide(server.object_effect("extensions in", &self.database)),
             false => effects,
         }
     }

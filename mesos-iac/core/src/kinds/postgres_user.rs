@@ -1,6 +1,9 @@
-use super::postgres_catalog::ATTRIBUTES;
-use super::sql::{EXISTS, Postgres, existence, impl_declare, invalid, port_method, require_converged, unknown};
-use super::sql_password::{Password, without_hash};
+use super::postgres_catalog::ROLE_ATTRIBUTES;
+use super::sql::{
+    EXISTS_PROPERTY, Postgres, existence_diff, impl_declare, invalid_error, port_method, require_converged,
+    unknown_object_error,
+};
+use super::sql_password::{Password, redact_hash};
 use crate::model::{Check, Converge, Diff, Effects, Error, ReadSystem, Resource, Result, Shown, System};
 use crate::words::Secret;
 use mesos_iac_macros::Resource;
@@ -135,14 +138,14 @@ impl_declare!(PostgresUserBuilder, PostgresUser);
 
 impl PostgresUser {
     fn key(&self) -> String {
-        self.server.key(&self.name)
+        self.server.resource_key(&self.name)
     }
 
     /// Hashes the password into a verifier. The server's setting `password_encryption` selects SCRAM or MD5.
     fn new_verifier(&self, system: &dyn ReadSystem, secret: &Secret) -> Result<String> {
         let sql = "SELECT 'encryption', current_setting('password_encryption');";
         let rows = self.server.client(Postgres::ADMIN)?.query(system, sql)?;
-        let [encryption] = rows.first(&["encryption"]).unwrap_or_default();
+        let [encryption] = rows.find_first(&["encryption"]).unwrap_or_default();
         Password::reveal_for_postgres(system, secret)?.postgres_verifier(&self.name, encryption)
     }
 }
@@ -154,14 +157,14 @@ impl Converge for PostgresUser {
             .keys()
             .try_for_each(|role| Postgres::check_name("role name", role))?;
         if self.name.starts_with("pg_") || ["public", "PUBLIC", "none"].contains(&&*self.name) {
-            return Err(invalid(
+            return Err(invalid_error(
                 "user name",
                 &self.name,
                 "a name that PostgreSQL does not reserve",
             ));
         }
         if self.memberships.contains_key(&self.name) {
-            return Err(invalid("membership", &self.name, "a role other than the user"));
+            return Err(invalid_error("membership", &self.name, "a role other than the user"));
         }
         let is_off = |attribute: &str| self.attributes.get(attribute) == Some(&false);
         if self.name == Postgres::ADMIN && (!self.present || is_off("login") || is_off("superuser")) {
@@ -170,19 +173,19 @@ impl Converge for PostgresUser {
             ));
         }
         match self.connection_limit {
-            Some(limit @ ..-1) => Err(invalid("connection limit", &limit.to_string(), "-1 or more")),
+            Some(limit @ ..-1) => Err(invalid_error("connection limit", &limit.to_string(), "-1 or more")),
             _ => Ok(()),
         }
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let rows = self.server.server_rows(system)?;
-        let user = rows.first::<{ 2 + ATTRIBUTES.len() }>(&["user", &self.name]);
-        let mut diff = existence(user.is_some(), self.present);
+        let user = rows.find_first::<{ 2 + ROLE_ATTRIBUTES.len() }>(&["user", &self.name]);
+        let mut diff = existence_diff(user.is_some(), self.present);
         if !self.present {
             return Ok(diff.into());
         }
-        for (index, (keyword, _)) in ATTRIBUTES.into_iter().enumerate() {
+        for (index, (keyword, _)) in ROLE_ATTRIBUTES.into_iter().enumerate() {
             let current = user.map(|user| user[2 + index] == "true");
             diff.compare(keyword, current, self.attributes.get(keyword).copied());
         }
@@ -198,7 +201,7 @@ impl Converge for PostgresUser {
         }
         for (role, &desired) in &self.memberships {
             if desired && !rows.has(&["user", role]) {
-                return Err(unknown("role", role));
+                return Err(unknown_object_error("role", role));
             }
             let is_member = rows.has(&["member", &self.name, role]);
             diff.compare(&format!("member of {role}"), Some(is_member), Some(desired));
@@ -208,15 +211,15 @@ impl Converge for PostgresUser {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let client = self.server.client(Postgres::ADMIN)?;
-        let name = Postgres::identifier(&self.name);
+        let name = Postgres::quote_identifier(&self.name);
         if !self.present {
             return client.execute(system, &[format!("DROP ROLE {name}")]);
         }
         let secret = self.password.as_ref().filter(|_| diff.has("password"));
         let verifier = secret.map(|secret| self.new_verifier(system, secret)).transpose()?;
-        let verb = if diff.has(EXISTS) { "CREATE" } else { "ALTER" };
+        let verb = if diff.has(EXISTS_PROPERTY) { "CREATE" } else { "ALTER" };
         let mut words = vec![format!("{verb} USER {name}")];
-        for (keyword, _) in ATTRIBUTES.into_iter().filter(|(keyword, _)| diff.has(keyword)) {
+        for (keyword, _) in ROLE_ATTRIBUTES.into_iter().filter(|(keyword, _)| diff.has(keyword)) {
             let is_on = self.attributes.get(keyword) == Some(&true);
             words.push(format!("{}{keyword}", if is_on { "" } else { "no" }));
         }
@@ -224,12 +227,12 @@ impl Converge for PostgresUser {
         words.extend(
             verifier
                 .iter()
-                .map(|verifier| format!("PASSWORD {}", Postgres::text(verifier))),
+                .map(|verifier| format!("PASSWORD {}", Postgres::quote_string(verifier))),
         );
         let mut statements = vec!["BEGIN".to_owned(), words.join(" ")];
         for (role, is_member) in &self.memberships {
             if diff.has(&format!("member of {role}")) {
-                let role = Postgres::identifier(role);
+                let role = Postgres::quote_identifier(role);
                 statements.push(match is_member {
                     true => format!("GRANT {role} TO {name}"),
                     false => format!("REVOKE {role} FROM {name}"),
@@ -239,7 +242,7 @@ impl Converge for PostgresUser {
         statements.push("COMMIT".to_owned());
         client
             .execute(system, &statements)
-            .map_err(|error| without_hash(error, verifier.as_deref()))?;
+            .map_err(|error| redact_hash(error, verifier.as_deref()))?;
         match self.memberships.values().all(|is_member| *is_member) {
             true => Ok(()),
             false => require_converged(self, system, "revoke the membership as the user who granted it"),
@@ -247,7 +250,7 @@ impl Converge for PostgresUser {
     }
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(self.present && diff.has(EXISTS))
+        Ok(self.present && diff.has(EXISTS_PROPERTY))
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
@@ -264,12 +267,14 @@ impl Converge for PostgresUser {
         let server = self.server;
         let mut effects = server
             .effects()
-            .write(server.object("user", &self.name))
+            .write(server.object_effect("user", &self.name))
             .removing(!self.present);
         effects
             .reads
-            .extend(self.memberships.keys().map(|role| server.object("user", role)));
-        effects.provides.extend((!self.present).then(|| server.dropped_users()));
+            .extend(self.memberships.keys().map(|role| server.object_effect("user", role)));
+        effects
+            .provides
+            .extend((!self.present).then(|| server.dropped_users_effect()));
         effects
     }
 

@@ -2,7 +2,7 @@ use super::builder::file_methods;
 use super::file::{File, FileBuilder, file};
 use super::generated::{self, converge_methods};
 use super::openssl::{self, PROGRAM};
-use super::tool::require;
+use super::tool::require_valid;
 use crate::model::{
     Check, Converge, Declare, Diff, Effects, Error, HostView, PathAttributes, PrivateData, ReadSystem, Result, Shown,
     System,
@@ -119,7 +119,7 @@ impl Declare for PrivateKeyBuilder {
         let file = self.file.build(host)?;
         if let Some(mode) = file.attributes().mode {
             let expected = "no permissions for other users; grant access with `.group(…)`";
-            require(
+            require_valid(
                 mode.bits().trailing_zeros() >= 3,
                 "mode of a private key",
                 &mode.to_string(),
@@ -135,7 +135,7 @@ impl Declare for PrivateKeyBuilder {
             Some(Algorithm::Ecdsa(bits)) => (bits, matches!(bits, 256 | 384 | 521), "256, 384 or 521"),
             _ => (0, true, ""),
         };
-        require(is_valid, "key size", &bits.to_string(), expected)?;
+        require_valid(is_valid, "key size", &bits.to_string(), expected)?;
         Ok(PrivateKey {
             path: file.path().clone(),
             file,
@@ -165,9 +165,9 @@ impl Converge for PrivateKey {
         let mut diff = Diff::new();
         if !openssl::exists(system, &self.path)? {
             diff.push("key", Shown::Absent, self.algorithm_for_new_key().to_string());
-            return generated::compare(&self.file, diff, system);
+            return generated::add_attribute_differences(&self.file, diff, system);
         }
-        let attributes = generated::compare(&self.file, diff, system)?;
+        let attributes = generated::add_attribute_differences(&self.file, diff, system)?;
         let current = Algorithm::parse(&openssl::read_key(system, &self.path, &["-noout", "-text_pub"])?);
         match self.algorithm.filter(|desired| current != Some(*desired)) {
             Some(desired) => Err(Error::message(format!(
@@ -194,7 +194,7 @@ impl Converge for PrivateKey {
             // Check the path again, because generating a key takes seconds, and a service may have created its own key
             // meanwhile.
             if !openssl::exists(system, &self.path)? {
-                return Ok(system.write_file(&self.path, &generated::write(&self.file, &key))?);
+                return Ok(system.write_file(&self.path, &generated::write_request(&self.file, &key))?);
             }
         }
         generated::set_attributes(&self.file, system)
@@ -211,6 +211,6 @@ impl Converge for PrivateKey {
     }
 
     fn effects(&self) -> Effects {
-        openssl::effects(self.file.effects())
+        openssl::depend_on_openssl(self.file.effects())
     }
 }

@@ -1,6 +1,6 @@
 use super::builder::{DeferredError, tree_methods};
 use super::exclusive::reject_system_tree;
-use super::tree::{TreeOptions, missing};
+use super::tree::{TreeOptions, missing_path_error};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, ReadSystem, Resource, Result, System,
     TreeAttributes, Work,
@@ -63,7 +63,8 @@ pub fn recursive_permissions(path: impl Into<String>) -> RecursivePermissionsBui
 impl RecursivePermissionsBuilder {
     tree_methods!();
 
-    /// Leaves the directory itself unchanged. Use this option if another resource gives the directory different attributes.
+    /// Leaves the directory itself unchanged. Use this option if another resource gives the directory different
+    /// attributes.
     pub const fn content_only(mut self) -> Self {
         self.content_only = true;
         self
@@ -130,7 +131,7 @@ impl Converge for RecursivePermissions {
         let top = system.resolve(&self.path)?;
         reject_system_tree(&top)?;
         if system.entry(&top)?.is_none() {
-            return Err(missing(&self.path, system));
+            return Err(missing_path_error(&self.path, system));
         }
         let count = self.with_attributes(|desired| system.count_tree(&top, Some(desired)))?;
         let mut diff = Diff::new();

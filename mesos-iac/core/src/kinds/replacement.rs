@@ -1,6 +1,6 @@
 use super::builder::verify_method;
-use super::edit::{Edit, EditOptions, NEVER_CONVERGES, Rule};
-use super::edit_text::{Lines, Pattern, expand};
+use super::edit::{Edit, EditOptions, NEVER_CONVERGES_MESSAGE, Rule};
+use super::edit_text::{Lines, Pattern, expand_replacement};
 use crate::model::{Declare, Error, HostView, IntoContent, Result};
 use crate::words::ResourceId;
 use regex::bytes::Captures;
@@ -28,7 +28,7 @@ pub struct ReplacementBuilder {
 pub fn replacement(path: impl Into<String>, pattern: &str) -> ReplacementBuilder {
     let mut options = EditOptions::new(path.into());
     ReplacementBuilder {
-        pattern: options.pattern(pattern),
+        pattern: options.parse_pattern(pattern),
         options,
     }
 }
@@ -78,7 +78,9 @@ pub(super) fn validate(pattern: &Pattern, text: &[u8]) -> Result<()> {
     replace(pattern, &mut result, text)?;
     match result.revision {
         0 => Ok(()),
-        _ => Err(Error::message(format!("invalid replacement: {NEVER_CONVERGES}"))),
+        _ => Err(Error::message(format!(
+            "invalid replacement: {NEVER_CONVERGES_MESSAGE}"
+        ))),
     }
 }
 
@@ -93,7 +95,7 @@ pub(super) fn replace(pattern: &Pattern, lines: &mut Lines<'_>, text: &[u8]) -> 
         let is_past_end = old.ends_with(b"\n") && captures.get(0).is_some_and(|found| found.start() == old.len());
         match is_past_end {
             true => Vec::new(),
-            false => expand(text, captures, lines.newline()),
+            false => expand_replacement(text, captures, lines.newline()),
         }
     });
     if *new != *old {

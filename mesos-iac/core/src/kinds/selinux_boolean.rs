@@ -1,5 +1,6 @@
 use super::settings::{
-    apply_simulated, check_word, compare_simulated, exists, is_real, missing, path_effect, read_text, run, variable,
+    apply_simulated, check_word, compare_simulated, exists, is_real_host, missing_error, path_effect, read_text, run,
+    variable_value,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Result, System, SystemError,
@@ -8,7 +9,7 @@ use crate::words::ResourceId;
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-const CONFIG: &str = "/etc/selinux/config";
+const CONFIG_FILE: &str = "/etc/selinux/config";
 
 /// A boolean of the SELinux policy; see [`selinux_boolean()`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
@@ -72,11 +73,11 @@ impl Declare for SelinuxBooleanBuilder {
 }
 
 /// Returns the name of the configured policy, such as `targeted`.
-pub(super) fn policy(system: &dyn ReadSystem) -> Result<String> {
-    let config = read_text(system, CONFIG)?;
-    let name = variable(&config, "SELINUXTYPE").ok_or_else(|| SystemError::Unsupported {
+pub(super) fn configured_policy_name(system: &dyn ReadSystem) -> Result<String> {
+    let config = read_text(system, CONFIG_FILE)?;
+    let name = variable_value(&config, "SELINUXTYPE").ok_or_else(|| SystemError::Unsupported {
         what: "SELinux".into(),
-        why: format!("{CONFIG} names no policy; install one, or declare the resource only for hosts with SELinux"),
+        why: format!("{CONFIG_FILE} names no policy; install one, or declare the resource only for hosts with SELinux"),
     })?;
     Ok(name.to_owned())
 }
@@ -97,7 +98,7 @@ pub(super) fn policy_effects(setting: String) -> Effects {
     ];
     let mut effects = Effects::none()
         .write(Effect::Setting(setting))
-        .read_if(path_effect(CONFIG));
+        .read_if(path_effect(CONFIG_FILE));
     effects
         .reads
         .extend(packages.map(|name| Effect::Package(name.to_owned())));
@@ -112,23 +113,23 @@ impl Converge for SelinuxBoolean {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         let desired = on_or_off(self.value);
-        if !is_real(system)? {
+        if !is_real_host(system)? {
             compare_simulated(self, Some(desired.to_owned()), &mut diff, system)?;
             return Ok(diff.into());
         }
         // Read the files of the policy store directly, because `semanage` takes about a second. Red Hat 7 keeps the
         // store in `/etc`.
-        let policy = policy(system)?;
+        let policy = configured_policy_name(system)?;
         let mut local = String::new();
         for root in ["/etc", "/var/lib"] {
             local += &read_text(system, &format!("{root}/selinux/{policy}/active/booleans.local"))?;
         }
-        let stored = variable(&local, &self.name).map(|value| on_or_off(value == "1"));
+        let stored = variable_value(&local, &self.name).map(|value| on_or_off(value == "1"));
         diff.compare("at boot", stored, Some(desired));
         if is_enabled(system)? {
             let state = read_text(system, &format!("/sys/fs/selinux/booleans/{}", self.name))?;
             if state.is_empty() {
-                return Err(missing("SELinux boolean", &self.name));
+                return Err(missing_error("SELinux boolean", &self.name));
             }
             diff.compare("now", Some(on_or_off(state.starts_with('1'))), Some(desired));
         }

@@ -1,5 +1,7 @@
-use super::selinux_boolean::{is_enabled, policy, policy_effects};
-use super::settings::{apply_simulated, check_word, compare_simulated, exists, invalid, is_real, read_text, run};
+use super::selinux_boolean::{configured_policy_name, is_enabled, policy_effects};
+use super::settings::{
+    apply_simulated, check_word, compare_simulated, exists, invalid_error, is_real_host, read_text, run,
+};
 use crate::model::{
     Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
 };
@@ -96,7 +98,7 @@ impl Converge for SelinuxContext {
         let pattern = &self.pattern;
         if !pattern.starts_with('/') || pattern.ends_with('/') || !pattern.chars().all(|c| c.is_ascii_graphic()) {
             let expected = "an expression such as `/srv/www(/.*)?`, in ASCII, without spaces and without a final `/`";
-            return Err(invalid("SELinux path expression", pattern, expected));
+            return Err(invalid_error("SELinux path expression", pattern, expected));
         }
         self.setype
             .iter()
@@ -105,11 +107,14 @@ impl Converge for SelinuxContext {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        if !is_real(system)? {
+        if !is_real_host(system)? {
             compare_simulated(self, self.setype.clone(), &mut diff, system)?;
             return Ok(diff.into());
         }
-        let path = format!("/etc/selinux/{}/contexts/files/file_contexts.local", policy(system)?);
+        let path = format!(
+            "/etc/selinux/{}/contexts/files/file_contexts.local",
+            configured_policy_name(system)?
+        );
         let rules = read_text(system, &path)?;
         let current = rules.lines().rev().find_map(|line| {
             let mut fields = line.split_ascii_whitespace();

@@ -12,7 +12,7 @@ use std::borrow::Cow;
 const SIMULATED_STATE_DIRECTORY: &str = "/run/mesos-iac-simulated";
 
 /// Returns whether the host has a kernel and tools. Sandboxes and fake hosts have only files.
-pub(super) fn is_real(system: &dyn ReadSystem) -> Result<bool> {
+pub(super) fn is_real_host(system: &dyn ReadSystem) -> Result<bool> {
     Ok(system.runs_commands() && exists(system, "/proc/sys")?)
 }
 
@@ -34,7 +34,7 @@ pub(super) fn read_text(system: &dyn ReadSystem, path: &str) -> Result<String> {
 }
 
 /// Returns the value of the last assignment `NAME=VALUE` in a text, without quotes.
-pub(super) fn variable<'t>(text: &'t str, name: &str) -> Option<&'t str> {
+pub(super) fn variable_value<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     text.lines().rev().find_map(|line| {
         let line = line.trim();
         let value = line.strip_prefix("export ").unwrap_or(line).strip_prefix(name)?;
@@ -92,13 +92,13 @@ pub(super) fn create_parents(system: &dyn System, path: &AbsPath) -> Result<()> 
 }
 
 /// Runs a read-only command, and returns its output even if the command fails.
-pub(super) fn inspect(system: &dyn ReadSystem, words: &[&str]) -> Result<Output> {
+pub(super) fn run_read_only(system: &dyn ReadSystem, words: &[&str]) -> Result<Output> {
     Ok(system.probe_with(&probe(words.iter().copied())?.read_only(), &PrivateData::default())?)
 }
 
 /// Runs a command that changes nothing and must succeed, and returns its output.
 pub(super) fn query(system: &dyn ReadSystem, words: &[&str]) -> Result<String> {
-    stdout_or_error(words, inspect(system, words)?)
+    stdout_or_error(words, run_read_only(system, words)?)
 }
 
 fn stdout_or_error(words: &[&str], output: Output) -> Result<String> {
@@ -126,12 +126,12 @@ pub(super) struct Signature(String);
 
 impl Signature {
     /// Reads the signature from the device itself, because the cache of `blkid` may be outdated.
-    pub(super) fn of(system: &dyn ReadSystem, device: &str) -> Result<Self> {
+    pub(super) fn read(system: &dyn ReadSystem, device: &str) -> Result<Self> {
         if !exists(system, device)? {
-            return Err(missing("device", device));
+            return Err(missing_error("device", device));
         }
         let words = ["blkid", "-p", "-o", "export", device];
-        let output = inspect(system, &words)?;
+        let output = run_read_only(system, &words)?;
         // `blkid` exits with status 2 for both empty and unreadable devices. Only an unreadable device causes an error
         // message.
         if output.ended == Ended::Exit(2) && output.stderr.is_empty() {
@@ -142,24 +142,25 @@ impl Signature {
 
     /// Returns the value of a tag such as `TYPE` or `UUID`.
     pub(super) fn tag(&self, name: &str) -> Option<&str> {
-        variable(&self.0, name)
+        variable_value(&self.0, name)
     }
 
-    /// Describes the content, such as `ext4` or `a gpt partition table`. Returns `None` if the device has no known content.
-    pub(super) fn content(&self) -> Option<String> {
+    /// Describes the content, such as `ext4` or `a gpt partition table`. Returns `None` if the device has no known
+    /// content.
+    pub(super) fn describe_content(&self) -> Option<String> {
         let table = || self.tag("PTTYPE").map(|kind| format!("a {kind} partition table"));
         self.tag("TYPE").map(str::to_owned).or_else(table)
     }
 }
 
 /// Returns the error for a missing object. During a plan, an earlier resource may still create the object.
-pub(super) fn missing(what: &str, name: &str) -> Error {
+pub(super) fn missing_error(what: &str, name: &str) -> Error {
     let (what, name) = (what.to_owned(), name.to_owned());
     SystemError::Missing { what, name }.into()
 }
 
 /// Returns the error for an invalid value.
-pub(super) fn invalid(label: &str, value: &str, expected: &str) -> Error {
+pub(super) fn invalid_error(label: &str, value: &str, expected: &str) -> Error {
     Error::message(format!("invalid {label} {value:?}: expected {expected}"))
 }
 
@@ -171,7 +172,7 @@ pub(super) fn check_word(label: &str, word: &str, punctuation: &str) -> Result<(
         return Ok(());
     }
     let expected = format!("letters, digits and `{punctuation}`, not starting with `-` or `.`");
-    Err(invalid(label, word, &expected))
+    Err(invalid_error(label, word, &expected))
 }
 
 /// Parses a size with a binary unit, such as `512M` or `2GiB`, into bytes.
@@ -192,7 +193,7 @@ pub(super) fn parse_size(text: &str) -> Option<u64> {
 }
 
 /// Formats a size in the largest unit that keeps it exact.
-pub(super) fn show_size(bytes: u64) -> String {
+pub(super) fn format_size(bytes: u64) -> String {
     let units = [(40, "T"), (30, "G"), (20, "M"), (10, "K")];
     let unit = units
         .iter()
@@ -217,7 +218,7 @@ pub(super) fn changed_files(diff: &Diff) -> Vec<AbsPath> {
 /// Name of the diff property for the state that a simulated host records.
 const SIMULATED_STATE_PROPERTY: &str = "simulated state";
 
-fn record_path(resource: &dyn Resource) -> Result<AbsPath> {
+fn simulated_state_path(resource: &dyn Resource) -> Result<AbsPath> {
     let name = hex(&Sha256::digest(resource.id()?.to_string())[..16]);
     Ok(AbsPath::new(format!("{SIMULATED_STATE_DIRECTORY}/{name}"))?)
 }
@@ -229,7 +230,7 @@ pub(super) fn compare_simulated(
     diff: &mut Diff,
     system: &dyn ReadSystem,
 ) -> Result<()> {
-    let current = Some(read_text(system, record_path(resource)?.as_str())?).filter(|text| !text.is_empty());
+    let current = Some(read_text(system, simulated_state_path(resource)?.as_str())?).filter(|text| !text.is_empty());
     if current != desired {
         diff.push(SIMULATED_STATE_PROPERTY, current, desired);
     }
@@ -242,7 +243,7 @@ pub(super) fn apply_simulated(resource: &dyn Resource, diff: &Diff, system: &dyn
     let Some(change) = diff.change(SIMULATED_STATE_PROPERTY) else {
         return Ok(false);
     };
-    let path = record_path(resource)?;
+    let path = simulated_state_path(resource)?;
     if change.to == crate::model::Shown::Absent {
         system.remove(&path)?;
     } else {
@@ -286,7 +287,7 @@ mod tests {
     #[test]
     fn sizes_need_a_unit() {
         assert_eq!(parse_size("2GiB"), Some(2 << 30));
-        assert_eq!(parse_size("1536m").map(show_size).unwrap(), "1536M");
+        assert_eq!(parse_size("1536m").map(format_size).unwrap(), "1536M");
         for text in ["2", "0G", "G", "1.5G", "-1G", "2GB", "99999999999T"] {
             assert_eq!(parse_size(text), None, "{text}");
         }
@@ -295,6 +296,6 @@ mod tests {
     #[test]
     fn last_assignment_sets_a_variable() {
         let text = "LANG=C\nexport LANG=\"de_DE\"\n#LANG=fr\nLANGUAGE=en\n";
-        assert_eq!(variable(text, "LANG"), Some("de_DE"));
+        assert_eq!(variable_value(text, "LANG"), Some("de_DE"));
     }
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Name of the diff property that is set if an object must be created or dropped.
-pub(super) const EXISTS: &str = "exists";
+pub(super) const EXISTS_PROPERTY: &str = "exists";
 
 const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
 
@@ -35,7 +35,7 @@ impl Rows {
     }
 
     /// Finds the rows whose first columns equal `key`, and returns the next `N` columns of each row.
-    pub(super) fn all<const N: usize>(&self, key: &[&str]) -> impl Iterator<Item = [&str; N]> + use<'_, N> {
+    pub(super) fn find_all<const N: usize>(&self, key: &[&str]) -> impl Iterator<Item = [&str; N]> + use<'_, N> {
         let length = key.len();
         let compare = |row: &Vec<String>| row.iter().take(length).map(String::as_str).cmp(key.iter().copied());
         let start = self.0.partition_point(|row| compare(row).is_lt());
@@ -44,18 +44,18 @@ impl Rows {
         rows.map(move |row| std::array::from_fn(|index| row.get(length + index).map_or("", String::as_str)))
     }
 
-    pub(super) fn first<const N: usize>(&self, key: &[&str]) -> Option<[&str; N]> {
-        self.all(key).next()
+    pub(super) fn find_first<const N: usize>(&self, key: &[&str]) -> Option<[&str; N]> {
+        self.find_all(key).next()
     }
 
     pub(super) fn has(&self, key: &[&str]) -> bool {
-        self.first::<0>(key).is_some()
+        self.find_first::<0>(key).is_some()
     }
 
     /// Returns the privilege names that `SHOW PRIVILEGES` listed. Unlike other rows, these rows do not start with a
     /// lower-case tag, so they are recognized by their initial capital letter.
     pub(super) fn privilege_names(&self) -> impl Iterator<Item = &str> {
-        let names = self.all(&[]).map(|[name]| name);
+        let names = self.find_all(&[]).map(|[name]| name);
         names
             .take_while(|name| *name < "a")
             .filter(|name| name.starts_with(|c: char| c.is_ascii_uppercase()))
@@ -76,7 +76,7 @@ impl Client {
     /// Runs `sql` in a read-only session and returns the resulting rows.
     pub(super) fn query(&self, system: &dyn ReadSystem, sql: &str) -> Result<Rows> {
         let invocation = self.invocation.clone().time_out(QUERY_TIME_OUT);
-        let input = self.input(&format!("{}\n{sql}", self.read_only));
+        let input = self.input_with_preamble(&format!("{}\n{sql}", self.read_only));
         let output = system.capture_with(&invocation, &input, MAX_OUTPUT_BYTES)?;
         self.require_success(&output)?;
         if output.stdout.len() >= MAX_OUTPUT_BYTES {
@@ -90,11 +90,11 @@ impl Client {
 
     /// Runs the statements in order, and stops with an error if one of them fails.
     pub(super) fn execute(&self, system: &dyn System, statements: &[String]) -> Result<()> {
-        let input = self.input(&format!("{};", statements.join(";\n")));
+        let input = self.input_with_preamble(&format!("{};", statements.join(";\n")));
         self.require_success(&system.run_with(&self.invocation, &input)?)
     }
 
-    fn input(&self, sql: &str) -> PrivateData {
+    fn input_with_preamble(&self, sql: &str) -> PrivateData {
         PrivateData {
             input: Some(format!("{}\n{sql}\n", self.preamble).into_bytes()),
             ..PrivateData::default()
@@ -129,7 +129,7 @@ impl Postgres {
     pub(super) const PRINT_CONNECTION: &str = r"\echo 'client\t':VERSION_NUM'\t':HOST'\t':PORT";
 
     pub(super) fn client(self, database: &str) -> Result<Client> {
-        Self::psql("psql", self.port.map(|port| format!("--port={port}")), database)
+        Self::psql_client("psql", self.port.map(|port| format!("--port={port}")), database)
     }
 
     /// Returns a client that runs the `psql` binary directly. Takes the version, host and port from the output of
@@ -138,18 +138,18 @@ impl Postgres {
     /// On Debian, the `psql` command is a slow Perl wrapper that selects the binary and the server. This client skips
     /// the wrapper.
     pub(super) fn direct_client(self, system: &dyn ReadSystem, rows: &Rows, database: &str) -> Result<Client> {
-        if let Some([version, host, port]) = rows.first(&["client"])
+        if let Some([version, host, port]) = rows.find_first(&["client"])
             && let Ok(version) = version.parse::<u32>()
             && host.starts_with('/')
             && let program = format!("/usr/lib/postgresql/{}/bin/psql", version / 10_000)
             && system.has_program(&program)?
         {
-            return Self::psql(&program, [format!("--host={host}"), format!("--port={port}")], database);
+            return Self::psql_client(&program, [format!("--host={host}"), format!("--port={port}")], database);
         }
         self.client(database)
     }
 
-    fn psql(program: &str, options: impl IntoIterator<Item = String>, database: &str) -> Result<Client> {
+    fn psql_client(program: &str, options: impl IntoIterator<Item = String>, database: &str) -> Result<Client> {
         // Pass the name as a quoted `dbname` value, because psql would interpret a plain name with `=` as connection
         // settings.
         let database = database.replace('\\', "\\\\").replace('\'', "\\'");
@@ -166,12 +166,12 @@ impl Postgres {
         })
     }
 
-    pub(super) fn identifier(name: &str) -> String {
+    pub(super) fn quote_identifier(name: &str) -> String {
         format!("\"{}\"", name.replace('"', "\"\""))
     }
 
     /// Quotes `text` as an SQL string. The result is correct whether `standard_conforming_strings` is on or off.
-    pub(super) fn text(text: &str) -> String {
+    pub(super) fn quote_string(text: &str) -> String {
         format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
     }
 
@@ -179,25 +179,25 @@ impl Postgres {
     pub(super) fn check_name(noun: &str, name: &str) -> Result<()> {
         match (1..=63).contains(&name.len()) && !name.contains(char::is_control) {
             true => Ok(()),
-            false => Err(invalid(noun, name, "1 to 63 bytes without control characters")),
+            false => Err(invalid_error(noun, name, "1 to 63 bytes without control characters")),
         }
     }
 
     /// Returns the key of a resource. The key includes the server's port unless the server uses the default port.
-    pub(super) fn key(self, name: &str) -> String {
+    pub(super) fn resource_key(self, name: &str) -> String {
         self.port
             .filter(|port| *port != 5432)
             .map_or_else(|| name.to_owned(), |port| format!("{name} at port {port}"))
     }
 
-    pub(super) fn object(self, noun: &str, name: &str) -> Effect {
-        Effect::Object(format!("PostgreSQL {noun}"), self.key(name))
+    pub(super) fn object_effect(self, noun: &str, name: &str) -> Effect {
+        Effect::Object(format!("PostgreSQL {noun}"), self.resource_key(name))
     }
 
     /// Returns a marker effect for ordering. A resource that reads this effect is applied before any user declared with
     /// `.absent()` is dropped.
-    pub(super) fn dropped_users(self) -> Effect {
-        self.object("users", "to drop")
+    pub(super) fn dropped_users_effect(self) -> Effect {
+        self.object_effect("users", "to drop")
     }
 
     /// Returns effects that make a resource depend on the server's usual packages, units and port.
@@ -247,20 +247,20 @@ impl Mysql {
         })
     }
 
-    pub(super) fn identifier(name: &str) -> String {
+    pub(super) fn quote_identifier(name: &str) -> String {
         format!("`{}`", name.replace('`', "``"))
     }
 
-    pub(super) fn text(text: &str) -> String {
+    pub(super) fn quote_string(text: &str) -> String {
         format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
     }
 
-    pub(super) fn account(user: &str, host: &str) -> String {
-        format!("{}@{}", Self::text(user), Self::text(host))
+    pub(super) fn quote_account(user: &str, host: &str) -> String {
+        format!("{}@{}", Self::quote_string(user), Self::quote_string(host))
     }
 
     /// Doubles the backslashes in a name, as the client does in its output. Valid names need no other escaping.
-    pub(super) fn printed(name: &str) -> String {
+    pub(super) fn escape_like_client_output(name: &str) -> String {
         name.replace('\\', "\\\\")
     }
 
@@ -306,7 +306,7 @@ impl Mysql {
             return Ok(());
         }
         let rule = format!("1 to {max} characters without control characters, `\\` or a space at the end");
-        Err(invalid(noun, name, &rule))
+        Err(invalid_error(noun, name, &rule))
     }
 
     pub(super) fn validate(&self) -> Result<()> {
@@ -314,7 +314,7 @@ impl Mysql {
         Ok(())
     }
 
-    pub(super) fn object(noun: &str, name: &str) -> Effect {
+    pub(super) fn object_effect(noun: &str, name: &str) -> Effect {
         Effect::Object(format!("MySQL {noun}"), name.to_owned())
     }
 
@@ -344,12 +344,12 @@ fn server_effects(packages: &[impl Display], units: &[impl Display]) -> Effects 
     packages.chain(units).fold(Effects::none(), Effects::read)
 }
 
-pub(super) fn invalid(noun: &str, value: &str, expected: &str) -> Error {
+pub(super) fn invalid_error(noun: &str, value: &str, expected: &str) -> Error {
     Error::message(format!("invalid {noun} {value:?}: expected {expected}"))
 }
 
 /// Returns the error for a missing object that a resource needs.
-pub(super) fn unknown(noun: &str, name: &str) -> Error {
+pub(super) fn unknown_object_error(noun: &str, name: &str) -> Error {
     Error::message(format!(
         "unknown {noun} `{name}`: it does not exist on the server; declare or create it first"
     ))
@@ -364,17 +364,18 @@ pub(super) fn not_empty_error(noun: &str, name: &str) -> Error {
 }
 
 /// Returns the diff that creates or drops an object. `exists` is the current state, and `present` is the desired state.
-pub(super) fn existence(exists: bool, present: bool) -> Diff {
+pub(super) fn existence_diff(exists: bool, present: bool) -> Diff {
     let mut diff = Diff::new();
     match (exists, present) {
-        (false, true) => diff.push(EXISTS, Shown::Absent, true),
-        (true, false) => diff.push(EXISTS, true, Shown::Absent),
+        (false, true) => diff.push(EXISTS_PROPERTY, Shown::Absent, true),
+        (true, false) => diff.push(EXISTS_PROPERTY, true, Shown::Absent),
         _ => {}
     }
     diff
 }
 
-/// Checks the resource again, and fails if a difference remains. Servers accept some statements without making the change.
+/// Checks the resource again, and fails if a difference remains. Servers accept some statements without making the
+/// change.
 pub(super) fn require_converged(resource: &dyn Converge, system: &dyn ReadSystem, hint: &str) -> Result<()> {
     let Check::Change(diff) = resource.check(system)? else {
         return Ok(());
@@ -430,13 +431,19 @@ macro_rules! privilege_methods {
     () => {
         /// Grants these privileges, such as `SELECT` or `ALL`.
         pub fn grant(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-            self.0.privileges.grant.extend(Privileges::names(privileges));
+            self.0
+                .privileges
+                .grant
+                .extend(Privileges::normalize_names(privileges));
             self
         }
 
         /// Revokes these privileges.
         pub fn revoke(mut self, privileges: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-            self.0.privileges.revoke.extend(Privileges::names(privileges));
+            self.0
+                .privileges
+                .revoke
+                .extend(Privileges::normalize_names(privileges));
             self
         }
 
@@ -483,9 +490,9 @@ mod tests {
     #[test]
     fn row_lookup_matches_only_whole_columns() {
         let rows = Rows::parse("user\tab\t2\nSelect\tTables\nuser\ta\t1\nuser\ta b\t3\nuser\t\t4\nusers\ta\t5\n");
-        assert_eq!(rows.all(&["user", "a"]).collect::<Vec<_>>(), [["1"]]);
-        assert_eq!(rows.first(&["user", ""]), Some(["4", ""]));
-        assert_eq!(rows.all::<0>(&["user"]).count(), 4);
+        assert_eq!(rows.find_all(&["user", "a"]).collect::<Vec<_>>(), [["1"]]);
+        assert_eq!(rows.find_first(&["user", ""]), Some(["4", ""]));
+        assert_eq!(rows.find_all::<0>(&["user"]).count(), 4);
         assert!(!rows.has(&["user", "b"]) && !rows.has(&["use"]));
         assert_eq!(rows.privilege_names().collect::<Vec<_>>(), ["Select"]);
     }

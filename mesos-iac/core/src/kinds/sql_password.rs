@@ -9,7 +9,7 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha1::Sha1;
 use sha2::{Digest as _, Sha256};
 
-const SCRAM: &str = "SCRAM-SHA-256$";
+const SCRAM_PREFIX: &str = "SCRAM-SHA-256$";
 const SCRAM_ITERATIONS: u32 = 4096;
 
 /// Maximum number of iterations for verifying a stored hash. A database user can store a hash with any iteration count,
@@ -58,7 +58,9 @@ impl Password {
     pub(super) fn matches_postgres(&self, user: &str, stored: &str) -> Result<bool> {
         Ok(match scram_parameters(stored) {
             _ if self.is_verifier() => self.0 == stored,
-            Some((iterations, salt)) => iterations <= MAX_ITERATIONS && self.scram(iterations, &salt)? == stored,
+            Some((iterations, salt)) => {
+                iterations <= MAX_ITERATIONS && self.scram_verifier(iterations, &salt)? == stored
+            }
             None => self.postgres_md5(user) == stored,
         })
     }
@@ -69,7 +71,7 @@ impl Password {
         match encryption {
             _ if self.is_verifier() => Ok(self.0.clone()),
             "md5" => Ok(self.postgres_md5(user)),
-            _ => self.scram(SCRAM_ITERATIONS, &random_bytes::<16>()?),
+            _ => self.scram_verifier(SCRAM_ITERATIONS, &random_bytes::<16>()?),
         }
     }
 
@@ -78,7 +80,7 @@ impl Password {
     }
 
     /// Computes the SCRAM-SHA-256 verifier of the password (RFC 5802), in the storage format of RFC 5803.
-    fn scram(&self, iterations: u32, salt: &[u8]) -> Result<String> {
+    fn scram_verifier(&self, iterations: u32, salt: &[u8]) -> Result<String> {
         let keyed = |key: &[u8]| Hmac::<Sha256>::new_from_slice(key).map_err(|error| Error::message(error.to_string()));
         let sign = |key: &Hmac<Sha256>, data: &[u8]| key.clone().chain_update(data).finalize().into_bytes();
         let key = keyed(self.0.as_bytes())?;
@@ -90,7 +92,7 @@ impl Password {
         }
         let key = keyed(&salted)?;
         Ok(format!(
-            "{SCRAM}{iterations}:{}${}:{}",
+            "{SCRAM_PREFIX}{iterations}:{}${}:{}",
             STANDARD.encode(salt),
             STANDARD.encode(Sha256::digest(sign(&key, b"Client Key"))),
             STANDARD.encode(sign(&key, b"Server Key")),
@@ -98,12 +100,12 @@ impl Password {
     }
 
     /// Hashes the password for the plugin `mysql_native_password`.
-    pub(super) fn mysql_native(&self) -> String {
+    pub(super) fn mysql_native_hash(&self) -> String {
         format!("*{}", hex(&Sha1::digest(Sha1::digest(&self.0))).to_uppercase())
     }
 
     /// Hashes the password with a new salt for the plugin `caching_sha2_password`.
-    pub(super) fn mysql_sha2(&self) -> Result<String> {
+    pub(super) fn mysql_sha2_hash(&self) -> Result<String> {
         let salt = STANDARD.encode(random_bytes::<15>()?);
         Ok(format!(
             "$A$005${salt}{}",
@@ -120,12 +122,12 @@ impl Password {
             let (salt, digest) = rest.strip_prefix(b"$")?.split_at_checked(20)?;
             Some(rounds <= MAX_ITERATIONS && sha256_crypt(self.0.as_bytes(), salt, rounds).as_bytes() == digest)
         };
-        matches_sha2().unwrap_or_else(|| stored.eq_ignore_ascii_case(self.mysql_native().as_bytes()))
+        matches_sha2().unwrap_or_else(|| stored.eq_ignore_ascii_case(self.mysql_native_hash().as_bytes()))
     }
 }
 
 /// Removes the password hash from an error message, because the server may quote the hash there.
-pub(super) fn without_hash(error: Error, hash: Option<&str>) -> Error {
+pub(super) fn redact_hash(error: Error, hash: Option<&str>) -> Error {
     match (error, hash) {
         (Error::Message(text), Some(hash)) => Error::Message(text.replace(hash, "(secret)")),
         (error, _) => error,
@@ -138,7 +140,7 @@ fn random_bytes<const N: usize>() -> Result<[u8; N]> {
 
 /// Returns the iteration count and the salt of a SCRAM verifier, or `None` if the verifier is malformed.
 fn scram_parameters(verifier: &str) -> Option<(u32, Vec<u8>)> {
-    let (parameters, keys) = verifier.strip_prefix(SCRAM)?.split_once('$')?;
+    let (parameters, keys) = verifier.strip_prefix(SCRAM_PREFIX)?.split_once('$')?;
     let ((iterations, salt), keys) = (parameters.split_once(':')?, keys.split_once(':')?);
     let is_key = |key: &str| STANDARD.decode(key).is_ok_and(|key| key.len() == 32);
     (is_key(keys.0) && is_key(keys.1)).then_some((iterations.parse().ok()?, STANDARD.decode(salt).ok()?))
@@ -236,7 +238,7 @@ mod tests {
             assert!(verifier.matches_postgres("app", &stored).unwrap());
             assert_eq!(verifier.postgres_verifier("app", "scram-sha-256").unwrap(), stored);
         }
-        for stored in [right.mysql_native(), right.mysql_sha2().unwrap()] {
+        for stored in [right.mysql_native_hash(), right.mysql_sha2_hash().unwrap()] {
             assert!(right.matches_mysql(stored.as_bytes()) && !wrong.matches_mysql(stored.as_bytes()));
         }
     }
@@ -244,7 +246,10 @@ mod tests {
     #[test]
     fn damaged_hashes_do_not_match() {
         let password = Password("right".into());
-        let slow = password.scram(1, b"salt").unwrap().replace("$1:", "$4000000000:");
+        let slow = password
+            .scram_verifier(1, b"salt")
+            .unwrap()
+            .replace("$1:", "$4000000000:");
         for stored in ["", "invalid", "$A$005$short", "SCRAM-SHA-256$1:", &slow] {
             assert!(!password.matches_postgres("app", stored).unwrap() && !password.matches_mysql(stored.as_bytes()));
         }

@@ -1,6 +1,6 @@
 //! Compares a user's declared privileges with the privileges that the user has on a PostgreSQL or `MySQL` server.
 
-use super::sql::invalid;
+use super::sql::invalid_error;
 use crate::model::{Diff, Error, Result, Shown};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ pub(super) struct Privileges {
 
 /// The privileges that a user has on some objects.
 #[derive(Default)]
-pub(super) struct Held {
+pub(super) struct HeldPrivileges {
     /// All privileges that the server supports for this type of object.
     pub(super) known: BTreeSet<String>,
     pub(super) objects: u64,
@@ -39,7 +39,7 @@ pub(super) struct Held {
     pub(super) counts: BTreeMap<String, (u64, u64)>,
 }
 
-impl Held {
+impl HeldPrivileges {
     /// Records that the user has `grants` on `objects` more objects. Each grant is a privilege name and a flag that is
     /// `true` if the user may grant the privilege to others. Duplicate grants count once.
     pub(super) fn add<'g>(&mut self, grants: impl Iterator<Item = (&'g str, bool)>, objects: u64) {
@@ -59,7 +59,7 @@ impl Held {
         self.counts.get(name).copied().unwrap_or_default()
     }
 
-    fn show(&self, count: u64) -> Shown {
+    fn describe_count(&self, count: u64) -> Shown {
         match count {
             0 => Shown::Absent,
             _ if count == self.objects => "granted".into(),
@@ -68,13 +68,13 @@ impl Held {
     }
 
     /// Replaces `ALL` and aliases by the names that the server lists.
-    fn resolve(&self, names: &BTreeSet<String>) -> Result<BTreeSet<&str>> {
+    fn resolve_names(&self, names: &BTreeSet<String>) -> Result<BTreeSet<&str>> {
         let mut resolved = BTreeSet::new();
         for name in names {
             match self.known.get(name).or_else(|| self.known.get(resolve_alias(name)?)) {
                 Some(known) => resolved.extend([known.as_str()]),
                 None if name == ALL => resolved.extend(self.known.iter().map(String::as_str)),
-                None => return Err(unknown_privilege(name, self.known.iter().map(String::as_str))),
+                None => return Err(unknown_privilege_error(name, self.known.iter().map(String::as_str))),
             }
         }
         Ok(resolved)
@@ -83,7 +83,7 @@ impl Held {
 
 impl Privileges {
     /// Converts privilege names to upper case, and `ALL PRIVILEGES` to `ALL`.
-    pub(super) fn names(names: impl IntoIterator<Item = impl AsRef<str>>) -> impl Iterator<Item = String> {
+    pub(super) fn normalize_names(names: impl IntoIterator<Item = impl AsRef<str>>) -> impl Iterator<Item = String> {
         names.into_iter().map(|name| match name.as_ref().to_ascii_uppercase() {
             name if name == "ALL PRIVILEGES" => ALL.to_owned(),
             name => name,
@@ -99,17 +99,17 @@ impl Privileges {
                     .all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || "_ ".contains(c));
             match allowed {
                 _ if name == GRANT_OPTION || name == "GRANT" => {
-                    return Err(invalid("privilege", name, "`.with_grant_option()` instead"));
+                    return Err(invalid_error("privilege", name, "`.with_grant_option()` instead"));
                 }
                 Some(allowed) if !allowed.contains(&resolve_alias(name).unwrap_or(name)) => {
-                    return Err(unknown_privilege(name, allowed.iter().copied()));
+                    return Err(unknown_privilege_error(name, allowed.iter().copied()));
                 }
-                None if !is_words => return Err(invalid("privilege", name, "one name, such as `PROCESS`")),
+                None if !is_words => return Err(invalid_error("privilege", name, "one name, such as `PROCESS`")),
                 _ => {}
             }
         }
         if let Some(name) = self.grant.intersection(&self.revoke).next() {
-            return Err(invalid(
+            return Err(invalid_error(
                 "privilege",
                 name,
                 "it in either `.grant(…)` or `.revoke(…)`, not in both",
@@ -125,8 +125,11 @@ impl Privileges {
 
     /// Returns the privileges to grant and the privileges to revoke. If one of `.grant(…)` and `.revoke(…)` contains
     /// `ALL`, the privileges named in the other are exceptions.
-    fn resolve<'h>(&self, held: &'h Held) -> Result<(BTreeSet<&'h str>, BTreeSet<&'h str>)> {
-        let (mut grant, mut revoke) = (held.resolve(&self.grant)?, held.resolve(&self.revoke)?);
+    fn resolve_grants_and_revokes<'h>(
+        &self,
+        held: &'h HeldPrivileges,
+    ) -> Result<(BTreeSet<&'h str>, BTreeSet<&'h str>)> {
+        let (mut grant, mut revoke) = (held.resolve_names(&self.grant)?, held.resolve_names(&self.revoke)?);
         if self.grant.contains(ALL) {
             grant = &grant - &revoke;
         }
@@ -138,12 +141,12 @@ impl Privileges {
     }
 
     /// Returns one change for each privilege that differs.
-    pub(super) fn compare(&self, held: &Held) -> Result<Diff> {
-        let (grant, revoke) = self.resolve(held)?;
+    pub(super) fn compare(&self, held: &HeldPrivileges) -> Result<Diff> {
+        let (grant, revoke) = self.resolve_grants_and_revokes(held)?;
         let mut diff = Diff::new();
         let mut compare = |name: &str, count: u64, desired: u64| {
             if count != desired {
-                diff.push(name, held.show(count), held.show(desired));
+                diff.push(name, held.describe_count(count), held.describe_count(desired));
             }
         };
         grant
@@ -162,9 +165,15 @@ impl Privileges {
 
     /// Returns the `GRANT` and `REVOKE` statements that turn `held` into the declared privileges. `revoke_option` is
     /// the server's SQL name for the grant option.
-    pub(super) fn statements(&self, held: &Held, on: &str, user: &str, revoke_option: &str) -> Result<Vec<String>> {
+    pub(super) fn statements(
+        &self,
+        held: &HeldPrivileges,
+        on: &str,
+        user: &str,
+        revoke_option: &str,
+    ) -> Result<Vec<String>> {
         let mut statements = Vec::new();
-        let grant = Vec::from_iter(self.resolve(held)?.0).join(", ");
+        let grant = Vec::from_iter(self.resolve_grants_and_revokes(held)?.0).join(", ");
         if !grant.is_empty() {
             let option = if self.grant_option { " WITH GRANT OPTION" } else { "" };
             statements.push(format!("GRANT {grant} ON {on} TO {user}{option}"));
@@ -187,8 +196,8 @@ impl Privileges {
 
     /// Returns whether the user has none of the privileges to grant yet. Pruning may revoke them only in that case,
     /// because otherwise the user would lose a privilege held before.
-    pub(super) fn are_new(&self, held: &Held) -> Result<bool> {
-        let grant = self.resolve(held)?.0;
+    pub(super) fn are_all_grants_new(&self, held: &HeldPrivileges) -> Result<bool> {
+        let grant = self.resolve_grants_and_revokes(held)?.0;
         Ok(!grant.is_empty() && grant.iter().all(|name| held.counts_of(name).0 == 0))
     }
 
@@ -208,8 +217,8 @@ fn resolve_alias(name: &str) -> Option<&'static str> {
         .map(|(_, listed)| *listed)
 }
 
-fn unknown_privilege<'n>(name: &str, known: impl Iterator<Item = &'n str>) -> Error {
-    invalid(
+fn unknown_privilege_error<'n>(name: &str, known: impl Iterator<Item = &'n str>) -> Error {
+    invalid_error(
         "privilege",
         name,
         &format!("ALL or one of {}", known.collect::<Vec<_>>().join(", ")),

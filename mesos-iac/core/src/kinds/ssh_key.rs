@@ -6,7 +6,7 @@ use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use sha2::{Digest as _, Sha256};
 
 /// Key options that `sshd` knows. `sshd` ignores a key that has any other option.
-const OPTIONS: &str = "agent-forwarding cert-authority command environment expiry-time from no-agent-forwarding \
+const KNOWN_OPTIONS: &str = "agent-forwarding cert-authority command environment expiry-time from no-agent-forwarding \
     no-port-forwarding no-pty no-touch-required no-user-rc no-x11-forwarding permitlisten permitopen port-forwarding \
     principals pty restrict tunnel user-rc verify-required x11-forwarding";
 
@@ -46,7 +46,7 @@ pub(super) fn validate(user: &str, line: &str) -> Result<()> {
     while !rest.is_empty() {
         let (option, after) = split_unquoted(rest, |c| c == ',');
         let (name, value) = option.split_once('=').unwrap_or((option, "\"\""));
-        let is_known = OPTIONS.split(' ').any(|known| known.eq_ignore_ascii_case(name));
+        let is_known = KNOWN_OPTIONS.split(' ').any(|known| known.eq_ignore_ascii_case(name));
         if !is_known || !value.starts_with('"') || !value.ends_with('"') {
             return Err(Error::message(format!(
                 "invalid option {option:?} of an SSH key of user {user}: expected an option of `sshd`, such as \
@@ -61,15 +61,15 @@ pub(super) fn validate(user: &str, line: &str) -> Result<()> {
 /// Parses a line of `authorized_keys` into its options and its decoded key.
 fn parse(line: &str) -> Option<(&str, Vec<u8>)> {
     let line = line.trim();
-    decode(line).map(|key| ("", key)).or_else(|| {
+    decode_key(line).map(|key| ("", key)).or_else(|| {
         let (options, rest) = split_unquoted(line, char::is_whitespace);
-        Some((options, decode(rest)?))
+        Some((options, decode_key(rest)?))
     })
 }
 
 /// Decodes a key written as `TYPE BASE64`. The decoded key is a series of length-prefixed fields, and the first field
 /// must repeat `TYPE`.
-fn decode(text: &str) -> Option<Vec<u8>> {
+fn decode_key(text: &str) -> Option<Vec<u8>> {
     let mut words = text.split_whitespace();
     let (kind, key) = (words.next()?, STANDARD.decode(words.next()?).ok()?);
     let (mut rest, mut fields) = (key.as_slice(), Vec::new());

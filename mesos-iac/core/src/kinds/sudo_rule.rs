@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::rendered::{file_name, root_file, validate_single_line};
+use super::rendered::{root_file, validate_config_file_name, validate_single_line};
 use super::{File, file};
 use crate::model::{Declare, Error, HostView, Result};
 use crate::words::ResourceId;
@@ -96,7 +96,7 @@ impl SudoRuleBuilder {
     }
 
     fn path(&self) -> Result<String> {
-        file_name("sudo rule", &self.name, "-_")?;
+        validate_config_file_name("sudo rule", &self.name, "-_")?;
         Ok(format!("/etc/sudoers.d/{}", self.name))
     }
 }
@@ -104,7 +104,7 @@ impl SudoRuleBuilder {
 /// Formats a user or group name for `sudoers`. Quotes the name if it has special characters, as names from a directory
 /// service may.
 fn format_account(prefix: &str, name: &str) -> Result<String> {
-    super::builder::account_name(name)?;
+    super::builder::validate_account_name(name)?;
     if name.contains(['"', '\\']) || name.starts_with(['%', '#', '!']) {
         return Err(Error::message(format!(
             "invalid name {name:?} in a sudo rule: expected a user or group without a prefix, quotes or backslashes; \

@@ -1,7 +1,7 @@
 use super::fstab::{self, FSTAB, FstabEntry};
 use super::settings::{
-    Signature, changed_files, exists, invalid, is_real, parse_size, path_effect, query, read_text, real_path, run,
-    show_size, unescape,
+    Signature, changed_files, exists, format_size, invalid_error, is_real_host, parse_size, path_effect, query,
+    read_text, real_path, run, unescape,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathAttributes, PathKind, ReadSystem,
@@ -12,13 +12,13 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
 /// Wildcard that selects all swap areas when it is passed as the path.
-const ALL: &str = "*";
+const ALL_AREAS: &str = "*";
 
 /// Name of the diff property for the swap file, or for the swap signature of a device.
-const AREA: &str = "swap area";
+const AREA_PROPERTY: &str = "swap area";
 
 /// Name of the diff property for whether the kernel currently uses the swap area.
-const ACTIVE: &str = "active";
+const ACTIVE_PROPERTY: &str = "active";
 
 const MEBIBYTE: u64 = 1 << 20;
 
@@ -106,9 +106,9 @@ impl Declare for SwapBuilder {
 }
 
 impl Swap {
-    fn signature(&self, system: &dyn ReadSystem) -> Result<Option<Signature>> {
-        let is_readable = self.path != ALL && is_real(system)? && exists(system, &self.path)?;
-        is_readable.then(|| Signature::of(system, &self.path)).transpose()
+    fn read_signature(&self, system: &dyn ReadSystem) -> Result<Option<Signature>> {
+        let is_readable = self.path != ALL_AREAS && is_real_host(system)? && exists(system, &self.path)?;
+        is_readable.then(|| Signature::read(system, &self.path)).transpose()
     }
 
     fn is_file(&self, system: &dyn ReadSystem) -> Result<bool> {
@@ -119,7 +119,7 @@ impl Swap {
     }
 
     /// Like [`Swap::is_file`], but follows links.
-    fn leads_to_file(&self, system: &dyn ReadSystem) -> Result<bool> {
+    fn resolves_to_file(&self, system: &dyn ReadSystem) -> Result<bool> {
         let entry = system.entry(&system.resolve(&AbsPath::new(&self.path)?)?)?;
         Ok(entry.is_some_and(|entry| entry.kind == PathKind::File))
     }
@@ -127,7 +127,7 @@ impl Swap {
     /// Returns whether `source`, the first field of a line in `/etc/fstab` or `/proc/swaps`, refers to this swap area.
     fn matches_source(&self, source: &str, signature: Option<&Signature>, system: &dyn ReadSystem) -> bool {
         match source.split_once('=') {
-            _ if self.path == ALL => true,
+            _ if self.path == ALL_AREAS => true,
             Some((tag, value)) if !source.starts_with('/') => signature.is_some_and(|found| {
                 let entry = || found.tag(&tag.replace("PART", "PART_ENTRY_").replace("_LABEL", "_NAME"));
                 found.tag(tag).or_else(entry) == Some(value.trim_matches('"'))
@@ -170,32 +170,32 @@ impl Swap {
 
     fn compare_area(&self, signature: Option<&Signature>, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
         let is_file = self.is_file(system)?;
-        let size = self.size.as_deref().and_then(parse_size).map(show_size);
-        let problem = match signature.map(Signature::content) {
+        let size = self.size.as_deref().and_then(parse_size).map(format_size);
+        let problem = match signature.map(Signature::describe_content) {
             Some(Some(content)) if content == "swap" && is_file && !self.present => {
-                diff.push(AREA, "a file", Shown::Absent);
+                diff.push(AREA_PROPERTY, "a file", Shown::Absent);
                 return Ok(());
             }
             _ if !self.present => return Ok(()),
-            None if size.is_none() => return Err(super::settings::missing("swap device or file", &self.path)),
+            None if size.is_none() => return Err(super::settings::missing_error("swap device or file", &self.path)),
             None => {
-                diff.compare(AREA, None, size);
+                diff.compare(AREA_PROPERTY, None, size);
                 return Ok(());
             }
             Some(_) if size.is_some() && !is_file => "`.size(…)` needs a regular file".to_owned(),
             Some(Some(content)) if content == "swap" => {
                 if size.is_some() {
                     let bytes = query(system, &["stat", "--format=%s", &self.path])?;
-                    diff.compare(AREA, bytes.trim().parse().ok().map(show_size), size);
+                    diff.compare(AREA_PROPERTY, bytes.trim().parse().ok().map(format_size), size);
                 }
                 return Ok(());
             }
             Some(Some(content)) => format!("it contains {content}; if the data is not needed, erase it with `wipefs`"),
-            Some(None) if self.leads_to_file(system)? => {
+            Some(None) if self.resolves_to_file(system)? => {
                 "it is not a swap file; if the data is not needed, delete the file".to_owned()
             }
             Some(None) => {
-                diff.push(AREA, Shown::Absent, "formatted");
+                diff.push(AREA_PROPERTY, Shown::Absent, "formatted");
                 return Ok(());
             }
         };
@@ -239,7 +239,7 @@ impl Swap {
 }
 
 /// Activates the swap areas again after a failed change, and returns the error to report.
-fn turn_on_again(areas: &[(String, String)], error: Error, system: &dyn System) -> Error {
+fn reactivate_areas(areas: &[(String, String)], error: Error, system: &dyn System) -> Error {
     // Do not pass a negative priority to `swapon`, because the kernel assigns negative priorities itself.
     let restored = areas
         .iter()
@@ -255,30 +255,34 @@ fn turn_on_again(areas: &[(String, String)], error: Error, system: &dyn System) 
 
 impl Converge for Swap {
     fn validate(&self) -> Result<()> {
-        if self.path != ALL || self.present {
+        if self.path != ALL_AREAS || self.present {
             AbsPath::new(&self.path)?;
         }
         if let Some(priority) = self.priority.filter(|priority| *priority > 32767) {
-            return Err(invalid("swap priority", &priority.to_string(), "0-32767"));
+            return Err(invalid_error("swap priority", &priority.to_string(), "0-32767"));
         }
         let Some(size) = &self.size else { return Ok(()) };
         if self.path.starts_with("/dev/") {
-            return Err(invalid(
+            return Err(invalid_error(
                 "swap file",
                 &self.path,
                 "a path outside `/dev`; a device takes no `.size(…)`",
             ));
         }
-        let is_observed = crate::model::placeholders(size).next().is_some();
+        let is_observed = crate::model::find_placeholders(size).next().is_some();
         match is_observed || parse_size(size).is_some_and(|bytes| bytes % MEBIBYTE == 0) {
             true => Ok(()),
-            false => Err(invalid("swap size", size, "whole mebibytes, such as `512M` or `2G`")),
+            false => Err(invalid_error(
+                "swap size",
+                size,
+                "whole mebibytes, such as `512M` or `2G`",
+            )),
         }
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let (is_real, signature) = (is_real(system)?, self.signature(system)?);
+        let (is_real, signature) = (is_real_host(system)?, self.read_signature(system)?);
         if is_real {
             self.compare_area(signature.as_ref(), &mut diff, system)?;
         }
@@ -286,7 +290,7 @@ impl Converge for Swap {
             fstype == "swap" && self.matches_source(source, signature.as_ref(), system)
         };
         let entries = fstab::find(system, &is_own)?;
-        let entry = self.desired_entry(entries.first(), diff.has(AREA));
+        let entry = self.desired_entry(entries.first(), diff.has(AREA_PROPERTY));
         fstab::compare(&entries, entry.as_ref(), &mut diff, system)?;
         let active = if is_real {
             self.active_areas(system)?
@@ -294,7 +298,7 @@ impl Converge for Swap {
             Vec::new()
         };
         match active.first() {
-            Some(_) if self.fstab_only && diff.has(AREA) => {
+            Some(_) if self.fstab_only && diff.has(AREA_PROPERTY) => {
                 return Err(Error::message(format!(
                     "cannot change the swap file {}: it is in use; remove `.fstab_only()`",
                     self.path
@@ -305,18 +309,21 @@ impl Converge for Swap {
                 let desired = self.priority.map(|priority| priority.to_string());
                 diff.compare("priority", Some(priority.clone()), desired);
             }
-            active => diff.compare(ACTIVE, Some(active.is_some()), Some(self.present)),
+            active => diff.compare(ACTIVE_PROPERTY, Some(active.is_some()), Some(self.present)),
         }
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let signature = self.signature(system)?;
+        let signature = self.read_signature(system)?;
         let is_own = |source: &str, _: &str, fstype: &str| {
             fstype == "swap" && self.matches_source(source, signature.as_ref(), system)
         };
-        let entry = self.desired_entry(fstab::find(system, &is_own)?.first(), diff.has(AREA));
-        let is_switched = !self.fstab_only && [AREA, ACTIVE, "priority"].iter().any(|name| diff.has(name));
+        let entry = self.desired_entry(fstab::find(system, &is_own)?.first(), diff.has(AREA_PROPERTY));
+        let is_switched = !self.fstab_only
+            && [AREA_PROPERTY, ACTIVE_PROPERTY, "priority"]
+                .iter()
+                .any(|name| diff.has(name));
         let active = if is_switched {
             self.active_areas(system)?
         } else {
@@ -325,12 +332,12 @@ impl Converge for Swap {
         for (path, _) in &active {
             run(system, &["swapoff", path])?;
         }
-        if diff.has(AREA) {
+        if diff.has(AREA_PROPERTY) {
             match self.size.as_deref().and_then(parse_size) {
                 _ if !self.present => system.remove(&AbsPath::new(&self.path)?)?,
                 Some(bytes) => self
                     .create_file(bytes, system)
-                    .map_err(|error| turn_on_again(&active, error, system))?,
+                    .map_err(|error| reactivate_areas(&active, error, system))?,
                 None => run(system, &["mkswap", &self.path])?,
             }
         }
@@ -348,8 +355,8 @@ impl Converge for Swap {
 
     fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
         let is_new = |property| diff.change(property).is_some_and(|change| change.from == Shown::Absent);
-        let is_unused = self.fstab_only || diff.has(ACTIVE) || !is_real(system)?;
-        Ok(is_new(AREA) || is_new(FSTAB) && is_unused && !self.is_file(system)?)
+        let is_unused = self.fstab_only || diff.has(ACTIVE_PROPERTY) || !is_real_host(system)?;
+        Ok(is_new(AREA_PROPERTY) || is_new(FSTAB) && is_unused && !self.is_file(system)?)
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {

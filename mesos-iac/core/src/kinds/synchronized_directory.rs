@@ -1,10 +1,10 @@
 use super::builder::{DeferredError, tree_methods};
 use super::exclusive::reject_shared_directory;
-use super::file::location;
-use super::tree::{self, Existing, Item, Node, Tree, TreeOptions};
+use super::file::resolve_location;
+use super::tree::{self, ExistingEntryPolicy, Node, SourceItem, Tree, TreeOptions};
 use crate::model::{
     Check, Converge, Declare, Diff, Effects, Error, HostView, OwnedPaths, ReadSystem, Resource, Result, System, Work,
-    child_name,
+    join_relative_path,
 };
 use crate::words::{AbsPath, Mode, ResourceId};
 use base64::Engine as _;
@@ -32,7 +32,7 @@ pub struct SynchronizedDirectory {
     /// The entries of the source, sorted by relative path, so that each directory comes before its content.
     entries: BTreeMap<String, Entry>,
     options: TreeOptions,
-    existing: Existing,
+    existing: ExistingEntryPolicy,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -40,7 +40,8 @@ pub struct SynchronizedDirectory {
 enum Entry {
     Directory,
     Symlink(String),
-    /// A file. Its content is always in Base64, so that no text in it is mistaken for the placeholder of an observed value.
+    /// A file. Its content is always in Base64, so that no text in it is mistaken for the placeholder of an observed
+    /// value.
     File {
         base64: String,
         executable: bool,
@@ -54,7 +55,7 @@ pub struct SynchronizedDirectoryBuilder {
     path: String,
     from: Option<PathBuf>,
     options: TreeOptions,
-    existing: Existing,
+    existing: ExistingEntryPolicy,
     deferred_error: DeferredError,
 }
 
@@ -87,7 +88,7 @@ pub fn synchronized_directory(path: impl Into<String>) -> SynchronizedDirectoryB
         path: path.into(),
         from: None,
         options: TreeOptions::default(),
-        existing: Existing::Overwrite,
+        existing: ExistingEntryPolicy::Overwrite,
         deferred_error: DeferredError::default(),
     }
 }
@@ -103,7 +104,7 @@ impl SynchronizedDirectoryBuilder {
 
     /// Removes all entries that the source lacks, unless they are excluded or declared by other resources.
     pub const fn exclusive(mut self) -> Self {
-        self.existing = Existing::Remove;
+        self.existing = ExistingEntryPolicy::Remove;
         self
     }
 }
@@ -120,7 +121,7 @@ impl Declare for SynchronizedDirectoryBuilder {
         self.deferred_error.check()?;
         self.options.validate()?;
         let path = AbsPath::new(&self.path)?;
-        if self.existing == Existing::Remove {
+        if self.existing == ExistingEntryPolicy::Remove {
             reject_shared_directory("exclusive directory", &path)?;
         }
         let Some(from) = self.from else {
@@ -128,11 +129,13 @@ impl Declare for SynchronizedDirectoryBuilder {
                 "incomplete synchronized directory {path}: `.from(…)` is required"
             )));
         };
-        let entries = list(&from, &self.options)?.into_iter().map(|(name, metadata)| {
-            path.join(&name)?;
-            let entry = read(&from.join(&name), &metadata)?;
-            Ok((name, entry))
-        });
+        let entries = list_source_entries(&from, &self.options)?
+            .into_iter()
+            .map(|(name, metadata)| {
+                path.join(&name)?;
+                let entry = read_source_entry(&from.join(&name), &metadata)?;
+                Ok((name, entry))
+            });
         Ok(SynchronizedDirectory {
             entries: entries.collect::<Result<_>>()?,
             path,
@@ -148,13 +151,13 @@ fn read_error(path: &Path, reason: impl std::fmt::Display) -> Error {
 }
 
 /// Lists the entries below a directory. Fails as soon as a limit is exceeded, before any file is read.
-fn list(top: &Path, options: &TreeOptions) -> Result<Vec<(String, fs::Metadata)>> {
+fn list_source_entries(top: &Path, options: &TreeOptions) -> Result<Vec<(String, fs::Metadata)>> {
     let (mut entries, mut bytes) = (Vec::new(), 0);
     let mut pending = vec![(String::new(), top.to_owned())];
     while let Some((parent, directory)) = pending.pop() {
         for child in fs::read_dir(&directory).map_err(|error| read_error(&directory, error))? {
             let child = child.map_err(|error| read_error(&directory, error))?;
-            let name = child_name(&parent, &child.file_name().to_string_lossy());
+            let name = join_relative_path(&parent, &child.file_name().to_string_lossy());
             if options.excludes(&name) {
                 continue;
             }
@@ -180,7 +183,7 @@ fn list(top: &Path, options: &TreeOptions) -> Result<Vec<(String, fs::Metadata)>
     Ok(entries)
 }
 
-fn read(path: &Path, metadata: &fs::Metadata) -> Result<Entry> {
+fn read_source_entry(path: &Path, metadata: &fs::Metadata) -> Result<Entry> {
     if metadata.is_dir() {
         Ok(Entry::Directory)
     } else if metadata.is_symlink() {
@@ -202,16 +205,16 @@ fn read(path: &Path, metadata: &fs::Metadata) -> Result<Entry> {
 impl SynchronizedDirectory {
     /// Returns whether the source has an entry for this path.
     pub(crate) fn contains(&self, path: &AbsPath) -> bool {
-        tree::name_in(path, &self.path).is_some_and(|name| name.is_empty() || self.entries.contains_key(name))
+        tree::relative_name(path, &self.path).is_some_and(|name| name.is_empty() || self.entries.contains_key(name))
     }
 
     /// Returns whether the source has a regular file for this path.
     pub(crate) fn has_file(&self, path: &AbsPath) -> bool {
-        let entry = tree::name_in(path, &self.path).and_then(|name| self.entries.get(name));
+        let entry = tree::relative_name(path, &self.path).and_then(|name| self.entries.get(name));
         matches!(entry, Some(Entry::File { .. }))
     }
 
-    fn tree(&self) -> Result<Tree<'_>> {
+    fn to_tree(&self) -> Result<Tree<'_>> {
         let entries = self.entries.iter().map(|(name, entry)| (name.as_str(), entry));
         let items = [("", &Entry::Directory)]
             .into_iter()
@@ -227,7 +230,7 @@ impl SynchronizedDirectory {
                     }
                 };
                 let name = name.to_owned();
-                Ok(Item { name, node, mode })
+                Ok(SourceItem { name, node, mode })
             });
         Ok(Tree {
             path: &self.path,
@@ -245,7 +248,7 @@ impl Converge for SynchronizedDirectory {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let diff = match self.present {
-            true => self.tree()?.compare(system),
+            true => self.to_tree()?.compare(system),
             false => tree::compare_removal(&self.path, &self.entries.keys().map(String::as_str).collect(), system),
         };
         Ok(diff?.into())
@@ -253,7 +256,7 @@ impl Converge for SynchronizedDirectory {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         match self.present {
-            true => self.tree()?.apply(diff, system),
+            true => self.to_tree()?.apply(diff, system),
             false => tree::remove(&self.path, diff, system),
         }
     }
@@ -271,16 +274,22 @@ impl Converge for SynchronizedDirectory {
     }
 
     fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
-        location(system, &self.path, self.present && self.existing != Existing::Remove)
+        resolve_location(
+            system,
+            &self.path,
+            self.present && self.existing != ExistingEntryPolicy::Remove,
+        )
     }
 
     fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
-        tree::touched(&self.path, diff)
+        tree::touched_paths(&self.path, diff)
     }
 
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let mut completed = self.clone();
-        completed.options.complete(&self.path, self.existing, paths);
+        completed
+            .options
+            .record_paths_of_other_resources(&self.path, self.existing, paths);
         Some(Box::new(completed))
     }
 
@@ -294,7 +303,7 @@ impl Converge for SynchronizedDirectory {
                 present: false,
                 entries: names.collect(),
                 options: TreeOptions::default(),
-                existing: Existing::Overwrite,
+                existing: ExistingEntryPolicy::Overwrite,
             }) as _
         })
     }

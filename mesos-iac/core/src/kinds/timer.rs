@@ -1,6 +1,6 @@
 use super::File;
 use super::builder::DeferredError;
-use super::calendar::check_calendar;
+use super::calendar::validate_schedule;
 use super::rendered::validate_single_line;
 use super::unit_file::{UnitFileBuilder, unit_file};
 use crate::model::{Declare, Error, HostView, Result};
@@ -46,53 +46,53 @@ impl TimerBuilder {
     /// Adds a schedule in the calendar format of systemd, such as `daily`, `Mon *-*-* 04:00:00` or `*:0/5`.
     pub fn on_calendar(mut self, times: &str) -> Self {
         let checked =
-            validate_single_line("timer schedule", times).and_then(|times| check_calendar(&times).map(|()| times));
+            validate_single_line("timer schedule", times).and_then(|times| validate_schedule(&times).map(|()| times));
         let times = self.deferred_error.catch(checked);
-        self.set("OnCalendar", times.unwrap_or_default())
+        self.set_timer_option("OnCalendar", times.unwrap_or_default())
     }
 
     /// Starts the service this long after the host has booted.
     pub fn on_boot(self, after: Duration) -> Self {
-        self.set("OnBootSec", format_duration(after))
+        self.set_timer_option("OnBootSec", format_duration(after))
     }
 
     /// Starts the service this long after the timer was started.
     pub fn on_active(self, after: Duration) -> Self {
-        self.set("OnActiveSec", format_duration(after))
+        self.set_timer_option("OnActiveSec", format_duration(after))
     }
 
     /// Starts the service again this long after its last start. The first start needs another trigger, such as
     /// [`on_boot`](Self::on_boot).
     pub fn on_unit_active(self, after: Duration) -> Self {
-        self.set("OnUnitActiveSec", format_duration(after))
+        self.set_timer_option("OnUnitActiveSec", format_duration(after))
     }
 
     /// Starts the service again this long after it last stopped. The first start needs another trigger, such as
     /// [`on_boot`](Self::on_boot).
     pub fn on_unit_inactive(self, after: Duration) -> Self {
-        self.set("OnUnitInactiveSec", format_duration(after))
+        self.set_timer_option("OnUnitInactiveSec", format_duration(after))
     }
 
     /// Delays each start by a random time up to this limit, so that many hosts do not start the service at once.
     pub fn randomized_delay(self, max: Duration) -> Self {
-        self.set("RandomizedDelaySec", format_duration(max))
+        self.set_timer_option("RandomizedDelaySec", format_duration(max))
     }
 
     /// Allows systemd to start the service up to this much later than scheduled. Defaults to one minute.
     pub fn accuracy(self, within: Duration) -> Self {
-        self.set("AccuracySec", format_duration(within))
+        self.set_timer_option("AccuracySec", format_duration(within))
     }
 
     /// Starts the service after boot if the host was down at a scheduled time. Applies only to
     /// [`on_calendar`](Self::on_calendar).
     pub fn persistent(self) -> Self {
-        self.set("Persistent", "true")
+        self.set_timer_option("Persistent", "true")
     }
 
     /// Sets the unit that the timer starts. Defaults to the service with the same name as the timer.
     pub fn starts(self, unit: &str) -> Self {
         let unit = crate::model::full_unit_name(unit);
-        self.set("Unit", unit)
+        self.set_timer_option("Unit", unit)
     }
 
     /// Ensures that the timer file does not exist. This does not stop a running timer.
@@ -101,7 +101,7 @@ impl TimerBuilder {
         self
     }
 
-    fn set(mut self, key: &str, value: impl AsRef<str>) -> Self {
+    fn set_timer_option(mut self, key: &str, value: impl AsRef<str>) -> Self {
         self.file = self.file.set("Timer", key, value);
         self
     }
@@ -124,7 +124,7 @@ impl Declare for TimerBuilder {
 
     fn build(self, host: &HostView<'_>) -> Result<File> {
         self.deferred_error.check()?;
-        if self.file.is_present() && !self.file.has("Timer", |key| key.starts_with("On")) {
+        if self.file.is_present() && !self.file.has_setting("Timer", |key| key.starts_with("On")) {
             return Err(Error::message(format!(
                 "incomplete timer {}: a schedule is required, for example `.on_calendar(\"daily\")`",
                 self.file.identity()?.key

@@ -1,4 +1,6 @@
-use super::settings::{changed_files, create_parents, exists, invalid, is_real, missing, path_effect, read_text};
+use super::settings::{
+    changed_files, create_parents, exists, invalid_error, is_real_host, missing_error, path_effect, read_text,
+};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, FileWrite, HostView, PathChange, PathKind, ReadSystem,
     Resource as _, Result, System,
@@ -7,14 +9,14 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-const LINK: &str = "/etc/localtime";
-const ZONES: &str = "/usr/share/zoneinfo/";
+const LOCALTIME_LINK: &str = "/etc/localtime";
+const ZONEINFO_DIRECTORY: &str = "/usr/share/zoneinfo/";
 
 /// File that contains the name of the time zone. Java and older Debian tools read this file.
-const NAME_FILE: &str = "/etc/timezone";
+const ZONE_NAME_FILE: &str = "/etc/timezone";
 
 /// Name of the diff property for the `/etc/localtime` link.
-const ZONE: &str = "zone";
+const ZONE_PROPERTY: &str = "zone";
 
 /// The time zone of a machine; see [`timezone()`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Resource)]
@@ -61,7 +63,7 @@ impl Declare for TimezoneBuilder {
         };
         match self.0.name.split('/').all(is_part) {
             true => Ok(self.0),
-            false => Err(invalid(
+            false => Err(invalid_error(
                 "time zone",
                 &self.0.name,
                 "a name such as `UTC` or `Europe/Berlin`",
@@ -72,36 +74,40 @@ impl Declare for TimezoneBuilder {
 
 impl Converge for Timezone {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let zone = system.resolve(&AbsPath::new(format!("{ZONES}{}", self.name))?)?;
-        if is_real(system)? && system.entry(&zone)?.is_none_or(|entry| entry.kind != PathKind::File) {
-            return Err(missing("time zone", &self.name));
+        let zone = system.resolve(&AbsPath::new(format!("{ZONEINFO_DIRECTORY}{}", self.name))?)?;
+        if is_real_host(system)? && system.entry(&zone)?.is_none_or(|entry| entry.kind != PathKind::File) {
+            return Err(missing_error("time zone", &self.name));
         }
-        let link = AbsPath::new(LINK)?;
+        let link = AbsPath::new(LOCALTIME_LINK)?;
         let current = system.entry(&link)?.map(|entry| match entry.kind {
             // Strip a leading `..`, because `timedatectl` writes a relative link.
-            PathKind::Symlink(target) => target.trim_start_matches("..").replacen(ZONES, "", 1),
+            PathKind::Symlink(target) => target.trim_start_matches("..").replacen(ZONEINFO_DIRECTORY, "", 1),
             other => other.to_string(),
         });
         let mut diff = Diff::new();
-        diff.compare(ZONE, current.as_deref(), Some(&self.name));
-        if diff.has(ZONE) {
+        diff.compare(ZONE_PROPERTY, current.as_deref(), Some(&self.name));
+        if diff.has(ZONE_PROPERTY) {
             system.require_changeable(&link, PathChange::Write)?;
         }
-        if exists(system, NAME_FILE)? {
-            diff.compare(NAME_FILE, Some(read_text(system, NAME_FILE)?.trim()), Some(&self.name));
+        if exists(system, ZONE_NAME_FILE)? {
+            diff.compare(
+                ZONE_NAME_FILE,
+                Some(read_text(system, ZONE_NAME_FILE)?.trim()),
+                Some(&self.name),
+            );
         }
         Ok(diff.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if diff.has(ZONE) {
-            let link = AbsPath::new(LINK)?;
+        if diff.has(ZONE_PROPERTY) {
+            let link = AbsPath::new(LOCALTIME_LINK)?;
             create_parents(system, &link)?;
-            system.replace_with_symlink(&link, &format!("{ZONES}{}", self.name))?;
+            system.replace_with_symlink(&link, &format!("{ZONEINFO_DIRECTORY}{}", self.name))?;
         }
-        if diff.has(NAME_FILE) {
+        if diff.has(ZONE_NAME_FILE) {
             let content = format!("{}\n", self.name);
-            system.write_file(&AbsPath::new(NAME_FILE)?, &FileWrite::new(content.as_bytes()))?;
+            system.write_file(&AbsPath::new(ZONE_NAME_FILE)?, &FileWrite::new(content.as_bytes()))?;
         }
         Ok(())
     }
@@ -116,7 +122,7 @@ impl Converge for Timezone {
 
     fn effects(&self) -> Effects {
         let mut effects = Effects::none().read(Effect::Package("tzdata".to_owned()));
-        effects.writes.extend(path_effect(LINK));
+        effects.writes.extend(path_effect(LOCALTIME_LINK));
         effects
     }
 }

@@ -1,6 +1,6 @@
 use super::builder::compare_attributes;
-use super::rendered::{file_name, root_file, validate_single_line};
-use super::settings::{create_parents, invalid, is_real, run};
+use super::rendered::{root_file, validate_config_file_name, validate_single_line};
+use super::settings::{create_parents, invalid_error, is_real_host, run};
 use super::{File, parts};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathAttributes, PathKind, ReadSystem, Resource,
@@ -76,7 +76,7 @@ impl Declare for TmpfilesBuilder {
 
     fn build(self, host: &HostView<'_>) -> Result<Tmpfiles> {
         let Self { name, present, entries } = self;
-        file_name("tmpfiles", &name, "-_.")?;
+        validate_config_file_name("tmpfiles", &name, "-_.")?;
         if present == entries.is_empty() {
             return Err(Error::message(format!(
                 "invalid tmpfiles {name}: expected either `.entry(…)` or `.absent()`"
@@ -112,7 +112,7 @@ fn check_entry(line: &str) -> Result<()> {
         [_, path, ..] if path.starts_with(['/', '%']) => return Ok(()),
         _ => "an absolute path in the second field",
     };
-    Err(invalid("tmpfiles entry", line, expected))
+    Err(invalid_error("tmpfiles entry", line, expected))
 }
 
 /// Returns the path that a `d`, `D`, `f`, `p` or `L` entry creates, and the path's attributes. Returns `None` for other
@@ -135,7 +135,7 @@ fn created_path(line: &str) -> Option<(AbsPath, PathAttributes)> {
 }
 
 impl Tmpfiles {
-    fn paths(&self) -> impl Iterator<Item = (AbsPath, PathAttributes)> {
+    fn created_paths(&self) -> impl Iterator<Item = (AbsPath, PathAttributes)> {
         self.entries.iter().filter_map(|line| created_path(line))
     }
 }
@@ -148,10 +148,10 @@ impl Converge for Tmpfiles {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         parts::compare(&self.file, &mut diff, system)?;
-        if !is_real(system)? {
+        if !is_real_host(system)? {
             return Ok(diff.into());
         }
-        for (path, attributes) in self.paths() {
+        for (path, attributes) in self.created_paths() {
             let mut own = Diff::new();
             match system.entry(&path)? {
                 Some(entry) if matches!(entry.kind, PathKind::Symlink(_)) => {}
@@ -169,7 +169,7 @@ impl Converge for Tmpfiles {
         create_parents(system, self.file.path())?;
         parts::revert_on_error(std::iter::once(&self.file), system, || {
             parts::apply(&self.file, diff, system)?;
-            match self.file.is_present() && is_real(system)? {
+            match self.file.is_present() && is_real_host(system)? {
                 true => run(system, &[PROGRAM, "--create", self.file.path().as_str()]),
                 false => Ok(()),
             }
@@ -185,12 +185,13 @@ impl Converge for Tmpfiles {
     }
 
     fn effects(&self) -> Effects {
-        self.paths().fold(self.file.effects(), |effects, (path, attributes)| {
-            effects
-                .read_if(attributes.owner.map(Effect::User))
-                .read_if(attributes.group.map(Effect::Group))
-                .read_if(path.parent().map(Effect::Path))
-                .provide(Effect::Path(path))
-        })
+        self.created_paths()
+            .fold(self.file.effects(), |effects, (path, attributes)| {
+                effects
+                    .read_if(attributes.owner.map(Effect::User))
+                    .read_if(attributes.group.map(Effect::Group))
+                    .read_if(path.parent().map(Effect::Path))
+                    .provide(Effect::Path(path))
+            })
     }
 }

@@ -1,9 +1,9 @@
 //! Helpers for the kinds that run Git, pip, npm or Compose.
 
-use super::builder::{DeferredError, account_name, validate_time_limit};
+use super::builder::{DeferredError, validate_account_name, validate_time_limit};
 use crate::model::{
     COMMAND_TIME_OUT, Content, ContentSource, Effect, Effects, Ended, Error, HostView, Invocation, Output,
-    PathAttributes, PrivateData, Probe, ReadSystem, Result, System, SystemError, invoke, placeholders,
+    PathAttributes, PrivateData, Probe, ReadSystem, Result, System, SystemError, find_placeholders, invoke,
 };
 use crate::words::{AbsPath, HumanDuration};
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum number of output lines in an error message.
-const MAX_LINES: usize = 10;
+const MAX_ERROR_LINES: usize = 10;
 
 /// Environment variables whose templates are not rendered yet.
 pub(super) type VariableSources = BTreeMap<String, ContentSource>;
@@ -47,7 +47,7 @@ pub(super) struct ToolOptions {
 
 impl ToolOptions {
     pub(super) fn set_user(&mut self, user: &str) {
-        self.tool.user = self.deferred_error.catch(account_name(user));
+        self.tool.user = self.deferred_error.catch(validate_account_name(user));
     }
 
     pub(super) fn set_timeout(&mut self, timeout: Duration) {
@@ -112,7 +112,7 @@ macro_rules! version_methods {
 pub(super) use version_methods;
 
 /// A command of a tool, together with the private data that is passed to the command.
-pub(super) struct Call {
+pub(super) struct ToolCall {
     /// Short name for errors, such as `git fetch`.
     name: String,
     pub(super) invocation: Invocation,
@@ -120,14 +120,14 @@ pub(super) struct Call {
 }
 
 impl Tool {
-    pub(super) fn call(&self, system: &dyn ReadSystem, name: &str, words: &[&str]) -> Result<Call> {
+    pub(super) fn prepare_call(&self, system: &dyn ReadSystem, name: &str, words: &[&str]) -> Result<ToolCall> {
         let mut invocation = invoke(words.iter().copied())?.time_out(self.timeout.0);
         invocation.user.clone_from(&self.user);
         let mut data = PrivateData::default();
         for (name, value) in &self.variables {
             data.variables.insert(name.clone(), value.reveal(system)?);
         }
-        Ok(Call {
+        Ok(ToolCall {
             name: name.to_owned(),
             invocation,
             data,
@@ -166,7 +166,7 @@ impl Tool {
     }
 }
 
-impl Call {
+impl ToolCall {
     /// Runs a read-only command, and returns its output even if the command fails.
     pub(super) fn probe(&self, system: &dyn ReadSystem) -> Result<Output> {
         let probe = Probe {
@@ -177,13 +177,13 @@ impl Call {
     }
 
     /// Runs a read-only command that must succeed, and returns its standard output.
-    pub(super) fn read(&self, system: &dyn ReadSystem) -> Result<String> {
-        self.text(&self.probe(system)?, system)
+    pub(super) fn query(&self, system: &dyn ReadSystem) -> Result<String> {
+        self.stdout_or_error(&self.probe(system)?, system)
     }
 
-    /// Like [`Call::read`], but caches the output. Resources that pass the same arguments and private data share a
+    /// Like [`ToolCall::query`], but caches the output. Resources that pass the same arguments and private data share a
     /// single run of the command.
-    pub(super) fn read_shared(&self, system: &dyn ReadSystem) -> Result<Arc<String>> {
+    pub(super) fn query_cached(&self, system: &dyn ReadSystem) -> Result<Arc<String>> {
         let data = &self.data;
         let key = (
             &self.invocation,
@@ -192,18 +192,18 @@ impl Call {
             &data.file,
             &data.arguments,
         );
-        system.ask_once(&format!("{key:?}"), || self.read(system))
+        system.ask_once(&format!("{key:?}"), || self.query(system))
     }
 
     /// Runs a command that must succeed.
     pub(super) fn run(&self, system: &dyn System) -> Result<()> {
         let output = system.run_with(&self.invocation, &self.data)?;
-        self.text(&output, system).map(drop)
+        self.stdout_or_error(&output, system).map(drop)
     }
 
     /// Returns the standard output if the command succeeded. Otherwise returns an error with the last lines that the
     /// command printed.
-    pub(super) fn text(&self, output: &Output, system: &dyn ReadSystem) -> Result<String> {
+    pub(super) fn stdout_or_error(&self, output: &Output, system: &dyn ReadSystem) -> Result<String> {
         if output.ended == Ended::Exit(0) {
             return Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned());
         }
@@ -214,7 +214,7 @@ impl Call {
         };
         let reason = system.redacted(String::from_utf8_lossy(reason).into_owned());
         let lines: Vec<&str> = reason.lines().filter(|line| !line.trim().is_empty()).collect();
-        let end = lines[lines.len().saturating_sub(MAX_LINES)..].join("\n");
+        let end = lines[lines.len().saturating_sub(MAX_ERROR_LINES)..].join("\n");
         Err(Error::message(format!(
             "`{}` failed: {}\n{end}",
             self.name, output.ended
@@ -226,7 +226,7 @@ impl Call {
 pub(super) fn render_variables(sources: VariableSources, host: &HostView<'_>) -> Result<BTreeMap<String, Content>> {
     let render = |(name, value): (String, ContentSource)| {
         let is_valid = !name.is_empty() && !name.contains(['=', '\0']);
-        require(is_valid, "environment variable", &name, "a name without `=`")?;
+        require_valid(is_valid, "environment variable", &name, "a name without `=`")?;
         Ok((name, value.resolve(host)?))
     };
     sources.into_iter().map(render).collect()
@@ -234,8 +234,8 @@ pub(super) fn render_variables(sources: VariableSources, host: &HostView<'_>) ->
 
 /// Fails if `is_valid` is false, unless `text` contains the placeholder of an observed value. The host validates such
 /// text later, when the value is known.
-pub(super) fn require(is_valid: bool, noun: &str, text: &str, expected: &str) -> Result<()> {
-    match is_valid || placeholders(text).next().is_some() {
+pub(super) fn require_valid(is_valid: bool, noun: &str, text: &str, expected: &str) -> Result<()> {
+    match is_valid || find_placeholders(text).next().is_some() {
         true => Ok(()),
         false => Err(Error::message(format!("invalid {noun} {text:?}: expected {expected}"))),
     }
@@ -259,11 +259,11 @@ pub(super) fn check_location(noun: &str, url: &str, alternative: &str) -> Result
         )));
     }
     let is_valid = !url.is_empty() && !url.starts_with('-') && !url.contains(|c: char| c.is_control() || c == '{');
-    require(is_valid, noun, url, "a URL or an absolute path")
+    require_valid(is_valid, noun, url, "a URL or an absolute path")
 }
 
 /// Returns the error for a result that a simulated host cannot determine.
-pub(super) fn unknowable(what: String) -> Error {
+pub(super) fn unknowable_error(what: String) -> Error {
     let system = "a simulated host".into();
     SystemError::Unknowable { system, what }.into()
 }

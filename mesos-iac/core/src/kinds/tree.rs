@@ -5,10 +5,10 @@
 
 use super::builder::{compare_attributes, validate_owners};
 use super::exclusive::{self, matches};
-use super::existing::{describe, path_conflict};
+use super::existing::{describe_entry, path_conflict};
 use crate::model::{
     Diff, Effect, Effects, Error, FileWrite, OwnedPaths, PathAttributes, PathChange, PathEntry, PathKind, ReadSystem,
-    Result, Shown, System, SystemError, child_name, list_tree,
+    Result, Shown, System, SystemError, join_relative_path, list_tree,
 };
 use crate::words::{AbsPath, Mode};
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ const MAX_ENTRIES: usize = 50_000;
 const MAX_SHOWN_BYTES: usize = 256 * 1024;
 
 /// A file, directory or link in the source tree.
-pub(super) struct Item {
+pub(super) struct SourceItem {
     /// Path relative to the root of the tree. Empty for the root itself.
     pub(super) name: String,
     pub(super) node: Node,
@@ -69,10 +69,15 @@ pub(super) struct TreeOptions {
 
 impl TreeOptions {
     /// Records the paths below `top` that other resources use.
-    pub(super) fn complete(&mut self, top: &AbsPath, existing: Existing, paths: &OwnedPaths) {
+    pub(super) fn record_paths_of_other_resources(
+        &mut self,
+        top: &AbsPath,
+        existing: ExistingEntryPolicy,
+        paths: &OwnedPaths,
+    ) {
         self.declared = paths.fully_managed_below(top);
         self.edited = paths.edited_below(top);
-        if existing == Existing::Remove {
+        if existing == ExistingEntryPolicy::Remove {
             self.kept = &paths.all_below(top) - &self.declared;
         }
     }
@@ -130,14 +135,14 @@ pub(super) fn is_within(name: &str, directory: &str) -> bool {
 }
 
 /// Returns `path` relative to `top`, or `None` if `path` is outside `top`.
-pub(super) fn name_in<'p>(path: &'p AbsPath, top: &AbsPath) -> Option<&'p str> {
+pub(super) fn relative_name<'p>(path: &'p AbsPath, top: &AbsPath) -> Option<&'p str> {
     let rest = path.as_str().strip_prefix(top.as_str())?;
     path.is_within(top).then(|| rest.trim_start_matches('/'))
 }
 
 /// Returns the error for a required path that is missing. On a simulated host, the error reports an unknown result
 /// instead of a failure, because such a host lacks the files that packages install.
-pub(super) fn missing(path: &AbsPath, system: &dyn ReadSystem) -> Error {
+pub(super) fn missing_path_error(path: &AbsPath, system: &dyn ReadSystem) -> Error {
     let error = match system.is_simulated() {
         true => SystemError::Unknowable {
             system: "a simulated host".into(),
@@ -153,7 +158,11 @@ pub(super) fn missing(path: &AbsPath, system: &dyn ReadSystem) -> Error {
 }
 
 /// Lists the file or the whole directory tree at `source` on the host. Devices, sockets and pipes are left out.
-pub(super) fn items_at(source: &AbsPath, options: &TreeOptions, system: &dyn ReadSystem) -> Result<Vec<Item>> {
+pub(super) fn list_source_items(
+    source: &AbsPath,
+    options: &TreeOptions,
+    system: &dyn ReadSystem,
+) -> Result<Vec<SourceItem>> {
     let entries = list_tree(
         system,
         &system.resolve(source)?,
@@ -169,15 +178,15 @@ pub(super) fn items_at(source: &AbsPath, options: &TreeOptions, system: &dyn Rea
         };
         // Drop the setuid and setgid bits, because the copy may have another owner than the source.
         let mode = found.entry.mode.and_then(|mode| Mode::new(mode.bits() & 0o1777).ok());
-        Some(Item {
+        Some(SourceItem {
             name: found.name,
             node,
             mode: mode.unwrap_or(default),
         })
     });
-    let items: Vec<Item> = items.collect();
+    let items: Vec<SourceItem> = items.collect();
     match items.is_empty() {
-        true => Err(missing(source, system)),
+        true => Err(missing_path_error(source, system)),
         false => Ok(items),
     }
 }
@@ -185,7 +194,7 @@ pub(super) fn items_at(source: &AbsPath, options: &TreeOptions, system: &dyn Rea
 /// The policy for entries that already exist in the destination tree.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Existing {
+pub(super) enum ExistingEntryPolicy {
     /// Entries that also exist in the source are overwritten, and all other entries are kept.
     #[default]
     Overwrite,
@@ -201,22 +210,22 @@ pub(super) enum Existing {
 pub(super) struct Tree<'a> {
     pub(super) path: &'a AbsPath,
     /// The desired entries, ordered so that each directory comes before its content.
-    pub(super) items: Vec<Item>,
+    pub(super) items: Vec<SourceItem>,
     pub(super) options: &'a TreeOptions,
-    pub(super) existing: Existing,
+    pub(super) existing: ExistingEntryPolicy,
 }
 
 impl Tree<'_> {
     /// Returns the items, except for files and links that another resource manages. Directories are always included.
-    fn own_items(&self) -> impl Iterator<Item = &Item> {
+    fn own_items(&self) -> impl Iterator<Item = &SourceItem> {
         let items = self.items.iter();
         items.filter(|item| !self.options.declared.contains(&item.name) || matches!(item.node, Node::Directory))
     }
 
     /// Returns the desired attributes of an item. `current` is the existing entry at the item's path.
-    fn attributes(&self, item: &Item, current: Option<&PathEntry>) -> PathAttributes {
+    fn desired_attributes(&self, item: &SourceItem, current: Option<&PathEntry>) -> PathAttributes {
         let is_directory = matches!(item.node, Node::Directory);
-        let is_shared = self.existing == Existing::Share || self.options.declared.contains(&item.name);
+        let is_shared = self.existing == ExistingEntryPolicy::Share || self.options.declared.contains(&item.name);
         let declared = match is_directory {
             true if is_shared && current.is_some() => return PathAttributes::UNMANAGED,
             true => self.options.directory_mode,
@@ -224,7 +233,7 @@ impl Tree<'_> {
         };
         let inherited = match current {
             None => Some(item.mode),
-            Some(_) if is_directory || self.existing == Existing::Keep => None,
+            Some(_) if is_directory || self.existing == ExistingEntryPolicy::Keep => None,
             Some(entry) => entry.mode.and_then(|mode| with_execute_bits(mode, item.mode)),
         };
         self.options.attributes(declared.or(inherited))
@@ -232,11 +241,11 @@ impl Tree<'_> {
 
     /// Returns the existing entry at an item's path. If the item is a directory, a link to a directory is followed,
     /// except with [`Existing::Remove`].
-    fn find_existing_entry(&self, item: &Item, system: &dyn ReadSystem) -> Result<(AbsPath, Option<PathEntry>)> {
+    fn find_existing_entry(&self, item: &SourceItem, system: &dyn ReadSystem) -> Result<(AbsPath, Option<PathEntry>)> {
         let path = self.path.join(&item.name)?;
         let entry = system.entry(&path)?;
         let is_link = matches!(entry.as_ref().map(|entry| &entry.kind), Some(PathKind::Symlink(_)));
-        if is_link && matches!(item.node, Node::Directory) && self.existing != Existing::Remove {
+        if is_link && matches!(item.node, Node::Directory) && self.existing != ExistingEntryPolicy::Remove {
             let target = system.resolve(&path)?;
             if let Some(entry) = system.entry(&target)?.filter(|entry| entry.kind == PathKind::Directory) {
                 return Ok((target, Some(entry)));
@@ -258,7 +267,10 @@ impl Tree<'_> {
                 blocked.insert(item.name.as_str());
                 continue;
             }
-            if kind == PathKind::File && self.existing != Existing::Keep && self.options.edited.contains(&item.name) {
+            if kind == PathKind::File
+                && self.existing != ExistingEntryPolicy::Keep
+                && self.options.edited.contains(&item.name)
+            {
                 return Err(Error::message(format!(
                     "cannot write {}: another resource edits it, so every run would change it again; \
                      make the change in the source, or leave the file out with `.excluding(…)`",
@@ -271,25 +283,30 @@ impl Tree<'_> {
             };
             match &current {
                 None if item.name.is_empty() => {
-                    own.push("type", Shown::Absent, describe(&kind));
-                    compare_attributes(&mut own, None, &self.attributes(item, None), system)?;
+                    own.push("type", Shown::Absent, describe_entry(&kind));
+                    compare_attributes(&mut own, None, &self.desired_attributes(item, None), system)?;
                 }
-                None => own.push("type", Shown::Absent, describe(&kind)),
+                None => own.push("type", Shown::Absent, describe_entry(&kind)),
                 Some(entry) if entry.kind == kind => {
-                    if self.existing != Existing::Keep {
+                    if self.existing != ExistingEntryPolicy::Keep {
                         compare_content(&mut own, item, &path, &mut shown, system)?;
                     }
                     if !matches!(kind, PathKind::Symlink(_)) {
-                        compare_attributes(&mut own, Some(entry), &self.attributes(item, Some(entry)), system)?;
+                        compare_attributes(
+                            &mut own,
+                            Some(entry),
+                            &self.desired_attributes(item, Some(entry)),
+                            system,
+                        )?;
                     }
                 }
                 Some(entry) if self.is_conflict(item, &entry.kind) => {
                     return Err(path_conflict(&path, &entry.kind, &kind.to_string()).into());
                 }
-                Some(_) if self.existing == Existing::Keep => {
+                Some(_) if self.existing == ExistingEntryPolicy::Keep => {
                     blocked.insert(item.name.as_str());
                 }
-                Some(entry) => own.push("type", describe(&entry.kind), describe(&kind)),
+                Some(entry) => own.push("type", describe_entry(&entry.kind), describe_entry(&kind)),
             }
             if own.has("type") && kind == PathKind::Directory {
                 created.insert(item.name.as_str());
@@ -305,7 +322,7 @@ impl Tree<'_> {
                 diff.push(&property_name(&change.property, &item.name), change.from, change.to);
             }
         }
-        if self.existing == Existing::Remove && !created.contains("") {
+        if self.existing == ExistingEntryPolicy::Remove && !created.contains("") {
             self.compare_extra_entries(&mut diff, system)?;
         }
         Ok(diff)
@@ -313,10 +330,10 @@ impl Tree<'_> {
 
     /// Returns whether an existing entry of type `current` must not be replaced by the item, which has a different
     /// type.
-    fn is_conflict(&self, item: &Item, current: &PathKind) -> bool {
+    fn is_conflict(&self, item: &SourceItem, current: &PathKind) -> bool {
         match current {
             PathKind::Other => true,
-            PathKind::Directory => item.name.is_empty() || self.existing != Existing::Remove,
+            PathKind::Directory => item.name.is_empty() || self.existing != ExistingEntryPolicy::Remove,
             _ => item.name.is_empty() && matches!(item.node, Node::Directory),
         }
     }
@@ -340,7 +357,7 @@ impl Tree<'_> {
                 let mut declared = self.options.declared.iter().chain(&self.options.kept);
                 children
                     .iter()
-                    .all(|child| removed.contains(&child_name(&found.name, child)))
+                    .all(|child| removed.contains(&join_relative_path(&found.name, child)))
                     && !declared.any(|name| is_within(name, &found.name))
             };
             if is_emptied {
@@ -355,7 +372,7 @@ impl Tree<'_> {
     }
 
     pub(super) fn apply(&self, diff: &Diff, system: &dyn System) -> Result<()> {
-        exclusive::remove(self.path, diff, system)?;
+        exclusive::remove_listed_entries(self.path, diff, system)?;
         let changed = changed_items(diff);
         for item in self.own_items() {
             let Some(is_written) = changed.get(item.name.as_str()) else {
@@ -363,7 +380,7 @@ impl Tree<'_> {
             };
             let (path, mut current) = self.find_existing_entry(item, system)?;
             let other = current.take_if(|entry| entry.kind != item.node.kind());
-            let attributes = self.attributes(item, current.as_ref());
+            let attributes = self.desired_attributes(item, current.as_ref());
             match &item.node {
                 Node::Symlink(target) => system.replace_with_symlink(&path, target)?,
                 Node::Copy(source) if *is_written => system.copy_file(source, &path, &attributes)?,
@@ -403,7 +420,7 @@ fn with_execute_bits(current: Mode, source: Mode) -> Option<Mode> {
 /// been added to diffs so far.
 fn compare_content(
     diff: &mut Diff,
-    item: &Item,
+    item: &SourceItem,
     path: &AbsPath,
     shown: &mut usize,
     system: &dyn ReadSystem,
@@ -450,9 +467,9 @@ fn changed_items(diff: &Diff) -> BTreeMap<&str, bool> {
 }
 
 /// Returns the paths that a diff modifies, in the order in which they are modified.
-pub(super) fn touched(top: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
+pub(super) fn touched_paths(top: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
     let written = changed_items(diff).into_keys().filter_map(|name| top.join(name).ok());
-    exclusive::removed(top, diff).into_iter().chain(written).collect()
+    exclusive::removed_paths(top, diff).into_iter().chain(written).collect()
 }
 
 /// Returns whether `diff` creates the root of the tree.
@@ -461,13 +478,14 @@ pub(super) fn creates_top(diff: &Diff) -> bool {
 }
 
 /// Returns the effects of a resource that owns a tree.
-pub(super) fn owner_effects(top: &AbsPath, options: &TreeOptions, existing: Existing) -> Effects {
-    let entries = (existing == Existing::Remove).then(|| Effect::Entries(top.clone()));
+pub(super) fn owner_effects(top: &AbsPath, options: &TreeOptions, existing: ExistingEntryPolicy) -> Effects {
+    let entries = (existing == ExistingEntryPolicy::Remove).then(|| Effect::Entries(top.clone()));
     let effects = options.effects().write(Effect::Path(top.clone()));
     effects.provide(Effect::Path(top.clone())).read_if(entries)
 }
 
-/// Returns the diff that removes a tree. Fails if the tree has entries that are not in `names`, because they may hold data.
+/// Returns the diff that removes a tree. Fails if the tree has entries that are not in `names`, because they may hold
+/// data.
 pub(super) fn compare_removal(top: &AbsPath, names: &BTreeSet<&str>, system: &dyn ReadSystem) -> Result<Diff> {
     let mut diff = Diff::new();
     for found in list_tree(system, top, &|_| false, MAX_ENTRIES)? {
@@ -488,6 +506,6 @@ pub(super) fn compare_removal(top: &AbsPath, names: &BTreeSet<&str>, system: &dy
 
 /// Removes a tree by applying the diff that [`compare_removal`] returned.
 pub(super) fn remove(top: &AbsPath, diff: &Diff, system: &dyn System) -> Result<()> {
-    exclusive::remove(top, diff, system)?;
+    exclusive::remove_listed_entries(top, diff, system)?;
     Ok(system.remove(top)?)
 }

@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::firewall::{FirewallReload, query, resolve_all, run, setting, validate_one_of};
+use super::firewall::{FirewallReload, query, read_setting, resolve_all, run, validate_one_of};
 use super::settings::exists;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, HostView, ReadSystem, Resource, Result, Revert, System,
@@ -10,12 +10,12 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-pub(super) const CONFIG: &str = "/etc/ufw/ufw.conf";
-pub(super) const DEFAULTS: &str = "/etc/default/ufw";
-pub(super) const RULES: [&str; 2] = ["/etc/ufw/user.rules", "/etc/ufw/user6.rules"];
+pub(super) const CONFIG_FILE: &str = "/etc/ufw/ufw.conf";
+pub(super) const DEFAULTS_FILE: &str = "/etc/default/ufw";
+pub(super) const RULE_FILES: [&str; 2] = ["/etc/ufw/user.rules", "/etc/ufw/user6.rules"];
 const UNIT: &str = "ufw.service";
-const INIT: &str = "/lib/ufw/ufw-init";
-const RPM_INIT: &str = "/usr/libexec/ufw/ufw-init";
+const INIT_SCRIPT: &str = "/lib/ufw/ufw-init";
+const RPM_INIT_SCRIPT: &str = "/usr/libexec/ufw/ufw-init";
 
 /// The state and the default policies of ufw; see [`ufw()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -79,17 +79,17 @@ impl UfwBuilder {
 
     /// Sets the policy for incoming connections that match no rule: `allow`, `deny` or `reject`.
     pub fn default_incoming(self, policy: &str) -> Self {
-        self.policy("incoming", policy)
+        self.set_default_policy("incoming", policy)
     }
 
     /// Sets the policy for outgoing connections that match no rule.
     pub fn default_outgoing(self, policy: &str) -> Self {
-        self.policy("outgoing", policy)
+        self.set_default_policy("outgoing", policy)
     }
 
     /// Sets the policy for forwarded connections that match no rule.
     pub fn default_routed(self, policy: &str) -> Self {
-        self.policy("routed", policy)
+        self.set_default_policy("routed", policy)
     }
 
     /// Sets the log level: `off`, `low`, `medium`, `high` or `full`.
@@ -99,7 +99,7 @@ impl UfwBuilder {
         self
     }
 
-    fn policy(mut self, direction: &str, policy: &str) -> Self {
+    fn set_default_policy(mut self, direction: &str, policy: &str) -> Self {
         let policy = validate_one_of("ufw policy", policy, &["allow", "deny", "reject"]);
         let policy = self.deferred_error.catch(policy);
         self.ufw.policies.extend(policy.map(|one| (direction.to_owned(), one)));
@@ -135,7 +135,7 @@ impl Ufw {
 }
 
 pub(super) fn is_enabled(system: &dyn ReadSystem) -> Result<bool> {
-    Ok(setting(system, CONFIG, "ENABLED")?.is_some_and(|value| value.eq_ignore_ascii_case("yes")))
+    Ok(read_setting(system, CONFIG_FILE, "ENABLED")?.is_some_and(|value| value.eq_ignore_ascii_case("yes")))
 }
 
 /// Returns whether ufw's rules are loaded in the kernel.
@@ -148,7 +148,7 @@ pub(super) fn is_running(system: &dyn ReadSystem) -> Result<bool> {
 }
 
 /// Returns the effect that every ufw rule provides. A resource that reads this effect is applied after all rules.
-pub(super) fn all_rules() -> Effect {
+pub(super) fn all_rules_effect() -> Effect {
     Effect::Object("rules of".to_owned(), "ufw".to_owned())
 }
 
@@ -156,7 +156,7 @@ pub(super) fn all_rules() -> Effect {
 pub(super) fn prerequisites() -> Effects {
     Effects::none()
         .read(Effect::Package("ufw".to_owned()))
-        .read_if(AbsPath::new(DEFAULTS).ok().map(Effect::Path))
+        .read_if(AbsPath::new(DEFAULTS_FILE).ok().map(Effect::Path))
         .read_if(AbsPath::new("/etc/ufw").ok().map(Effect::Tree))
 }
 
@@ -179,14 +179,18 @@ impl Converge for Ufw {
                 "outgoing" => "DEFAULT_OUTPUT_POLICY",
                 _ => "DEFAULT_FORWARD_POLICY",
             };
-            let current = setting(system, DEFAULTS, name)?.map(|target| match target.as_str() {
+            let current = read_setting(system, DEFAULTS_FILE, name)?.map(|target| match target.as_str() {
                 "ACCEPT" => "allow".to_owned(),
                 "DROP" => "deny".to_owned(),
                 other => other.to_lowercase(),
             });
             diff.compare(direction, current, Some(policy.clone()));
         }
-        diff.compare("logging", setting(system, CONFIG, "LOGLEVEL")?, self.logging.clone());
+        diff.compare(
+            "logging",
+            read_setting(system, CONFIG_FILE, "LOGLEVEL")?,
+            self.logging.clone(),
+        );
         Ok(diff.into())
     }
 
@@ -232,7 +236,7 @@ impl Converge for Ufw {
 
     fn effects(&self) -> Effects {
         prerequisites()
-            .read(all_rules())
+            .read(all_rules_effect())
             .write(Effect::Object("firewall".to_owned(), "ufw".to_owned()))
     }
 }
@@ -242,7 +246,7 @@ impl Revert for Ufw {
         // Include `after.rules` and `after6.rules`, because ufw rewrites the logging rules in these files when a policy
         // or the log level changes.
         let after = ["/etc/ufw/after.rules", "/etc/ufw/after6.rules"];
-        resolve_all(system, &[[CONFIG, DEFAULTS], RULES, after].concat())
+        resolve_all(system, &[[CONFIG_FILE, DEFAULTS_FILE], RULE_FILES, after].concat())
     }
 
     fn reload(&self, system: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
@@ -250,9 +254,9 @@ impl Revert for Ufw {
             true => ["ufw", "reload"],
             // Stop ufw with its init script, because `ufw disable` would also write `ENABLED=no` into the restored
             // `ufw.conf`.
-            false if is_enabled(system)? => match exists(system, RPM_INIT)? {
-                true => [RPM_INIT, "force-stop"],
-                false => [INIT, "force-stop"],
+            false if is_enabled(system)? => match exists(system, RPM_INIT_SCRIPT)? {
+                true => [RPM_INIT_SCRIPT, "force-stop"],
+                false => [INIT_SCRIPT, "force-stop"],
             },
             false if self.enabled == Some(true) => ["ufw", "disable"],
             false => return Ok(None),

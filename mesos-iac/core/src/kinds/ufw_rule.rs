@@ -1,10 +1,10 @@
 use super::builder::DeferredError;
 use super::firewall::{
-    FirewallReload, format_range, network, parse_port_range, read, resolve_all, run, setting, validate_one_of,
-    validate_plain_name,
+    FirewallReload, format_range, normalize_network, parse_port_range, read, read_setting, resolve_all, run,
+    validate_one_of, validate_plain_name,
 };
 use super::rendered::validate_single_line;
-use super::ufw::{CONFIG, DEFAULTS, RULES, all_rules, is_enabled, is_running, prerequisites};
+use super::ufw::{CONFIG_FILE, DEFAULTS_FILE, RULE_FILES, all_rules_effect, is_enabled, is_running, prerequisites};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, ReadSystem, Resource, Result, Revert,
     Shown, System, hex,
@@ -81,22 +81,22 @@ pub fn ufw_rule() -> UfwRuleBuilder {
 impl UfwRuleBuilder {
     /// Accepts the connections.
     pub fn allow(self) -> Self {
-        self.action("allow")
+        self.set_action("allow")
     }
 
     /// Drops the connections without a reply.
     pub fn deny(self) -> Self {
-        self.action("deny")
+        self.set_action("deny")
     }
 
     /// Refuses the connections with an error.
     pub fn reject(self) -> Self {
-        self.action("reject")
+        self.set_action("reject")
     }
 
     /// Accepts the connections, unless one address opens six or more connections within 30 seconds.
     pub fn limit(self) -> Self {
-        self.action("limit")
+        self.set_action("limit")
     }
 
     /// Sets the destination ports, such as `22/tcp`, `80,443/tcp` or `6000-6007/udp`. A bare port such as `53` covers
@@ -118,13 +118,13 @@ impl UfwRuleBuilder {
 
     /// Sets the source address or network. Defaults to any address.
     pub fn from(mut self, source: impl ToString) -> Self {
-        self.rule.traffic.from = self.deferred_error.catch(network(&source.to_string()));
+        self.rule.traffic.from = self.deferred_error.catch(normalize_network(&source.to_string()));
         self
     }
 
     /// Sets the destination address or network. Defaults to any address.
     pub fn to(mut self, destination: impl ToString) -> Self {
-        self.rule.traffic.to = self.deferred_error.catch(network(&destination.to_string()));
+        self.rule.traffic.to = self.deferred_error.catch(normalize_network(&destination.to_string()));
         self
     }
 
@@ -166,7 +166,7 @@ impl UfwRuleBuilder {
         self
     }
 
-    fn action(mut self, action: &str) -> Self {
+    fn set_action(mut self, action: &str) -> Self {
         action.clone_into(&mut self.rule.action);
         self
     }
@@ -267,7 +267,7 @@ impl Traffic {
 
     /// Finds the rule for this traffic in the text of a rule file. ufw describes each rule in a comment:
     /// `### tuple ### ACTION PROTOCOL PORT TO SOURCE_PORT FROM [APP SOURCE_APP] DIRECTION [comment=HEX]`.
-    fn find(&self, rules: &str, is_v6: bool) -> Option<StoredRule> {
+    fn find_stored_rule(&self, rules: &str, is_v6: bool) -> Option<StoredRule> {
         let anywhere = if is_v6 { "::/0" } else { "0.0.0.0/0" };
         let [to, from] = [&self.to, &self.from].map(|address| address.as_deref().unwrap_or(anywhere));
         let [protocol, ports] = [&self.protocol, &self.ports].map(|value| value.as_deref().unwrap_or("any"));
@@ -314,12 +314,16 @@ impl UfwRule {
     /// Looks up this rule in the rule files of ufw. Returns one item for each IP version that the rule applies to. An
     /// item is `None` if the file for that IP version lacks the rule.
     fn read_stored_rules(&self, system: &dyn ReadSystem) -> Result<Vec<Option<StoredRule>>> {
-        let has_v6 = setting(system, DEFAULTS, "IPV6")?.is_some_and(|value| value.eq_ignore_ascii_case("yes"))
+        let has_v6 = read_setting(system, DEFAULTS_FILE, "IPV6")?
+            .is_some_and(|value| value.eq_ignore_ascii_case("yes"))
             && system.entry(&AbsPath::new("/proc/sys/net/ipv6")?)?.is_some();
         let mut stored = Vec::new();
-        for (path, is_v6) in RULES.into_iter().zip([false, true]) {
+        for (path, is_v6) in RULE_FILES.into_iter().zip([false, true]) {
             if self.traffic.fits_ip_version(is_v6) && (!is_v6 || has_v6 || stored.is_empty()) {
-                stored.push(self.traffic.find(&read(system, path)?.unwrap_or_default(), is_v6));
+                stored.push(
+                    self.traffic
+                        .find_stored_rule(&read(system, path)?.unwrap_or_default(), is_v6),
+                );
             }
         }
         Ok(stored)
@@ -385,7 +389,7 @@ impl Converge for UfwRule {
         // ufw is enabled, but its rules are not in the kernel. In this state, a rule change fails halfway, so mark ufw
         // as disabled during the change. Starting ufw instead would be unsafe: some rules may still be missing, so it
         // could block SSH.
-        let path = AbsPath::new(CONFIG)?;
+        let path = AbsPath::new(CONFIG_FILE)?;
         let config = system.read(&path)?.unwrap_or_default();
         system.write_file(&path, &FileWrite::new(&[&config[..], b"\nENABLED=no\n"].concat()))?;
         let result = self.run_ufw(system);
@@ -416,13 +420,13 @@ impl Converge for UfwRule {
     fn effects(&self) -> Effects {
         prerequisites()
             .write(Effect::Object("ufw rule".to_owned(), self.name.clone()))
-            .provide(all_rules())
+            .provide(all_rules_effect())
     }
 }
 
 impl Revert for UfwRule {
     fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        resolve_all(system, &RULES)
+        resolve_all(system, &RULE_FILES)
     }
 
     fn reload(&self, system: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
@@ -440,7 +444,13 @@ mod tests {
                      ### tuple ### reject tcp 22 0.0.0.0/0 any 0.0.0.0/0 in_eth0\n\
                      ### tuple ### limit tcp 22 0.0.0.0/0 any 0.0.0.0/0 in comment=61\n\
                      ### tuple ### allow tcp 80,443 0.0.0.0/0 any 0.0.0.0/0 WWW%20Full - in\n";
-        let action = |builder: UfwRuleBuilder| builder.rule.traffic.find(rules, false).map(|rule| rule.action);
+        let action = |builder: UfwRuleBuilder| {
+            builder
+                .rule
+                .traffic
+                .find_stored_rule(rules, false)
+                .map(|rule| rule.action)
+        };
         let ssh = || ufw_rule().port("22/tcp");
         assert_eq!(action(ssh()).unwrap(), "limit");
         assert_eq!(action(ssh().routed()).unwrap(), "deny");

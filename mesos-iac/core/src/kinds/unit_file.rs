@@ -117,7 +117,7 @@ impl UnitFileBuilder {
     }
 
     /// Returns whether a section has a setting with a matching key.
-    pub(super) fn has(&self, section: &str, matches: impl Fn(&str) -> bool) -> bool {
+    pub(super) fn has_setting(&self, section: &str, matches: impl Fn(&str) -> bool) -> bool {
         let settings = self.sections.iter().filter(|(name, _)| name == section);
         settings.flat_map(|(_, settings)| settings).any(|(key, _)| matches(key))
     }
@@ -154,7 +154,7 @@ impl UnitFileBuilder {
         Ok(AbsPath::new(path)?)
     }
 
-    fn text(&self) -> String {
+    fn render_settings(&self) -> String {
         let mut text = String::new();
         for (section, settings) in &self.sections {
             let gap = if text.is_empty() { "" } else { "\n" };
@@ -220,7 +220,7 @@ impl Declare for UnitFileBuilder {
 
     fn build(self, host: &HostView<'_>) -> Result<File> {
         let path = self.path()?;
-        let text = self.text();
+        let text = self.render_settings();
         self.deferred_error.check()?;
         if !self.present {
             return super::file(path.as_str()).absent().build(host);
@@ -276,7 +276,7 @@ mod tests {
             .unit("After", "b.service")
             .service("ExecStartPre", "");
         assert_eq!(
-            unit.text(),
+            unit.render_settings(),
             "[Unit]\nDescription=A\nAfter=b.service\n\n[Service]\nExecStart=/bin/a \"b c\"\nExecStartPre=\n"
         );
         assert_eq!(unit.path().unwrap().as_str(), "/etc/systemd/system/a.service");

@@ -1,7 +1,7 @@
 use super::builder::validate_owners;
-use super::curl::{curl, reason};
-use super::download::{DownloadBuilder, check_file, check_url, download_effects, download_image};
-use super::file::location;
+use super::curl::{build_curl_command, curl_failure_reason};
+use super::download::{DownloadBuilder, check_file, check_url, digest_or_absent, download_effects};
+use super::file::resolve_location;
 use crate::model::{
     Check, Converge, Declare, Diff, Effects, Ended, Error, HostView, Kind as _, PathAttributes, ReadSystem, Resource,
     Result, Shown, System, invoke,
@@ -71,11 +71,11 @@ impl Declare for UnverifiedDownloadBuilder {
     type Out = UnverifiedDownload;
 
     fn identity(&self) -> Result<ResourceId> {
-        self.download.id(UnverifiedDownload::KIND)
+        self.download.resource_id(UnverifiedDownload::KIND)
     }
 
     fn build(self, _: &HostView<'_>) -> Result<UnverifiedDownload> {
-        match self.download.finish()? {
+        match self.download.into_validated_parts()? {
             (path, Some(url), None, attributes) => Ok(UnverifiedDownload {
                 path,
                 url,
@@ -94,25 +94,25 @@ impl Declare for UnverifiedDownloadBuilder {
 
 impl UnverifiedDownload {
     /// Asks the server for the file's modification time.
-    fn remote_time(&self, system: &dyn ReadSystem) -> Result<String> {
+    fn fetch_remote_modification_time(&self, system: &dyn ReadSystem) -> Result<String> {
         // Request one byte with `GET`, because servers reject a `HEAD` request for a signed URL.
         let options = "--fail --location --range 0-0 --dump-header - --output /dev/null";
         let options: Vec<&str> = options.split(' ').collect();
-        let (invocation, data) = curl(&self.url, &options, Duration::from_secs(600), system)?;
+        let (invocation, data) = build_curl_command(&self.url, &options, Duration::from_secs(600), system)?;
         let output = system.capture_with(&invocation, &data, MAX_HEADER_BYTES)?;
         let error = |problem: &str| Error::message(format!("cannot check {} for changes: {problem}", self.url));
         if output.ended != Ended::Exit(0) {
-            return Err(error(&reason(&output, system)));
+            return Err(error(&curl_failure_reason(&output, system)));
         }
         last_modified(&String::from_utf8_lossy(&output.stdout))
             .ok_or_else(|| error("the server sends no valid `Last-Modified` header; remove `.update_when_modified()`"))
     }
 
-    fn local_time(&self, system: &dyn ReadSystem) -> Result<String> {
+    fn local_modification_time(&self, system: &dyn ReadSystem) -> Result<String> {
         let date = invoke(["date", "-u", "-r", self.path.as_str(), "+%d %b %Y %H:%M:%S GMT"])?;
         let output = system.capture(&date, MAX_HEADER_BYTES)?;
         if output.ended != Ended::Exit(0) {
-            let (path, reason) = (&self.path, reason(&output, system));
+            let (path, reason) = (&self.path, curl_failure_reason(&output, system));
             return Err(Error::message(format!("cannot read the time of {path}: {reason}")));
         }
         Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
@@ -143,8 +143,8 @@ impl Converge for UnverifiedDownload {
             if !exists {
                 diff.push("source", Shown::Absent, self.url.as_str());
             } else if self.follows_server {
-                let remote = self.remote_time(system)?;
-                diff.compare("modified", Some(self.local_time(system)?), Some(remote));
+                let remote = self.fetch_remote_modification_time(system)?;
+                diff.compare("modified", Some(self.local_modification_time(system)?), Some(remote));
             }
             Ok(diff)
         })
@@ -162,11 +162,11 @@ impl Converge for UnverifiedDownload {
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        download_image(&self.path, system)
+        digest_or_absent(&self.path, system)
     }
 
     fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
-        location(system, &self.path, true)
+        resolve_location(system, &self.path, true)
     }
 
     fn lasts(&self) -> bool {
@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_the_time_of_the_last_response() {
+    fn last_modified_comes_from_the_final_response() {
         let redirect = "HTTP/1.1 302 Found\r\nLast-Modified: Mon, 01 Jan 2001 00:00:00 GMT\r\n\r\n";
         let time = |header: &str| last_modified(&format!("{redirect}HTTP/2 206\r\n{header}\r\n\r\n"));
         assert_eq!(

@@ -1,6 +1,6 @@
 use super::settings::{
-    Signature, apply_simulated, check_word, compare_simulated, invalid, is_real, parse_size, path_effect, query,
-    real_path, run, show_size,
+    Signature, apply_simulated, check_word, compare_simulated, format_size, invalid_error, is_real_host, parse_size,
+    path_effect, query, real_path, run,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource as _, Result, Shown, System,
@@ -80,14 +80,18 @@ pub(super) fn check_lvm_name(label: &str, name: &str) -> Result<()> {
 }
 
 /// A row of `pvs`, `vgs` or `lvs` output: the object's name, its volume group, and `N` numbers.
-pub(super) struct Row<const N: usize> {
+pub(super) struct ReportRow<const N: usize> {
     pub(super) name: String,
     pub(super) group: String,
     pub(super) numbers: [u64; N],
 }
 
 /// Runs `pvs`, `vgs` or `lvs` and returns the parsed rows. Sizes are in bytes.
-pub(super) fn report<const N: usize>(system: &dyn ReadSystem, command: &str, columns: &str) -> Result<Vec<Row<N>>> {
+pub(super) fn query_lvm_report<const N: usize>(
+    system: &dyn ReadSystem,
+    command: &str,
+    columns: &str,
+) -> Result<Vec<ReportRow<N>>> {
     let words = [
         "lvm",
         command,
@@ -103,11 +107,11 @@ pub(super) fn report<const N: usize>(system: &dyn ReadSystem, command: &str, col
         let (name, group) = (fields.next()?.to_owned(), fields.next()?.to_owned());
         let numbers: Vec<u64> = fields.map(|field| field.parse().ok()).collect::<Option<_>>()?;
         let numbers = numbers.try_into().ok()?;
-        Some(Row { name, group, numbers })
+        Some(ReportRow { name, group, numbers })
     };
     let text = query(system, &words)?;
     let rows = text.lines().filter(|line| line.contains('|'));
-    rows.map(|line| parse(line).ok_or_else(|| invalid(&format!("output of `{command}`"), line, columns)))
+    rows.map(|line| parse(line).ok_or_else(|| invalid_error(&format!("output of `{command}`"), line, columns)))
         .collect()
 }
 
@@ -126,7 +130,7 @@ impl Converge for VolumeGroup {
             }
         }
         match &self.extent_size {
-            Some(size) if !parse_size(size).is_some_and(u64::is_power_of_two) => Err(invalid(
+            Some(size) if !parse_size(size).is_some_and(u64::is_power_of_two) => Err(invalid_error(
                 "extent size",
                 size,
                 "a power of two with a unit, such as `16M`",
@@ -137,11 +141,11 @@ impl Converge for VolumeGroup {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        if !is_real(system)? {
+        if !is_real_host(system)? {
             compare_simulated(self, Some(self.devices.join(", ")), &mut diff, system)?;
             return Ok(diff.into());
         }
-        let volumes = report(
+        let volumes = query_lvm_report(
             system,
             "pvs",
             "pv_name,vg_name,pv_size,dev_size,pe_start,vg_extent_size",
@@ -158,14 +162,14 @@ impl Converge for VolumeGroup {
                     // Treat the device as enlarged only if at least one more extent fits. Subtract the metadata area
                     // twice, because the end of the device may hold a second copy of the metadata.
                     if device_size >= size + 2 * start + extent {
-                        diff.push(device, show_size(size), "the whole device");
+                        diff.push(device, format_size(size), "the whole device");
                     }
                     continue;
                 }
                 Some(volume) if volume.group.is_empty() => None,
                 Some(volume) => Some(format!("it belongs to the group {}", volume.group)),
-                None => Signature::of(system, device)?
-                    .content()
+                None => Signature::read(system, device)?
+                    .describe_content()
                     .map(|content| format!("it contains {content}; if the data is not needed, erase it with `wipefs`")),
             };
             if let Some(problem) = problem {

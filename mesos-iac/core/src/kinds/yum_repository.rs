@@ -1,10 +1,10 @@
 use super::builder::DeferredError;
 use super::openpgp_key::PublicKey;
-use super::rendered::{file_name, root_file, validate_single_line};
+use super::rendered::{root_file, validate_config_file_name, validate_single_line};
 use super::{File, parts};
 use crate::model::{
     Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, IntoContent,
-    PackageSource, PathAttributes, RPM_DIRECTORIES, RPM_FILES, ReadSystem, Resource, Result, System,
+    PackageSource, PathAttributes, RPM_CONFIG_DIRECTORIES, RPM_CONFIG_FILES, ReadSystem, Resource, Result, System,
 };
 use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
@@ -31,14 +31,14 @@ pub struct YumRepositoryBuilder {
     name: String,
     present: bool,
     base_url: Option<String>,
-    key: Option<Key>,
+    key: Option<SigningKey>,
     is_unsigned: bool,
     options: Vec<(String, String)>,
     deferred_error: DeferredError,
 }
 
 #[derive(Debug, Clone)]
-enum Key {
+enum SigningKey {
     Content(ContentSource),
     Url(String),
 }
@@ -62,8 +62,9 @@ enum Key {
 /// # }
 /// ```
 ///
-/// `apply` imports the key and downloads the metadata. If that fails, the previous files and keys are restored. Packages
-/// are installed after all repositories. On hosts of the SUSE family, the `.repo` file is in `/etc/zypp/repos.d`.
+/// `apply` imports the key and downloads the metadata. If that fails, the previous files and keys are restored.
+/// Packages are installed after all repositories. On hosts of the SUSE family, the `.repo` file is in
+/// `/etc/zypp/repos.d`.
 pub fn yum_repository(name: impl Into<String>) -> YumRepositoryBuilder {
     YumRepositoryBuilder {
         name: name.into(),
@@ -88,7 +89,7 @@ impl YumRepositoryBuilder {
 
     /// Sets the signing key: an ASCII-armored OpenPGP public key.
     pub fn signed_by(mut self, key: impl IntoContent) -> Self {
-        self.key = Some(Key::Content(key.into_content()));
+        self.key = Some(SigningKey::Content(key.into_content()));
         self
     }
 
@@ -97,7 +98,7 @@ impl YumRepositoryBuilder {
         let url = self
             .deferred_error
             .catch(validate_single_line("repository key URL", url));
-        self.key = url.map(Key::Url);
+        self.key = url.map(SigningKey::Url);
         self
     }
 
@@ -128,25 +129,25 @@ impl YumRepositoryBuilder {
         self
     }
 
-    fn invalid(&self, reason: &str) -> Error {
+    fn validation_error(&self, reason: &str) -> Error {
         Error::message(format!("invalid yum repository {}: {reason}", self.name))
     }
 
     /// Returns the key file and the URL of the key. The file is `None` unless `signed_by` supplied the key's content.
     fn build_key(&mut self, host: &HostView<'_>) -> Result<(Option<File>, Option<String>)> {
         match (self.key.take(), self.is_unsigned) {
-            (Some(_), true) => Err(self.invalid("`.unsigned()` cannot be combined with a signing key")),
-            (None, false) => Err(self.invalid(
+            (Some(_), true) => Err(self.validation_error("`.unsigned()` cannot be combined with a signing key")),
+            (None, false) => Err(self.validation_error(
                 "a signing key is required: add `.signed_by(…)`, or `.unsigned()` to accept unsigned packages",
             )),
             (None, true) => Ok((None, None)),
-            (Some(Key::Url(url)), false) => Ok((None, Some(url))),
-            (Some(Key::Content(source)), false) => {
+            (Some(SigningKey::Url(url)), false) => Ok((None, Some(url))),
+            (Some(SigningKey::Content(source)), false) => {
                 let public = PublicKey::read(source, host, |reason| {
-                    self.invalid(&format!("{reason}; use `.signed_by_url(…)` for the URL of a key"))
+                    self.validation_error(&format!("{reason}; use `.signed_by_url(…)` for the URL of a key"))
                 })?;
                 if !public.is_armored {
-                    return Err(self.invalid(
+                    return Err(self.validation_error(
                         "the signing key is binary, but yum requires ASCII armor; export it with `gpg --export --armor`",
                     ));
                 }
@@ -170,7 +171,7 @@ impl Declare for YumRepositoryBuilder {
     }
 
     fn build(mut self, host: &HostView<'_>) -> Result<YumRepository> {
-        file_name("repository", &self.name, "-_.")?;
+        validate_config_file_name("repository", &self.name, "-_.")?;
         std::mem::take(&mut self.deferred_error).check()?;
         let uses_zypper = host.family() == Some(Family::Suse);
         let directory = if uses_zypper {
@@ -196,7 +197,7 @@ impl Declare for YumRepositoryBuilder {
         let address = match &self.base_url {
             Some(url) => format!("baseurl={url}\n"),
             None if has_mirrors => String::new(),
-            None => return Err(self.invalid("`.base_url(…)` is required")),
+            None => return Err(self.validation_error("`.base_url(…)` is required")),
         };
         let name = &self.name;
         let mut text = format!("[{name}]\nname={name}\n{address}enabled=1\n");
@@ -284,7 +285,7 @@ impl YumRepository {
         }))
     }
 
-    fn source(&self) -> PackageSource {
+    fn package_source(&self) -> PackageSource {
         PackageSource {
             file: self.definition.path().clone(),
             lists: Vec::new(),
@@ -310,7 +311,7 @@ impl Converge for YumRepository {
         for file in self.files().skip(usize::from(keeps_key)) {
             parts::compare(file, &mut diff, system)?;
         }
-        if self.present && !system.knows_package_source(&self.source())? && diff.is_empty() {
+        if self.present && !system.knows_package_source(&self.package_source())? && diff.is_empty() {
             diff.push("signing key", "unknown to rpm", "imported");
         }
         Ok(diff.into())
@@ -327,7 +328,7 @@ impl Converge for YumRepository {
                 create_parents(system, file.path())?;
                 parts::apply(file, diff, system)?;
             }
-            Ok(system.read_package_source(&self.source())?)
+            Ok(system.read_package_source(&self.package_source())?)
         })
     }
 
@@ -352,8 +353,8 @@ impl Converge for YumRepository {
         if self.present {
             // Depend on the package manager's other configuration files, because they may define a proxy, the signing
             // key, or a repository with the same name.
-            let trees = RPM_DIRECTORIES.map(|directory| AbsPath::new(directory).ok().map(Effect::Tree));
-            let files = RPM_FILES.map(|file| AbsPath::new(file).ok().map(Effect::Path));
+            let trees = RPM_CONFIG_DIRECTORIES.map(|directory| AbsPath::new(directory).ok().map(Effect::Tree));
+            let files = RPM_CONFIG_FILES.map(|file| AbsPath::new(file).ok().map(Effect::Path));
             effects = trees
                 .into_iter()
                 .chain(files)

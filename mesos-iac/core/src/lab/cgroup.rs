@@ -1,7 +1,7 @@
 //! Control groups, which track all processes that a lab leaves running.
 
 use super::error::Context as _;
-use super::machine::{read_mount_table, tool, wait_until};
+use super::machine::{read_mount_table, tool_command, wait_until};
 use super::{LabError, Result};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
@@ -83,7 +83,7 @@ impl Cgroup {
     /// Starts a daemon in the group. The daemon outlives this program. The callback `configure` sets the daemon's
     /// command line and output files.
     pub(super) fn start_daemon(&self, configure: impl FnOnce(&mut Command)) -> Result<()> {
-        let mut command = tool("bash");
+        let mut command = tool_command("bash");
         command
             .args(["-c", include_str!("scripts/detach.sh"), "detach"])
             .stdin(Stdio::piped());

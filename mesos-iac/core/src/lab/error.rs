@@ -18,7 +18,7 @@ pub enum LabError {
     #[error("missing on this machine: {}", .0.iter().map(|tool| tool.0).collect::<Vec<_>>().join(", "))]
     MissingTools(Vec<(&'static str, &'static str)>),
     /// The lab cannot build an image of this operating system.
-    #[error("cannot build an image of {0}: expected {known}", known = super::image::known_releases())]
+    #[error("cannot build an image of {0}: expected {known}", known = super::image::describe_known_releases())]
     UnknownSystem(Os),
     /// A setting is invalid.
     #[error("invalid {subject}: {reason}")]
@@ -110,7 +110,7 @@ impl LabError {
     }
 
     /// Creates an error that shows the end of a log file.
-    pub(super) fn logged(problem: &str, log: &Path) -> Self {
+    pub(super) fn failed_with_log(problem: &str, log: &Path) -> Self {
         Self::failed(
             format!("{problem} (log: {})", log.display()),
             &std::fs::read(log).unwrap_or_default(),

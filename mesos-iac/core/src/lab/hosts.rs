@@ -4,7 +4,7 @@
 //! takes the lab's lock in exclusive mode. Other operations that need this lock take it in shared mode.
 
 use super::cgroup::Cgroup;
-use super::container::{Container, LockedHost, enter};
+use super::container::{Container, LockedHost, nsenter_command};
 use super::error::Context as _;
 use super::machine::{self, Lock, remove_file, remove_tree};
 use super::network::{Network, short_id};
@@ -149,7 +149,7 @@ impl Lab {
 
     /// Returns the path of the lab's network namespace, for use with `nsenter --net=FILE`.
     pub fn namespace_file(&self) -> PathBuf {
-        self.network.file()
+        self.network.bridge_namespace_file()
     }
 
     /// Opens the lab's network namespace. Only lab hosts are reachable from there.
@@ -157,7 +157,7 @@ impl Lab {
     /// # Errors
     /// The lab is not running.
     pub fn namespace(&self) -> Result<Namespace> {
-        self.network.open()
+        self.network.open_namespace()
     }
 
     /// Runs `work` in the lab's network namespace. Threads and programs that `work` starts stay in that namespace.
@@ -199,7 +199,7 @@ impl Lab {
     /// The host is not running.
     pub fn command(&self, host: &HostName) -> Result<Command> {
         let init = Container::new(self, host).require_init_pid();
-        init.map(enter)
+        init.map(nsenter_command)
             .or_else(|error| self.require_hosts(std::slice::from_ref(host)).and(Err(error)))
     }
 
@@ -209,7 +209,7 @@ impl Lab {
         let Some(init) = Container::new(self, host).init_pid() else {
             return Ok(Vec::new());
         };
-        let mut command = enter(init);
+        let mut command = nsenter_command(init);
         command
             .args(["sh", "-ec", include_str!("scripts/sysctl.sh"), "sysctl"])
             .args(names);
@@ -262,7 +262,7 @@ impl Lab {
         let _lab = Lock::shared(&self.directory)?;
         self.update_registry(|registry| {
             registry.reserve(&members, &self.network.bridge_addresses())?;
-            specs.iter().try_for_each(|spec| registry.add(spec))
+            specs.iter().try_for_each(|spec| registry.record_spec(spec))
         })?;
         self.create_key()?;
         self.network.create(&self.lock_shared_state()?)?;
@@ -302,7 +302,7 @@ impl Lab {
     /// # Errors
     /// A part of the lab cannot be removed.
     pub fn clear(&self) -> Result<()> {
-        self.remove(&[])
+        self.remove_hosts_and_network(&[])
     }
 
     /// Removes everything that the lab created, except images. Also works after a crash.
@@ -310,11 +310,11 @@ impl Lab {
     /// # Errors
     /// A part of the lab cannot be removed.
     pub fn destroy(&self) -> Result<()> {
-        self.remove(&["controller", "controller.new"])
+        self.remove_hosts_and_network(&["controller", "controller.new"])
     }
 
-    fn remove(&self, more_directories: &[&str]) -> Result<()> {
-        if !self.directory.exists() && !self.network.file().exists() {
+    fn remove_hosts_and_network(&self, more_directories: &[&str]) -> Result<()> {
+        if !self.directory.exists() && !self.network.bridge_namespace_file().exists() {
             return Ok(());
         }
         let _lab = Lock::exclusive(&self.directory)?;
@@ -393,7 +393,7 @@ impl Lab {
     /// # Errors
     /// A host is not running, or its SSH server does not restart.
     pub fn rekey(&self, hosts: &[HostName]) -> Result<()> {
-        self.change_hosts(hosts, LockedHost::rekey)
+        self.change_hosts(hosts, LockedHost::regenerate_host_keys)
     }
 
     /// Connects hosts to the network or disconnects them. Packets of a disconnected host are silently dropped.

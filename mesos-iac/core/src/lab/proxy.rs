@@ -3,7 +3,7 @@
 //! The proxy listens in the lab's network, but connects to servers from this machine's network.
 
 use super::error::Context as _;
-use super::machine::{self, Lock, run, tool};
+use super::machine::{self, Lock, run, tool_command};
 use super::registry::Registry;
 use super::{Lab, LabError, Result};
 use crate::words::HostName;
@@ -132,7 +132,7 @@ impl Upstream {
     pub fn new(http_proxy: Option<String>, no_proxy: Option<String>) -> Self {
         let read_apt_proxy = || {
             let arguments = ["dump", "--format", "%v%n", "Acquire::http::Proxy"];
-            let values = run(tool("apt-config").args(arguments), "read the proxy of apt").ok()?;
+            let values = run(tool_command("apt-config").args(arguments), "read the proxy of apt").ok()?;
             values
                 .lines()
                 .next()
@@ -152,7 +152,7 @@ impl Upstream {
         }
     }
 
-    pub(super) fn variables(&self) -> impl Iterator<Item = (&str, &String)> {
+    pub(super) fn environment_variables(&self) -> impl Iterator<Item = (&str, &String)> {
         self.url.iter().flat_map(|url| {
             [
                 ("http_proxy", url),
@@ -162,7 +162,7 @@ impl Upstream {
         })
     }
 
-    fn url_for(&self, host: &str) -> Option<Url<'_>> {
+    fn proxy_url_for(&self, host: &str) -> Option<Url<'_>> {
         let mut exceptions = self
             .exceptions
             .split(',')
@@ -256,7 +256,11 @@ impl Lab {
         let is_ipv6 = registry.entries.get(host).is_some_and(|entry| entry.address.is_ipv6());
         let [v4, v6] = self.network.bridge_addresses();
         let url = format!("http://{}", SocketAddr::new(if is_ipv6 { v6 } else { v4 }, PORT));
-        let direct: Vec<String> = registry.names().into_iter().take(MAX_NO_PROXY_ENTRIES).collect();
+        let direct: Vec<String> = registry
+            .names_and_addresses()
+            .into_iter()
+            .take(MAX_NO_PROXY_ENTRIES)
+            .collect();
         let direct = format!("localhost,127.0.0.1,{}", direct.join(","));
         Ok(vec![
             ("http_proxy", url.clone()),
@@ -350,7 +354,9 @@ impl Request {
             headers,
         } = self;
         let settings = Settings::read(directory);
-        let members = Registry::read(directory).map_err(io::Error::other)?.names();
+        let members = Registry::read(directory)
+            .map_err(io::Error::other)?
+            .names_and_addresses();
         let real_host_error = || permission_denied_error(format!("{destination} is a real host of the cluster"));
         if members.contains(&destination.host) {
             return Err(real_host_error());
@@ -368,7 +374,7 @@ impl Request {
         {
             return Err(real_host_error());
         }
-        let Some(upstream) = settings.upstream.url_for(&destination.host) else {
+        let Some(upstream) = settings.upstream.proxy_url_for(&destination.host) else {
             let mut server = connect(&addresses?)?;
             match path {
                 Some(path) => server
@@ -500,7 +506,7 @@ mod tests {
     }
 
     #[test]
-    fn forwards_get_but_rejects_delete_requests() {
+    fn proxy_forwards_get_but_rejects_delete() {
         let server = format!("127.0.0.1:{}", start_echo_server());
         let lab = create_lab_allowing_server(&server, Upstream::default());
         assert!(send_request(&lab, &format!("DELETE http://{server}/a HTTP/1.1")).starts_with("HTTP/1.1 403 "));
@@ -554,7 +560,7 @@ mod tests {
     }
 
     #[test]
-    fn for_downloads_extracts_servers_from_urls() {
+    fn servers_are_extracted_from_download_urls() {
         let servers = |url| {
             Destination::for_downloads(url)
                 .iter()

@@ -43,15 +43,15 @@ impl From<&Host> for Member {
 /// A private SSH host key that the caller supplies for a new host. The key is in OpenSSH format. `Debug` output omits
 /// the key.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct SeededKey(pub(super) String);
+pub(super) struct SuppliedHostKey(pub(super) String);
 
-impl std::fmt::Debug for SeededKey {
+impl std::fmt::Debug for SuppliedHostKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("SeededKey")
+        f.write_str("SuppliedHostKey")
     }
 }
 
-impl SeededKey {
+impl SuppliedHostKey {
     pub(super) fn public_key(&self) -> Result<String> {
         let key = ssh_key::PrivateKey::from_openssh(&self.0).ok();
         key.filter(|key| key.algorithm().is_ed25519() && !key.is_encrypted())
@@ -76,7 +76,7 @@ pub struct HostSpec {
     pub(super) authorized_keys: Vec<String>,
     pub(super) has_rsa_key: bool,
     #[serde(skip)]
-    pub(super) host_key: Option<SeededKey>,
+    pub(super) host_key: Option<SuppliedHostKey>,
 }
 
 impl HostSpec {
@@ -133,7 +133,7 @@ impl HostSpec {
 
     /// Sets the initial SSH host key: a private Ed25519 key in OpenSSH format. An existing host keeps its key.
     pub fn host_key(mut self, private_key: &str) -> Self {
-        self.host_key = Some(SeededKey(format!("{}\n", private_key.trim())));
+        self.host_key = Some(SuppliedHostKey(format!("{}\n", private_key.trim())));
         self
     }
 
@@ -151,7 +151,11 @@ impl HostSpec {
                 "expected at most 64 characters in a lab",
             ));
         }
-        self.host_key.as_ref().map(SeededKey::public_key).transpose().map(drop)
+        self.host_key
+            .as_ref()
+            .map(SuppliedHostKey::public_key)
+            .transpose()
+            .map(drop)
     }
 }
 
@@ -253,7 +257,7 @@ impl Registry {
 
     /// Records the settings of a host whose address is already reserved. Returns an error if the host exists with
     /// another image, login user or SSH port.
-    pub(super) fn add(&mut self, spec: &HostSpec) -> Result<()> {
+    pub(super) fn record_spec(&mut self, spec: &HostSpec) -> Result<()> {
         let name = &spec.member.name;
         let entry = self
             .entries
@@ -272,7 +276,7 @@ impl Registry {
     }
 
     /// Returns all names and addresses of all hosts, in lower case.
-    pub(super) fn names(&self) -> BTreeSet<String> {
+    pub(super) fn names_and_addresses(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for (name, entry) in &self.entries {
             names.extend([name.as_str().to_lowercase(), entry.address.to_string()]);

@@ -28,7 +28,7 @@ macro_rules! keys {
 
             /// Returns all attributes with their descriptions.
             pub(super) fn attributes(at: &Location) -> Vec<AttributeSpec> {
-                vec![$(AttributeSpec::of(Self::$name, at.clone()).with_doc($doc.trim())),*]
+                vec![$(AttributeSpec::from_key(Self::$name, at.clone()).with_doc($doc.trim())),*]
             }
         }
     };

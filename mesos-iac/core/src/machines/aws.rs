@@ -2,7 +2,7 @@
 
 use super::error::{MachineError, Result};
 use super::network::{ALL_ADDRESSES, DEFAULT_RANGE, parse_range};
-use super::terraform::{Target, add_output, escape_template, label, user_data};
+use super::terraform::{Target, add_output, block_label, escape_template, user_data_expression};
 use super::{MachineSpec, Network, Request, Terraform};
 use crate::model::Arch;
 use serde_json::{Value as Json, json};
@@ -41,7 +41,7 @@ pub struct Aws {
 impl Terraform<Aws> {
     /// Creates EC2 instances in a new VPC with one subnet. Each instance gets a public address for SSH.
     pub fn aws(region: impl Into<String>) -> Self {
-        Self::on(Aws {
+        Self::for_target(Aws {
             region: region.into(),
             zone: None,
             range: DEFAULT_RANGE.to_owned(),
@@ -150,7 +150,7 @@ fn add_instance(request: &Request, machine: &MachineSpec, resources: &mut Json) 
         "vpc_security_group_ids": ["${aws_security_group.cluster.id}"],
         "root_block_device": { "volume_size": machine.disk_gib, "encrypted": true },
         "metadata_options": { "http_tokens": "required" },
-        "user_data": user_data(machine),
+        "user_data": user_data_expression(machine),
         "tags": { "Name": machine.name },
         "depends_on": ["aws_route.internet"],
         "lifecycle": { "ignore_changes": ["user_data"] },
@@ -165,12 +165,12 @@ fn add_instance(request: &Request, machine: &MachineSpec, resources: &mut Json) 
                 "split the hosts into several appliances, or unset `Machine::APART`",
             ));
         }
-        let group = label("apart", group);
+        let group = block_label("apart", group);
         let name = format!("{}-{}-{group}-{}", request.cluster, machine.provider, request.id);
         resources["aws_placement_group"][&group] = json!({ "name": name, "strategy": "spread" });
         instance["placement_group"] = json!(format!("${{aws_placement_group.{group}.name}}"));
     }
-    let label = label("host", machine.name.as_str());
+    let label = block_label("host", machine.name.as_str());
     resources["aws_instance"][&label] = instance;
     Ok(format!("aws_instance.{label}"))
 }
@@ -182,7 +182,7 @@ fn add_disks(machine: &MachineSpec, instance: &str, resources: &mut Json) -> Res
         return Err(machine.error(problem, "set fewer, larger disks in `Machine::DATA_DISKS_GIB`"));
     }
     for (letter, size) in DEVICE_LETTERS.chars().zip(&machine.data_disks_gib) {
-        let disk = label(&format!("sd{letter}"), machine.name.as_str());
+        let disk = block_label(&format!("sd{letter}"), machine.name.as_str());
         resources["aws_ebs_volume"][&disk] = json!({
             "availability_zone": "${aws_subnet.cluster.availability_zone}",
             "size": size,

@@ -2,7 +2,9 @@
 
 use super::error::{MachineError, Result};
 use super::provider::providers;
-use super::store::{KeyState, Pin, Record, Store, check_addresses, create_directory, remove_directory, write_private};
+use super::store::{
+    KeyState, PinnedFingerprint, Record, Store, check_addresses, create_directory, remove_directory, write_private,
+};
 use super::{Files, MachineSpec, Provider, Request};
 use crate::model::Cluster;
 use crate::words::{HostName, fold_names};
@@ -29,7 +31,7 @@ pub(crate) struct Change<'c> {
 
 impl<'c> Change<'c> {
     /// Returns the changes that make the launched machines match `desired`.
-    pub(crate) fn launch(cluster: &'c Cluster, store: &Store, mut desired: Vec<MachineSpec>) -> Result<Vec<Self>> {
+    pub(crate) fn plan_launch(cluster: &'c Cluster, store: &Store, mut desired: Vec<MachineSpec>) -> Result<Vec<Self>> {
         for machine in &mut desired {
             if let Some(record) = store.records.get(&machine.name) {
                 reconcile_with_record(machine, record)?;
@@ -46,7 +48,7 @@ impl<'c> Change<'c> {
 
     /// Returns the changes that destroy the machines of `hosts`. All other machines keep their settings from the last
     /// `launch`.
-    pub(crate) fn terminate(cluster: &'c Cluster, store: &Store, hosts: &BTreeSet<HostName>) -> Result<Vec<Self>> {
+    pub(crate) fn plan_terminate(cluster: &'c Cluster, store: &Store, hosts: &BTreeSet<HostName>) -> Result<Vec<Self>> {
         let launched = store.records.values().map(|record| &record.spec);
         let remaining: Vec<MachineSpec> = launched
             .filter(|machine| !hosts.contains(&machine.name))
@@ -149,7 +151,7 @@ impl<'c> Change<'c> {
             store.records.entry(machine.name.clone()).or_insert_with(|| Record {
                 spec: machine.clone(),
                 addresses: None,
-                key: KeyState::Seeded(Pin(seed.fingerprint)),
+                key: KeyState::Seeded(PinnedFingerprint(seed.fingerprint)),
             });
         }
         store.save()?;
@@ -174,7 +176,10 @@ impl<'c> Change<'c> {
                 record.addresses = Some(addresses);
             }
         }
-        self.request.removed.iter().try_for_each(|host| store.forget(host))?;
+        self.request
+            .removed
+            .iter()
+            .try_for_each(|host| store.remove_machine_state(host))?;
         // Save the records before deleting the provider's directory, which holds the state that a tool such as
         // Terraform needs to destroy machines. Otherwise, an interruption could leave recorded machines that cannot be
         // destroyed.

@@ -13,8 +13,8 @@
 
 use super::error::{MachineError, Result};
 use super::seed::RELOAD_SSHD;
-use super::store::{KeyState, Pin, Store};
-use crate::fleet::{Access, FleetOptions, HostError, HostTask, run_command_with};
+use super::store::{KeyState, PinnedFingerprint, Store};
+use crate::fleet::{Access, FleetOptions, HostError, HostTask, run_command_with_access};
 use crate::model::Fingerprint;
 use crate::transport::{Captured, HostKeyError, TransportError};
 use crate::words::{CommandLine, HostName};
@@ -24,18 +24,19 @@ use std::time::Duration;
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Shell code that precedes the scripts `GENERATE` and `INSTALL`. The code defines the function `flush`, which syncs
-/// only the key files. On old systems that cannot sync single files, `flush` falls back to a full `sync`, which can be
-/// slow.
+/// Shell code that precedes the scripts `GENERATE_SCRIPT` and `INSTALL_SCRIPT`. The code defines the function `flush`,
+/// which syncs only the key files. On old systems that cannot sync single files, `flush` falls back to a full `sync`,
+/// which can be slow.
 const PRELUDE: &str = r#"set -e; PATH=$PATH:/usr/sbin:/sbin
 key=/etc/ssh/ssh_host_ed25519_key new=/etc/ssh/mesos-iac-new-key
 flush() { sync "$1" /etc/ssh 2>/dev/null || sync; }
 "#;
 
-const GENERATE: &str = "rm -f $new $new.pub; ssh-keygen -q -t ed25519 -N '' -C '' -f $new; flush $new; cat $new.pub";
+const GENERATE_SCRIPT: &str =
+    "rm -f $new $new.pub; ssh-keygen -q -t ed25519 -N '' -C '' -f $new; flush $new; cat $new.pub";
 
 /// Script that installs the new key. It removes the old public key first, because sshd rejects a mismatched pair.
-const INSTALL: &str = "if [ -e $new ]; then
+const INSTALL_SCRIPT: &str = "if [ -e $new ]; then
     if command -v restorecon >/dev/null; then chcon --reference=$key $new 2>/dev/null || true; fi
     rm -f $key.pub; mv -f $new $key
 fi
@@ -53,8 +54,8 @@ enum Step {
 impl Step {
     fn script(self) -> String {
         match self {
-            Self::Generate => [PRELUDE, GENERATE].concat(),
-            Self::Install => [PRELUDE, INSTALL, RELOAD_SSHD].concat(),
+            Self::Generate => [PRELUDE, GENERATE_SCRIPT].concat(),
+            Self::Install => [PRELUDE, INSTALL_SCRIPT, RELOAD_SSHD].concat(),
             Self::Verify => "true".to_owned(),
         }
     }
@@ -96,7 +97,7 @@ type HostKeyResult = std::result::Result<Fingerprint, Obstacle>;
 impl FirstContact {
     /// Tries the remaining steps of the key replacement once on each machine. Afterwards, `tasks` contains only the
     /// machines that failed and are worth retrying.
-    pub(crate) fn attempt(&mut self, store: &mut Store) -> Result<BTreeMap<HostName, HostKeyResult>> {
+    pub(crate) fn try_replace_host_keys(&mut self, store: &mut Store) -> Result<BTreeMap<HostName, HostKeyResult>> {
         let mut outcomes = BTreeMap::new();
         for step in [Step::Generate, Step::Install, Step::Verify] {
             self.run_step(step, store, &mut outcomes)?;
@@ -123,7 +124,7 @@ impl FirstContact {
                     .and_then(|record| step.accepted_fingerprints(record.key))
                 && let Some(route) = access.routes.get_mut(&task.host)
             {
-                route.pin(pins);
+                route.pin_host_keys(pins);
                 tasks.push(task.clone());
             }
         }
@@ -132,7 +133,7 @@ impl FirstContact {
         }
         let command =
             CommandLine::new(["sh", "-c", &step.script()]).map_err(|error| MachineError::tool(error.to_string()))?;
-        let results = run_command_with(tasks, &command, &self.options, access, STEP_TIMEOUT);
+        let results = run_command_with_access(tasks, &command, &self.options, access, STEP_TIMEOUT);
         for ran in results.map_err(|error| MachineError::tool(error.to_string()))? {
             let Some(record) = store.records.get_mut(&ran.host) else {
                 continue;
@@ -140,7 +141,7 @@ impl FirstContact {
             let output = ran
                 .result
                 .map_err(|error| login_error_to_obstacle(&ran.host, record.key, &error));
-            match output.and_then(|output| next_state(step, record.key, &output)) {
+            match output.and_then(|output| next_key_state(step, record.key, &output)) {
                 Ok(state) => {
                     record.key = state;
                     if let KeyState::Own(key) = state {
@@ -156,7 +157,7 @@ impl FirstContact {
     }
 }
 
-fn next_state(step: Step, state: KeyState, output: &Captured) -> std::result::Result<KeyState, Obstacle> {
+fn next_key_state(step: Step, state: KeyState, output: &Captured) -> std::result::Result<KeyState, Obstacle> {
     // Mark the failures in this function as temporary, so that the login is retried. A booting machine may accept
     // logins before `sudo` works.
     let failed = |reason: &str| Obstacle {
@@ -182,7 +183,7 @@ fn next_state(step: Step, state: KeyState, output: &Captured) -> std::result::Re
             let key = key.ok_or_else(|| failed("`ssh-keygen` wrote no public key"))?;
             Ok(KeyState::Replacing {
                 seeded,
-                own: Pin(Fingerprint::of(&key)),
+                own: PinnedFingerprint(Fingerprint::of(&key)),
             })
         }
         (Step::Verify, KeyState::Replacing { own, .. }) => Ok(KeyState::Own(own)),

@@ -4,7 +4,7 @@ use super::error::{MachineError, Result};
 use super::network::{ALL_ADDRESSES, DEFAULT_RANGE, parse_range};
 use super::provider::{merge, named_method};
 use super::spec::Flavor;
-use super::store::{read, write_private};
+use super::store::{read_if_exists, write_private};
 use super::tool::Tool;
 use super::{Addresses, Files, MachineSpec, Network, Provider, Request};
 use crate::words::HostName;
@@ -12,9 +12,9 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 
-const TEMPLATE: &str = "template.json";
+const TEMPLATE_FILE: &str = "template.json";
 /// Name of the file that stores a copy of the last successfully applied template.
-const APPLIED_TEMPLATE: &str = "applied.json";
+const APPLIED_TEMPLATE_FILE: &str = "applied.json";
 
 const DEFAULT_FLAVORS: [(&str, u32, u32); 4] = [
     ("m1.small", 1, 2048),
@@ -45,7 +45,7 @@ struct Stack {
 }
 
 #[derive(Deserialize)]
-struct Output {
+struct StackOutput {
     output_value: BTreeMap<HostName, Addresses>,
 }
 
@@ -263,7 +263,7 @@ impl Provider for Heat {
 
     fn files(&self, request: &Request) -> Result<Files> {
         let mut files = request.user_data();
-        files.insert(TEMPLATE.to_owned(), format!("{:#}\n", self.template(request)?));
+        files.insert(TEMPLATE_FILE.to_owned(), format!("{:#}\n", self.template(request)?));
         Ok(files)
     }
 
@@ -274,7 +274,7 @@ impl Provider for Heat {
             // If the stack is missing, fail instead of assuming that it was deleted. The user may only have selected
             // the wrong OpenStack project. If the stack counted as deleted, `terminate` would drop the records of
             // machines that are still running.
-            let file = request.directory.join(APPLIED_TEMPLATE);
+            let file = request.directory.join(APPLIED_TEMPLATE_FILE);
             return Err(MachineError::invalid(
                 format!("missing stack {name}, which an earlier `launch` created"),
                 format!(
@@ -307,7 +307,7 @@ impl Provider for Heat {
             self.stack_name(request),
             self.find_stack(request)?,
         );
-        let copy = request.directory.join(APPLIED_TEMPLATE);
+        let copy = request.directory.join(APPLIED_TEMPLATE_FILE);
         if request.machines.is_empty() {
             // Empty the local copy of the applied template before deleting the stack. Otherwise, a retry after an
             // interruption would still expect the stack and report it as missing.
@@ -320,10 +320,10 @@ impl Provider for Heat {
         let template = self.template(request)?;
         if !stack.as_ref().is_some_and(Stack::is_complete) || read_applied_template(request)? != template {
             let verb = stack.map_or("create", |_| "update");
-            tool.run(&["stack", verb, "--wait", "--template", TEMPLATE, &name])?;
+            tool.run(&["stack", verb, "--wait", "--template", TEMPLATE_FILE, &name])?;
             write_private(&copy, &template.to_string())?;
         }
-        let output: Output = tool.run_for_json(&["stack", "output", "show", "-f", "json", &name, "machines"])?;
+        let output: StackOutput = tool.run_for_json(&["stack", "output", "show", "-f", "json", &name, "machines"])?;
         Ok(output.output_value)
     }
 }
@@ -344,7 +344,7 @@ fn openstack_tool(request: &Request) -> Tool<'_> {
 
 /// Returns the last applied template. Returns JSON `null` if no valid copy is stored.
 fn read_applied_template(request: &Request) -> Result<Json> {
-    let text = read(&request.directory.join(APPLIED_TEMPLATE))?;
+    let text = read_if_exists(&request.directory.join(APPLIED_TEMPLATE_FILE))?;
     Ok(text
         .and_then(|text| serde_json::from_str(&text).ok())
         .unwrap_or_default())

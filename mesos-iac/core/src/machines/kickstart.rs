@@ -64,7 +64,10 @@ impl Provider for Kickstart {
         let subnet = static_subnet(self.network.as_ref(), request)?;
         let mut files = Files::new();
         for (machine, seed) in &request.machines {
-            let (source, network) = (source_command(machine)?, network_command(machine, subnet.as_ref()));
+            let (source, network) = (
+                installation_source_command(machine)?,
+                network_command(machine, subnet.as_ref()),
+            );
             let script = seed.script(machine);
             let text = format!(
                 "text
@@ -105,7 +108,7 @@ sudo
     }
 }
 
-fn source_command(machine: &MachineSpec) -> Result<String> {
+fn installation_source_command(machine: &MachineSpec) -> Result<String> {
     let image = machine.checked_image("the URL of an installation tree, or `cdrom`", |image| {
         image == "cdrom" || matches!(image.split_once("://"), Some(("http" | "https" | "ftp", _)))
     })?;

@@ -39,7 +39,7 @@ impl Terraform<LabHosts> {
     /// Creates lab hosts with Terraform: `Terraform::lab(Lab::here())`. No Terraform provider plugin has to be
     /// downloaded.
     pub fn lab(lab: LabHosts) -> Self {
-        Self::on(lab)
+        Self::for_target(lab)
     }
 }
 
@@ -82,13 +82,13 @@ impl Provider for LabHosts {
     }
 
     fn files(&self, request: &Request) -> Result<Files> {
-        Ok(self.seeds(request))
+        Ok(self.seed_files(request))
     }
 
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
         destroy_removed_hosts(request)?;
         run_lab_command("up", request.added.iter(), request)?;
-        list_and_clean_up(request)
+        list_hosts_and_remove_empty_lab(request)
     }
 
     fn is_lab(&self) -> bool {
@@ -117,7 +117,7 @@ impl Target for LabHosts {
         } } } }))
     }
 
-    fn seeds(&self, request: &Request) -> Files {
+    fn seed_files(&self, request: &Request) -> Files {
         let seeds = request
             .machines
             .iter()
@@ -129,7 +129,7 @@ impl Target for LabHosts {
         // Destroy any removed host that still exists. Terraform does not run the destroy provisioner for a host whose
         // creation failed.
         destroy_removed_hosts(request)?;
-        list_and_clean_up(request)
+        list_hosts_and_remove_empty_lab(request)
     }
 }
 
@@ -177,7 +177,7 @@ fn destroy_removed_hosts(request: &Request) -> Result<()> {
 }
 
 /// Returns the addresses of all hosts. Removes the lab if no host is left.
-fn list_and_clean_up(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
+fn list_hosts_and_remove_empty_lab(request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
     let hosts = list_lab_hosts(request)?;
     if hosts.is_empty() {
         shell_tool(request).run(&["lab.sh", "down"])?;

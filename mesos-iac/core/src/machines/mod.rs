@@ -51,4 +51,4 @@ pub(crate) use change::{Action, Change};
 pub(crate) use first_contact::FirstContact;
 pub(crate) use provider::providers;
 pub(crate) use spec::hosts_to_launch;
-pub(crate) use store::{Caller, Store, with_launched};
+pub(crate) use store::{ProgramInvocation, Store, with_launched_machines};

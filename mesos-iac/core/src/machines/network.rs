@@ -25,7 +25,7 @@ pub(super) const DEFAULT_RANGE: &str = "10.0.0.0/16";
 /// Range of all addresses.
 pub(super) const ALL_ADDRESSES: &str = "0.0.0.0/0";
 
-const HINT: &str = "correct the address, or the argument of the provider's `.network(…)`";
+const INVALID_NETWORK_HINT: &str = "correct the address, or the argument of the provider's `.network(…)`";
 
 impl Network {
     /// Creates a network from a range in CIDR notation.
@@ -55,7 +55,7 @@ impl Network {
         let (base, prefix) = parse_range(&self.range)?;
         if !(1..=29).contains(&prefix) {
             let message = format!("invalid network {}: expected a prefix length of 1-29", self.range);
-            return Err(MachineError::invalid(message, HINT));
+            return Err(MachineError::invalid(message, INVALID_NETWORK_HINT));
         }
         let broadcast = base | (u32::MAX >> prefix);
         let parse = |label: &str, text: &str, offset: u32| {
@@ -69,21 +69,27 @@ impl Network {
             })
         };
         let gateway: Ipv4Addr = match &self.gateway {
-            Some(text) => parse("gateway", text, 1).map_err(|message| MachineError::invalid(message, HINT))?,
+            Some(text) => {
+                parse("gateway", text, 1).map_err(|message| MachineError::invalid(message, INVALID_NETWORK_HINT))?
+            }
             None => (base + 1).into(),
         };
         if let Some(text) = self.name_servers.iter().find(|text| text.parse::<Ipv4Addr>().is_err()) {
             return Err(MachineError::invalid(
                 format!("invalid name server {text:?}: expected an IPv4 address"),
-                HINT,
+                INVALID_NETWORK_HINT,
             ));
         }
         let mut owners = BTreeMap::from([(gateway, "the gateway")]);
         for machine in request.specs() {
             let Some(text) = &machine.address else { continue };
-            let address = parse("address", text, reserved).map_err(|problem| machine.error(problem, HINT))?;
+            let address =
+                parse("address", text, reserved).map_err(|problem| machine.error(problem, INVALID_NETWORK_HINT))?;
             if let Some(owner) = owners.insert(address, machine.name.as_str()) {
-                return Err(machine.error(format!("address {address} already belongs to {owner}"), HINT));
+                return Err(machine.error(
+                    format!("address {address} already belongs to {owner}"),
+                    INVALID_NETWORK_HINT,
+                ));
             }
         }
         let taken = [base]

@@ -129,12 +129,12 @@ pub struct Addresses {
 }
 
 impl ClusterBuilder {
-    /// Adds a provider, which `launch` uses to create machines. The first provider is the default; [`Machine::PROVIDER`]
-    /// selects another one.
+    /// Adds a provider, which `launch` uses to create machines. The first provider is the default;
+    /// [`Machine::PROVIDER`] selects another one.
     #[track_caller]
     pub fn provider(self, provider: impl Provider) -> Self {
         let provider: Box<dyn Provider> = Box::new(provider);
-        self.extension(Arc::new(provider), Machine::attributes(&Location::caller()))
+        self.with_extension(Arc::new(provider), Machine::attributes(&Location::caller()))
     }
 }
 

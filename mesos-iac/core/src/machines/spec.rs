@@ -100,13 +100,13 @@ pub(crate) fn hosts_to_launch(cluster: &Cluster) -> Result<Vec<(HostView<'_>, &d
 impl MachineSpec {
     /// Builds the specification from the validated attributes of `host`. The login user and the public keys come from
     /// the host's SSH settings in `route`.
-    pub(crate) fn read(host: HostView<'_>, provider: &dyn Provider, route: &Route) -> Result<Self> {
+    pub(crate) fn from_host(host: HostView<'_>, provider: &dyn Provider, route: &Route) -> Result<Self> {
         let number = |key| checked_attribute(host, key, "at least 1", |number: &u32| *number > 0);
         let disks = checked_attribute(host, Machine::DATA_DISKS_GIB, "sizes of at least 1", |sizes| {
             !sizes.contains(&0)
         })?;
         let mac = checked_attribute(host, Machine::MAC, "an address such as 52:54:00:12:34:56", |text| {
-            is_mac(text)
+            is_mac_address(text)
         })?;
         let is_apart = optional_attribute(host, Machine::APART)? == Some(true);
         Ok(Self {
@@ -245,7 +245,7 @@ fn origin_hint(host: HostView<'_>, key: &str) -> String {
     format!("run `explain {} {key}` to see where it is set", host.name())
 }
 
-fn is_mac(text: &str) -> bool {
+fn is_mac_address(text: &str) -> bool {
     let is_byte = |part: &str| part.len() == 2 && part.bytes().all(|digit| digit.is_ascii_hexdigit());
     text.split(':').count() == 6 && text.split(':').all(is_byte)
 }

@@ -37,19 +37,22 @@ pub(crate) struct Record {
 #[serde(rename_all = "snake_case")]
 pub(super) enum KeyState {
     /// The machine still uses the initial host key that `launch` generated.
-    Seeded(Pin),
+    Seeded(PinnedFingerprint),
     /// The machine has generated its own key, but may still use the seeded one.
-    Replacing { seeded: Pin, own: Pin },
+    Replacing {
+        seeded: PinnedFingerprint,
+        own: PinnedFingerprint,
+    },
     /// The machine uses the key that it generated.
-    Own(Pin),
+    Own(PinnedFingerprint),
 }
 
 /// A host key fingerprint that is serialized as text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub(super) struct Pin(pub(super) Fingerprint);
+pub(super) struct PinnedFingerprint(pub(super) Fingerprint);
 
-impl TryFrom<String> for Pin {
+impl TryFrom<String> for PinnedFingerprint {
     type Error = crate::model::FingerprintError;
 
     fn try_from(text: String) -> std::result::Result<Self, Self::Error> {
@@ -57,8 +60,8 @@ impl TryFrom<String> for Pin {
     }
 }
 
-impl From<Pin> for String {
-    fn from(pin: Pin) -> Self {
+impl From<PinnedFingerprint> for String {
+    fn from(pin: PinnedFingerprint) -> Self {
         pin.0.to_string()
     }
 }
@@ -70,7 +73,7 @@ struct RecordsFile<M> {
 }
 
 /// Details of how the cluster program was invoked. They are needed to open the machine directory and to run providers.
-pub(crate) struct Caller<'a> {
+pub(crate) struct ProgramInvocation<'a> {
     /// Parent directory of the cluster's machine directory.
     pub(crate) parent: &'a Path,
     /// Shell command that starts this cluster program with the same inputs.
@@ -94,7 +97,7 @@ impl Store {
     }
 
     /// Opens and locks the machine directory of a cluster. Creates the directory if it is missing.
-    pub(crate) fn open(caller: &Caller<'_>, cluster: &Cluster) -> Result<Self> {
+    pub(crate) fn open(caller: &ProgramInvocation<'_>, cluster: &Cluster) -> Result<Self> {
         let parent = caller.parent;
         let directory = std::path::absolute(parent.join(cluster.name())).map_err(file_error("find", parent))?;
         let id_file = directory.join(ID_FILE);
@@ -114,7 +117,7 @@ impl Store {
             .and_then(FileLock::try_take)
             .map_err(file_error("lock", &id_file))?;
         let lock = lock.map_err(|_| MachineError::Locked(directory.clone()))?;
-        let mut id = read(&id_file)?.unwrap_or_default().trim().to_owned();
+        let mut id = read_if_exists(&id_file)?.unwrap_or_default().trim().to_owned();
         // Restore `.gitignore` if needed, because copying the directory may have skipped hidden files.
         let ignore_file = directory.join(".gitignore");
         if !ignore_file.exists() {
@@ -165,7 +168,7 @@ impl Store {
     pub(super) fn read_or_create_seed(&self, host: &HostName) -> Result<Seed> {
         let directory = self.seed_directory(host);
         let path = directory.join("key");
-        let stored = || read(&path).map(|text| text.and_then(Seed::parse));
+        let stored = || read_if_exists(&path).map(|text| text.and_then(Seed::parse));
         if !self.records.contains_key(host) && stored()?.is_none() {
             remove_directory(&directory)?;
             create_directory(&directory)?;
@@ -189,7 +192,7 @@ impl Store {
 
     /// Removes the initial host key, the provider files and the record of a machine. The key is removed first, so that
     /// a later machine with the same name cannot inherit the key if this removal is interrupted.
-    pub(super) fn forget(&mut self, host: &HostName) -> Result<()> {
+    pub(super) fn remove_machine_state(&mut self, host: &HostName) -> Result<()> {
         remove_directory(&self.seed_directory(host))?;
         match self.records.remove(host) {
             Some(record) => remove_directory(
@@ -220,7 +223,7 @@ fn write_random_id(mut file: &File) -> io::Result<String> {
 
 fn read_records(directory: &Path) -> Result<BTreeMap<HostName, Record>> {
     let path = directory.join(RECORDS_FILE);
-    let Some(text) = read(&path)? else {
+    let Some(text) = read_if_exists(&path)? else {
         return Ok(BTreeMap::new());
     };
     let text = text.trim_start_matches('\u{feff}');
@@ -257,7 +260,7 @@ pub(super) fn check_addresses(addresses: &Addresses) -> std::result::Result<(), 
 
 /// Adds the addresses, login users and host keys of launched machines to `cluster`. A host key is pinned only after the
 /// machine has replaced its initial key.
-pub(crate) fn with_launched(mut cluster: Cluster, parent: &Path) -> Result<Cluster> {
+pub(crate) fn with_launched_machines(mut cluster: Cluster, parent: &Path) -> Result<Cluster> {
     let Some(default) = cluster.extensions::<Box<dyn Provider>>().next() else {
         return Ok(cluster);
     };
@@ -283,13 +286,13 @@ pub(crate) fn with_launched(mut cluster: Cluster, parent: &Path) -> Result<Clust
         };
         let Addresses { address, connect } = record.addresses.unwrap_or_default();
         host.is_launched_in_lab = labs.contains(&record.spec.provider);
-        host.set_launched(address, connect, record.spec.user, key);
+        host.set_connection_from_launch(address, connect, record.spec.user, key);
     }
     Ok(cluster)
 }
 
 /// Returns the content of a file, or `None` if it does not exist.
-pub(super) fn read(path: &Path) -> Result<Option<String>> {
+pub(super) fn read_if_exists(path: &Path) -> Result<Option<String>> {
     match fs::read_to_string(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         result => result.map(Some).map_err(file_error("read", path)),

@@ -31,7 +31,7 @@ pub(super) trait Target: Send + Sync + 'static {
 
     /// Returns the per-machine files that the Terraform configuration reads. By default, these are the cloud-init
     /// configurations.
-    fn seeds(&self, request: &Request) -> Files {
+    fn seed_files(&self, request: &Request) -> Files {
         request.user_data()
     }
 
@@ -62,7 +62,7 @@ struct Actions {
 }
 
 impl<T> Terraform<T> {
-    pub(super) fn on(target: T) -> Self {
+    pub(super) fn for_target(target: T) -> Self {
         Self {
             name: "terraform".to_owned(),
             program: None,
@@ -111,7 +111,7 @@ impl<T: Target> Provider for Terraform<T> {
             blocks.retain(|kind, _| !matches!(kind.as_str(), "resource" | "module" | "output"));
         }
         merge(&mut configuration, additions);
-        let mut files = self.target.seeds(request);
+        let mut files = self.target.seed_files(request);
         files.insert("main.tf.json".to_owned(), format!("{configuration:#}\n"));
         Ok(files)
     }
@@ -167,12 +167,12 @@ fn require_state(terraform: &Tool<'_>) -> Result<()> {
 
 /// Function that returns the arguments of a machine's Terraform block. It receives the machine and the Terraform
 /// expression for the machine's cloud-init configuration.
-type BuildArguments = Box<dyn Fn(&MachineSpec, &str) -> Json + Send + Sync>;
+type ArgumentsFn = Box<dyn Fn(&MachineSpec, &str) -> Json + Send + Sync>;
 
 /// A Terraform target that creates each machine with one resource or module call. See [`Terraform::resource`].
 pub struct Blocks {
     kind: BlockKind,
-    arguments: BuildArguments,
+    arguments: ArgumentsFn,
     address: Option<String>,
     connect: Option<String>,
 }
@@ -190,7 +190,7 @@ impl Terraform<Blocks> {
         type_name: impl Into<String>,
         arguments: impl Fn(&MachineSpec, &str) -> Json + Send + Sync + 'static,
     ) -> Self {
-        Self::blocks(
+        Self::for_blocks(
             BlockKind::Resource {
                 type_name: type_name.into(),
             },
@@ -204,11 +204,11 @@ impl Terraform<Blocks> {
         source: impl Into<String>,
         arguments: impl Fn(&MachineSpec, &str) -> Json + Send + Sync + 'static,
     ) -> Self {
-        Self::blocks(BlockKind::Module { source: source.into() }, Box::new(arguments))
+        Self::for_blocks(BlockKind::Module { source: source.into() }, Box::new(arguments))
     }
 
-    fn blocks(kind: BlockKind, arguments: BuildArguments) -> Self {
-        Self::on(Blocks {
+    fn for_blocks(kind: BlockKind, arguments: ArgumentsFn) -> Self {
+        Self::for_target(Blocks {
             kind,
             arguments,
             address: None,
@@ -234,8 +234,8 @@ impl Target for Blocks {
     fn configuration(&self, request: &Request) -> Result<Json> {
         let mut configuration = json!({});
         for machine in request.specs() {
-            let (label, seed_file) = (label("host", machine.name.as_str()), machine.file("user-data"));
-            let arguments = (self.arguments)(machine, &user_data(machine));
+            let (label, seed_file) = (block_label("host", machine.name.as_str()), machine.file("user-data"));
+            let arguments = (self.arguments)(machine, &user_data_expression(machine));
             let all = arguments.as_object().into_iter().flatten();
             let seeded: Vec<&String> = all
                 .filter(|(_, value)| value.to_string().contains(&seed_file))
@@ -292,13 +292,13 @@ pub(super) fn add_output(
 
 /// Returns the Terraform expression that reads a machine's cloud-init configuration. The expression is marked as
 /// sensitive, so that Terraform does not print the value.
-pub(super) fn user_data(machine: &MachineSpec) -> String {
+pub(super) fn user_data_expression(machine: &MachineSpec) -> String {
     format!("${{sensitive(file(\"{}\"))}}", machine.file("user-data"))
 }
 
 /// Converts `name` to a valid Terraform block label by escaping special characters. Different names always give
 /// different labels.
-pub(super) fn label(prefix: &str, name: &str) -> String {
+pub(super) fn block_label(prefix: &str, name: &str) -> String {
     let escaped = name
         .bytes()
         .map(|byte| match byte.is_ascii_alphanumeric() || byte == b'-' {

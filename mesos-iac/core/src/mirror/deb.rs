@@ -8,7 +8,7 @@ use std::io::{self, Read as _};
 type Result<T> = std::result::Result<T, PackageError>;
 
 /// Single-value control fields that affect how apt treats a package.
-const PROPERTIES: [&str; 7] = [
+const PROPERTY_FIELDS: [&str; 7] = [
     "Essential",
     "Installed-Size",
     "Multi-Arch",
@@ -17,7 +17,7 @@ const PROPERTIES: [&str; 7] = [
     "Section",
     "Source",
 ];
-const RELATIONS: [&str; 9] = [
+const RELATION_FIELDS: [&str; 9] = [
     "Breaks",
     "Conflicts",
     "Depends",
@@ -29,7 +29,7 @@ const RELATIONS: [&str; 9] = [
     "Suggests",
 ];
 
-pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
+pub(super) fn read_metadata(file: &File, size: u64) -> Result<Metadata> {
     let archive = read_control_archive(file, size)?;
     let control = find_control_file(&archive).ok_or(PackageError::Missing("control file"))?;
     let mut fields = parse_fields(&String::from_utf8_lossy(control));
@@ -55,11 +55,11 @@ pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
             .trim_start_matches("0:")
             .to_owned(),
         architecture: take("Architecture").ok_or(PackageError::Missing("architecture"))?,
-        properties: PROPERTIES
+        properties: PROPERTY_FIELDS
             .into_iter()
             .filter_map(|field| Some((field.to_owned(), take(field)?)))
             .collect(),
-        relations: RELATIONS
+        relations: RELATION_FIELDS
             .into_iter()
             .filter_map(|field| Some((field.to_owned(), split(take(field)?))))
             .collect(),

@@ -2,7 +2,7 @@
 
 use super::index::{self, Index};
 use super::lock::{Lock, PackageFormat};
-use super::{MirrorPackages, POOL, ROOT, is_plain_name};
+use super::{MirrorPackages, PACKAGES_DIRECTORY, ROOT, is_plain_name};
 use crate::kinds::{
     PackageBuilder, apt_pin, apt_repository, directory, file, installed_agent, package, service, unit_file, user,
     yum_repository,
@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Name of the systemd socket unit of a [`MirrorServer`]. The socket is started only after all packages are in place.
-pub(crate) const SOCKET: &str = "mesos-iac-mirror.socket";
+pub(crate) const SOCKET_UNIT: &str = "mesos-iac-mirror.socket";
 
 /// A directory of deb and rpm packages, pinned by the lock file that `mirror lock DIR` writes.
 ///
@@ -157,7 +157,7 @@ impl Mirror {
         Error::message(format!("the mirror {} {problem}", self.name))
     }
 
-    fn path(&self) -> String {
+    fn path_on_host(&self) -> String {
         format!("{ROOT}/{}", self.name)
     }
 
@@ -206,17 +206,17 @@ impl Mirror {
 
     fn declare_packages(&self, cx: &mut Cx<'_>, package_origin: &PackageOrigin<'_>) -> Result<Handle<MirrorPackages>> {
         cx.add(directory(ROOT).mode(0o755));
-        cx.add(directory(self.path()).mode(0o755));
+        cx.add(directory(self.path_on_host()).mode(0o755));
         let stored = self.lock.packages.iter().filter(|package| match package_origin {
             PackageOrigin::Serving => true,
             PackageOrigin::Local(format) => package.format == *format,
             PackageOrigin::Server(..) | PackageOrigin::Url(_) => false,
         });
         Ok(cx.add(MirrorPackages {
-            path: AbsPath::new(format!("{}/{POOL}", self.path()))?,
+            path: AbsPath::new(format!("{}/{PACKAGES_DIRECTORY}", self.path_on_host()))?,
             present: true,
             files: stored
-                .map(|package| (package.pool_name(), package.sha256.clone()))
+                .map(|package| (package.repository_file_name(), package.sha256.clone()))
                 .collect(),
             #[cfg(feature = "controller")]
             origin: Some(match package_origin {
@@ -231,20 +231,24 @@ impl Mirror {
     fn declare_index(&self, cx: &mut Cx<'_>, index: Index, parts: &mut Vec<Dependency>) -> String {
         let digest = Sha256Digest::of(index[1].1.as_bytes());
         for (name, text) in index {
-            cx.add(file(format!("{}/{name}", self.path())).mode(0o644).content(text))
-                .add_to(parts);
+            cx.add(
+                file(format!("{}/{name}", self.path_on_host()))
+                    .mode(0o644)
+                    .content(text),
+            )
+            .add_to(parts);
         }
         digest.to_string()
     }
 
     fn declare_apt(&self, cx: &mut Cx<'_>, url: Option<&str>, mut parts: Vec<Dependency>) {
         let digest = self.declare_index(cx, index::apt(&self.lock), &mut parts);
-        let mut uri = format!("file:{}", self.path());
+        let mut uri = format!("file:{}", self.path_on_host());
         if let Some(url) = url {
             // Make apt read the trusted index from the local disk and use `url` only for downloading packages. See
             // apt-transport-mirror(1).
             let (path, text) = (
-                format!("{}/locations", self.path()),
+                format!("{}/locations", self.path_on_host()),
                 format!("{uri}/\ttype:index\n{url}/\ttype:deb\n"),
             );
             cx.add(file(&path).mode(0o644).content(text)).add_to(&mut parts);
@@ -267,10 +271,10 @@ impl Mirror {
 
     fn declare_rpm(&self, cx: &mut Cx<'_>, url: Option<&str>, mut parts: Vec<Dependency>) {
         let uses_zypper = cx.family() == Some(Family::Suse);
-        cx.add(directory(format!("{}/repodata", self.path())).mode(0o755));
+        cx.add(directory(format!("{}/repodata", self.path_on_host())).mode(0o755));
         let digest = self.declare_index(cx, index::rpm(&self.lock, url.filter(|_| !uses_zypper)), &mut parts);
         let mut repository = yum_repository(format!("mirror-{}", self.name))
-            .base_url(&format!("file://{}", self.path()))
+            .base_url(&format!("file://{}", self.path_on_host()))
             .unsigned()
             .option("priority", "1")
             .option("index_digest", &digest);
@@ -369,7 +373,7 @@ impl Declares for MirrorServer {
                 .service("StandardError", "journal"),
         );
         let socket = cx.add(
-            unit_file(SOCKET)
+            unit_file(SOCKET_UNIT)
                 .unit("Description", "Package mirrors")
                 .set("Socket", "ListenStream", self.port.to_string())
                 .set("Socket", "Accept", "yes")
@@ -379,7 +383,7 @@ impl Declares for MirrorServer {
                 .set("Socket", "TriggerLimitBurst", "0")
                 .wanted_by("sockets.target"),
         );
-        let listener = service(SOCKET).enabled().running().listens_on(self.port);
+        let listener = service(SOCKET_UNIT).enabled().running().listens_on(self.port);
         cx.add(
             listener
                 .after((packages, program, account, connection))

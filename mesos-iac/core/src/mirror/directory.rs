@@ -1,9 +1,9 @@
 //! Creates the lock file for a directory of packages, verifies the directory against the lock file, and exports the
 //! directory as a repository.
 
-use super::index::{self, FILES};
+use super::index::{self, FILES_KEY};
 use super::lock::{Lock, LockError, LockedPackage, PackageFormat};
-use super::{POOL, deb, rpm};
+use super::{PACKAGES_DIRECTORY, deb, rpm};
 use crate::model::Sha256Digest;
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,7 +60,7 @@ pub(super) struct Metadata {
 }
 
 /// Reads all packages below `directory` and returns the content of a lock file for them.
-pub(crate) fn lock(directory: &Path) -> Result<Lock> {
+pub(crate) fn create_lock(directory: &Path) -> Result<Lock> {
     let (mut packages, mut problems) = (Vec::new(), Vec::new());
     for (file, format) in list_package_files(directory)? {
         match read_package(directory, &file, format) {
@@ -78,8 +78,8 @@ pub(crate) fn lock(directory: &Path) -> Result<Lock> {
 fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<LockedPackage, PackageError> {
     let (file, size) = open_regular_file(&directory.join(name))?;
     let metadata = match format {
-        PackageFormat::Deb => deb::read(&file, size)?,
-        PackageFormat::Rpm => rpm::read(&file, size)?,
+        PackageFormat::Deb => deb::read_metadata(&file, size)?,
+        PackageFormat::Rpm => rpm::read_metadata(&file, size)?,
     };
     Ok(LockedPackage {
         name: metadata.name,
@@ -88,7 +88,7 @@ fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<L
         format,
         file: name.to_owned(),
         size,
-        sha256: digest_from(&file, 0)?,
+        sha256: digest_from_offset(&file, 0)?,
         properties: metadata.properties,
         relations: metadata.relations,
     })
@@ -99,12 +99,14 @@ fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<L
 /// dependency.
 fn shorten_file_lists(packages: &mut [LockedPackage]) {
     let relations = packages.iter().flat_map(|package| &package.relations);
-    let dependencies = relations.filter(|(key, _)| *key != FILES).flat_map(|(_, list)| list);
+    let dependencies = relations
+        .filter(|(key, _)| *key != FILES_KEY)
+        .flat_map(|(_, list)| list);
     let words = dependencies.flat_map(|dependency| dependency.split([' ', '(', ')']));
     let needed: BTreeSet<String> = words.filter(|word| word.starts_with('/')).map(str::to_owned).collect();
     for files in packages
         .iter_mut()
-        .filter_map(|package| package.relations.get_mut(FILES))
+        .filter_map(|package| package.relations.get_mut(FILES_KEY))
     {
         files.retain(|file| file.starts_with("/etc/") || file.contains("bin/") || needed.contains(file));
     }
@@ -148,7 +150,7 @@ fn describe_difference(path: &Path, package: &LockedPackage) -> io::Result<Optio
             package.size
         )));
     }
-    let digest = digest_from(&file, 0)?;
+    let digest = digest_from_offset(&file, 0)?;
     if digest != package.sha256 {
         return Ok(Some(format!("changed: sha256 {digest}, expected {}", package.sha256)));
     }
@@ -156,20 +158,20 @@ fn describe_difference(path: &Path, package: &LockedPackage) -> io::Result<Optio
 }
 
 /// Verifies `directory` against `lock`, then writes the packages and their indexes to `output`.
-pub(crate) fn build(directory: &Path, lock: &Lock, output: &Path) -> Result<()> {
+pub(crate) fn build_repository(directory: &Path, lock: &Lock, output: &Path) -> Result<()> {
     verify(directory, lock)?;
     let is_usable = is_usable_output(directory, output).map_err(|error| DirectoryError::Write(output.into(), error))?;
     if !is_usable {
         return Err(DirectoryError::Output(output.into()));
     }
     let write = || -> io::Result<()> {
-        let pool = output.join(POOL);
+        let pool = output.join(PACKAGES_DIRECTORY);
         fs::create_dir_all(&pool)?;
         for package in &lock.packages {
             // Avoid `fs::copy`: it preserves the mode, which may make the file unreadable for the web server.
             io::copy(
                 &mut File::open(directory.join(&package.file))?,
-                &mut File::create(pool.join(package.pool_name()))?,
+                &mut File::create(pool.join(package.repository_file_name()))?,
             )?;
         }
         // Write the indexes last, so that an interrupted build does not look like a usable repository.
@@ -254,7 +256,7 @@ pub(super) fn read_at(file: &File, position: u64, length: u64) -> Result<Vec<u8>
 }
 
 /// Returns the digest of the bytes from `position` to the end of the file.
-pub(super) fn digest_from(file: &File, mut position: u64) -> io::Result<Sha256Digest> {
+pub(super) fn digest_from_offset(file: &File, mut position: u64) -> io::Result<Sha256Digest> {
     let (mut digest, mut buffer) = (Sha256::new(), vec![0; 128 * 1024]);
     while let length @ 1.. = file.read_at(&mut buffer, position)? {
         digest.update(&buffer[..length]);

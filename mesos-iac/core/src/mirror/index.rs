@@ -1,6 +1,6 @@
 //! Generates the indexes of apt and rpm repositories. The same lock file always produces the same bytes.
 
-use super::POOL;
+use super::PACKAGES_DIRECTORY;
 use super::lock::{Lock, LockedPackage, PackageFormat, RpmVersion};
 use crate::model::Sha256Digest;
 
@@ -9,8 +9,8 @@ use crate::model::Sha256Digest;
 pub(super) const ORIGIN: &str = "mesos-iac-mirror";
 
 /// Keys in `LockedPackage::relations` for an rpm package's file list and its install-time requirements.
-pub(super) const FILES: &str = "files";
-pub(super) const PREREQUISITES: &str = "requires-before-install";
+pub(super) const FILES_KEY: &str = "files";
+pub(super) const PREREQUISITES_KEY: &str = "requires-before-install";
 
 /// The two index files of a repository, as pairs of path and content. The first file lists the packages, and the second
 /// file contains the digest of the first.
@@ -48,7 +48,7 @@ fn package_stanza(package: &LockedPackage) -> String {
             .map(|(field, list)| format!("{field}: {}", list.join(", "))),
     );
     lines.extend([
-        format!("Filename: {POOL}/{}", package.pool_name()),
+        format!("Filename: {PACKAGES_DIRECTORY}/{}", package.repository_file_name()),
         format!("Size: {}", package.size),
         format!("SHA256: {}", package.sha256),
     ]);
@@ -102,7 +102,7 @@ fn package_xml(package: &LockedPackage, base: Option<&str>) -> String {
         .unwrap_or_default();
     let (version, file, relations) = (
         version_attributes(&package.version),
-        package.pool_name(),
+        package.repository_file_name(),
         relations_xml(package),
     );
     format!(
@@ -114,7 +114,7 @@ fn package_xml(package: &LockedPackage, base: Option<&str>) -> String {
   <summary>{name}</summary>
   <time file="{built}" build="{built}"/>
   <size package="{size}" installed="{installed}"/>
-  <location{base} href="{POOL}/{file}"/>
+  <location{base} href="{PACKAGES_DIRECTORY}/{file}"/>
   <format>
     <rpm:vendor>{vendor}</rpm:vendor>
     <rpm:sourcerpm>{source}</rpm:sourcerpm>
@@ -139,13 +139,13 @@ fn relations_xml(package: &LockedPackage) -> String {
     ] {
         let mut entries: String = list(key).map(|dependency| dependency_xml(dependency, "")).collect();
         if key == "requires" {
-            entries.extend(list(PREREQUISITES).map(|dependency| dependency_xml(dependency, r#" pre="1""#)));
+            entries.extend(list(PREREQUISITES_KEY).map(|dependency| dependency_xml(dependency, r#" pre="1""#)));
         }
         if !entries.is_empty() {
             parts.push(format!("    <rpm:{key}>\n{entries}    </rpm:{key}>\n"));
         }
     }
-    parts.extend(list(FILES).map(|file| format!("    <file>{}</file>\n", escape_xml(file))));
+    parts.extend(list(FILES_KEY).map(|file| format!("    <file>{}</file>\n", escape_xml(file))));
     parts.concat()
 }
 

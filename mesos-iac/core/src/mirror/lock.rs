@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 /// Version of the lock file format.
-const FORMAT: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 
 /// The content of a lock file.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ pub(crate) struct Lock {
 pub(crate) enum LockError {
     #[error("expected the JSON that `mirror lock` writes: {0}")]
     Syntax(#[from] serde_json::Error),
-    #[error("unknown format {0}: expected {FORMAT}; upgrade mesos-iac")]
+    #[error("unknown format {0}: expected {FORMAT_VERSION}; upgrade mesos-iac")]
     Format(u32),
     #[error("no packages: expected files whose names end in .deb or .rpm")]
     Empty,
@@ -90,19 +90,19 @@ impl Lock {
             });
         }
         Ok(Self {
-            format: FORMAT,
+            format: FORMAT_VERSION,
             packages,
         })
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self, LockError> {
         #[derive(Deserialize)]
-        struct Versioned {
+        struct FormatField {
             format: u32,
         }
         let text = text.trim_start_matches('\u{feff}');
-        match serde_json::from_str::<Versioned>(text)?.format {
-            FORMAT => Self::new(serde_json::from_str::<Self>(text)?.packages),
+        match serde_json::from_str::<FormatField>(text)?.format {
+            FORMAT_VERSION => Self::new(serde_json::from_str::<Self>(text)?.packages),
             other => Err(LockError::Format(other)),
         }
     }
@@ -120,7 +120,7 @@ impl LockedPackage {
 
     /// Returns the package's file name in a repository. The name includes part of the package's digest, so that an HTTP
     /// cache cannot return an outdated file.
-    pub(super) fn pool_name(&self) -> String {
+    pub(super) fn repository_file_name(&self) -> String {
         let Self {
             name,
             version,

@@ -23,7 +23,7 @@ mod rpm;
 mod serve;
 
 #[cfg(feature = "controller")]
-pub(crate) use definition::SOCKET;
+pub(crate) use definition::SOCKET_UNIT;
 #[cfg(feature = "lint")]
 pub use definition::{Mirror, MirrorClient, MirrorServer};
 pub use packages::MirrorPackages;
@@ -32,14 +32,14 @@ pub use packages::MirrorPackages;
 pub(crate) const ROOT: &str = "/var/lib/mesos-iac-mirrors";
 
 /// Name of the subdirectory in which a repository stores its packages.
-const POOL: &str = "packages";
+const PACKAGES_DIRECTORY: &str = "packages";
 
 /// Returns whether a character needs no escaping in paths, URLs and indexes.
 const fn is_plain(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '-' | '_' | '.')
 }
 
-/// Returns whether `name` is a valid name for a mirror or for a package file in [`POOL`].
+/// Returns whether `name` is a valid name for a mirror or for a package file in [`PACKAGES_DIRECTORY`].
 fn is_plain_name(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_plain)
 }

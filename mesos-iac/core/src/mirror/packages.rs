@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Name of the diff property for the package directory itself. Every other property is named after a package file.
-const DIRECTORY: &str = "./";
+const DIRECTORY_PROPERTY: &str = "./";
 
 /// The package files that a host stores for a mirror. Missing and changed files are uploaded. Files that do not belong
 /// to the mirror are removed.
@@ -39,8 +39,8 @@ impl Converge for MirrorPackages {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         match (system.entry(&self.path)?.map(|entry| entry.kind), self.present) {
-            (None, true) => diff.push(DIRECTORY, Shown::Absent, "directory"),
-            (Some(PathKind::Directory), false) => diff.push(DIRECTORY, "directory", Shown::Absent),
+            (None, true) => diff.push(DIRECTORY_PROPERTY, Shown::Absent, "directory"),
+            (Some(PathKind::Directory), false) => diff.push(DIRECTORY_PROPERTY, "directory", Shown::Absent),
             (None | Some(PathKind::Directory), _) => {}
             // Reject anything that is not a real directory. If the path were a symbolic link, `apply` would remove
             // files from the directory that the link points to.
@@ -67,13 +67,13 @@ impl Converge for MirrorPackages {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if self.present && diff.has(DIRECTORY) {
+        if self.present && diff.has(DIRECTORY_PROPERTY) {
             system.create_directory(&self.path, &PathAttributes::default())?;
         }
         let mut changes: Vec<_> = diff
             .changes
             .iter()
-            .filter(|change| change.property != DIRECTORY)
+            .filter(|change| change.property != DIRECTORY_PROPERTY)
             .collect();
         // Upload the new packages before removing the old ones. If an upload fails, the hosts' indexes still refer to
         // the old packages, so those must still exist.

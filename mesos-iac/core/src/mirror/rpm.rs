@@ -1,7 +1,8 @@
-//! Reads the headers of an rpm package. The file consists of a lead, a signature header, the main header and the payload.
+//! Reads the headers of an rpm package. The file consists of a lead, a signature header, the main header and the
+//! payload.
 
-use super::directory::{Metadata, PackageError, digest_from, read_at};
-use super::index::{FILES, PREREQUISITES};
+use super::directory::{Metadata, PackageError, digest_from_offset, read_at};
+use super::index::{FILES_KEY, PREREQUISITES_KEY};
 use std::collections::BTreeMap;
 use std::fs::File;
 
@@ -28,7 +29,7 @@ const LONG_SIZE: u64 = 5009;
 const PAYLOAD_SHA256: u64 = 5092;
 
 /// Header tags for each kind of dependency, as `(kind, names tag, flags tag, versions tag)`.
-const RELATIONS: [(&str, u64, u64, u64); 8] = [
+const RELATION_TAGS: [(&str, u64, u64, u64); 8] = [
     ("provides", 1047, 1112, 1113),
     ("requires", 1049, 1048, 1050),
     ("conflicts", 1054, 1053, 1055),
@@ -43,7 +44,7 @@ const RELATIONS: [(&str, u64, u64, u64); 8] = [
 /// `Requires(post)`.
 const PREREQUISITE_FLAGS: u64 = 0x40 | 0x200 | 0x400;
 
-pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
+pub(super) fn read_metadata(file: &File, size: u64) -> Result<Metadata> {
     const LEAD_BYTES: u64 = 96;
     if read_at(file, 0, 4)? != b"\xed\xab\xee\xdb" {
         return Err(PackageError::OtherType);
@@ -57,7 +58,7 @@ pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
     }
     let header = Header::read(file, start)?;
     if let Some(digest) = header.text(PAYLOAD_SHA256)
-        && digest != digest_from(file, header.end)?.to_string()
+        && digest != digest_from_offset(file, header.end)?.to_string()
     {
         return Err(PackageError::Payload);
     }
@@ -94,8 +95,8 @@ pub(super) fn read(file: &File, size: u64) -> Result<Metadata> {
 }
 
 fn read_relations(header: &Header) -> BTreeMap<String, Vec<String>> {
-    let mut relations = BTreeMap::from([(FILES.to_owned(), read_files(header))]);
-    for (relation, names, flags, versions) in RELATIONS {
+    let mut relations = BTreeMap::from([(FILES_KEY.to_owned(), read_file_list(header))]);
+    for (relation, names, flags, versions) in RELATION_TAGS {
         let entries = header
             .texts(names)
             .zip(header.numbers(flags))
@@ -107,7 +108,7 @@ fn read_relations(header: &Header) -> BTreeMap<String, Vec<String>> {
                 .filter_map(|(flag, sign)| (flags & flag != 0).then_some(sign))
                 .collect();
             let is_prerequisite = relation == "requires" && flags & PREREQUISITE_FLAGS != 0;
-            let key = if is_prerequisite { PREREQUISITES } else { relation };
+            let key = if is_prerequisite { PREREQUISITES_KEY } else { relation };
             relations
                 .entry(key.to_owned())
                 .or_default()
@@ -124,7 +125,7 @@ fn read_relations(header: &Header) -> BTreeMap<String, Vec<String>> {
     relations
 }
 
-fn read_files(header: &Header) -> Vec<String> {
+fn read_file_list(header: &Header) -> Vec<String> {
     let directories: Vec<String> = header.texts(DIRECTORIES).collect();
     let entries = header.numbers(DIRECTORY_INDEXES).zip(header.texts(BASE_NAMES));
     entries

@@ -1,7 +1,7 @@
 //! The agent command `serve-mirrors NAME...`, which serves packages over HTTP. systemd starts one instance per
 //! connection.
 
-use super::{POOL, ROOT, is_plain_name};
+use super::{PACKAGES_DIRECTORY, ROOT, is_plain_name};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Write as _};
@@ -64,7 +64,9 @@ fn read_request(input: impl BufRead) -> io::Result<Option<Vec<String>>> {
 
 fn open_package_file(target: &str, mirrors: &[OsString]) -> Option<File> {
     match target.split('/').collect::<Vec<_>>()[..] {
-        ["", mirror, POOL, file] if mirrors.iter().any(|served| served == mirror) && is_plain_name(file) => {
+        ["", mirror, PACKAGES_DIRECTORY, file]
+            if mirrors.iter().any(|served| served == mirror) && is_plain_name(file) =>
+        {
             File::open(format!("{ROOT}{target}")).ok()
         }
         _ => None,

@@ -1,4 +1,4 @@
-use super::host::Settings;
+use super::host::AttributeSettings;
 use super::{AttributeValue, IntoValue, Key, Role, RoleInstance};
 use crate::words::Location;
 
@@ -9,7 +9,7 @@ pub struct Appliance {
     pub(crate) name: String,
     pub(crate) at: Location,
     pub(crate) roles: Vec<RoleInstance>,
-    pub(crate) settings: Settings,
+    pub(crate) settings: AttributeSettings,
 }
 
 /// Declares an appliance.
@@ -19,7 +19,7 @@ pub fn appliance(name: impl Into<String>) -> Appliance {
         name: name.into(),
         at: Location::caller(),
         roles: Vec::new(),
-        settings: Settings::default(),
+        settings: AttributeSettings::default(),
     }
 }
 
@@ -45,7 +45,7 @@ impl Appliance {
 pub struct AttributeGroup {
     pub(crate) name: String,
     pub(crate) at: Location,
-    pub(crate) settings: Settings,
+    pub(crate) settings: AttributeSettings,
 }
 
 /// Declares a group of attributes for an environment or an operating system. `name` is the name of the environment, or
@@ -55,7 +55,7 @@ pub fn attributes_of(name: impl Into<String>) -> AttributeGroup {
     AttributeGroup {
         name: name.into(),
         at: Location::caller(),
-        settings: Settings::default(),
+        settings: AttributeSettings::default(),
     }
 }
 

@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn digests_ignore_case() {
+    fn digest_parsing_ignores_case() {
         let digest = Sha256Digest::of(b"");
         assert_eq!(
             digest.to_string(),

@@ -66,7 +66,7 @@ impl Entry {
     /// The resource cannot be serialized.
     pub fn digest(&self) -> Result<String, serde_json::Error> {
         let mut text = Vec::new();
-        write_sorted(&serde_json::to_value(&self.resource)?, &mut text)?;
+        write_sorted_json(&serde_json::to_value(&self.resource)?, &mut text)?;
         Ok(super::hex(&Sha256::digest(text)))
     }
 
@@ -79,7 +79,7 @@ impl Entry {
     pub(crate) fn digest_with_secrets(&self, system: &dyn ReadSystem, key: &[u8]) -> Option<String> {
         let json = serde_json::to_value(&self.resource).ok()?;
         let mut text = Vec::new();
-        write_sorted(&json, &mut text).ok()?;
+        write_sorted_json(&json, &mut text).ok()?;
         let digest = super::hex(&Sha256::digest(text));
         let mut secrets = BTreeSet::new();
         collect_secrets(&json, &mut secrets);
@@ -106,7 +106,7 @@ impl Entry {
     pub fn secrets(&self) -> Result<BTreeSet<SecretSource>, serde_json::Error> {
         let mut secrets = BTreeSet::new();
         collect_secrets(&serde_json::to_value(&self.resource)?, &mut secrets);
-        secrets.retain(|source| source.observed().is_none());
+        secrets.retain(|source| source.as_observed_value().is_none());
         Ok(secrets)
     }
 }
@@ -264,7 +264,7 @@ impl Catalog {
         for entry in &self.entries {
             collect_secrets(&serde_json::to_value(&entry.resource)?, &mut secrets);
         }
-        secrets.retain(|source| source.observed().is_none());
+        secrets.retain(|source| source.as_observed_value().is_none());
         Ok(secrets)
     }
 
@@ -319,7 +319,7 @@ impl Catalog {
             entries: Vec::new(),
         };
         let mut text = Vec::new();
-        write_sorted(&serde_json::to_value(&head)?, &mut text)?;
+        write_sorted_json(&serde_json::to_value(&head)?, &mut text)?;
         // Find the empty list of entries in the JSON text. `marker` cannot match inside a JSON string, because quotes
         // are escaped there.
         let marker = b"\"entries\":[";
@@ -351,7 +351,9 @@ impl Catalog {
 pub(crate) fn observed_references(json: &Json) -> impl Iterator<Item = ValueRef> {
     let mut sources = BTreeSet::new();
     collect_secrets(json, &mut sources);
-    sources.into_iter().filter_map(|source| source.observed().cloned())
+    sources
+        .into_iter()
+        .filter_map(|source| source.as_observed_value().cloned())
 }
 
 fn collect_secrets(json: &Json, secrets: &mut BTreeSet<SecretSource>) {
@@ -367,8 +369,8 @@ fn collect_secrets(json: &Json, secrets: &mut BTreeSet<SecretSource>) {
     }
 }
 
-/// Writes an entry as JSON with sorted keys, like [`write_sorted`]. The dependencies make up most of a large catalog,
-/// so for speed they are written directly, without conversion to a JSON value.
+/// Writes an entry as JSON with sorted keys, like [`write_sorted_json`]. The dependencies make up most of a large
+/// catalog, so for speed they are written directly, without conversion to a JSON value.
 fn write_entry(entry: &Entry, text: &mut Vec<u8>) -> Result<(), serde_json::Error> {
     let write_id = |id: &ResourceId, text: &mut Vec<u8>| {
         text.extend(b"{\"key\":");
@@ -393,18 +395,18 @@ fn write_entry(entry: &Entry, text: &mut Vec<u8>) -> Result<(), serde_json::Erro
     text.extend(b"],\"id\":");
     write_id(&entry.id, text)?;
     text.extend(b",\"refresh_on\":");
-    write_sorted(&serde_json::to_value(&entry.refresh_on)?, text)?;
+    write_sorted_json(&serde_json::to_value(&entry.refresh_on)?, text)?;
     text.extend(b",\"resource\":");
-    write_sorted(&serde_json::to_value(&entry.resource)?, text)?;
+    write_sorted_json(&serde_json::to_value(&entry.resource)?, text)?;
     text.extend(b",\"retry\":");
-    write_sorted(&serde_json::to_value(entry.retry)?, text)?;
+    write_sorted_json(&serde_json::to_value(entry.retry)?, text)?;
     text.push(b'}');
     Ok(())
 }
 
 /// Writes JSON with sorted keys. `serde_json` cannot be relied on to sort them: its maps keep insertion order if any
 /// crate in the program enables the feature `preserve_order`.
-fn write_sorted(json: &Json, text: &mut Vec<u8>) -> Result<(), serde_json::Error> {
+fn write_sorted_json(json: &Json, text: &mut Vec<u8>) -> Result<(), serde_json::Error> {
     match json {
         Json::Object(map) => {
             let mut fields: Vec<_> = map.iter().collect();
@@ -416,7 +418,7 @@ fn write_sorted(json: &Json, text: &mut Vec<u8>) -> Result<(), serde_json::Error
                 }
                 serde_json::to_writer(&mut *text, name)?;
                 text.push(b':');
-                write_sorted(value, text)?;
+                write_sorted_json(value, text)?;
             }
             text.push(b'}');
         }
@@ -426,7 +428,7 @@ fn write_sorted(json: &Json, text: &mut Vec<u8>) -> Result<(), serde_json::Error
                 if index > 0 {
                     text.push(b',');
                 }
-                write_sorted(value, text)?;
+                write_sorted_json(value, text)?;
             }
             text.push(b']');
         }

@@ -18,13 +18,13 @@ pub struct Condition(Node);
 
 #[derive(Clone)]
 enum Node {
-    Test(Arc<dyn Test>),
+    Test(Arc<dyn Predicate>),
     Not(Box<Self>),
     All(Box<Self>, Box<Self>),
     Any(Box<Self>, Box<Self>),
 }
 
-trait Test: Send + Sync {
+trait Predicate: Send + Sync {
     fn holds(&self, host: &HostView<'_>) -> Result<bool>;
     fn attributes(&self) -> Vec<&'static str>;
     fn describe(&self) -> String;
@@ -35,7 +35,7 @@ struct AttributeEquals<T: AttributeValue> {
     value: Result<T, String>,
 }
 
-impl<T: AttributeValue> Test for AttributeEquals<T> {
+impl<T: AttributeValue> Predicate for AttributeEquals<T> {
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         match &self.value {
             Ok(value) => Ok(host.get(self.key)? == *value),
@@ -60,7 +60,7 @@ impl<T: AttributeValue> Test for AttributeEquals<T> {
 
 struct AttributeIsTrue(Key<bool>);
 
-impl Test for AttributeIsTrue {
+impl Predicate for AttributeIsTrue {
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         host.get(self.0)
     }
@@ -77,13 +77,13 @@ impl Test for AttributeIsTrue {
 /// Prefix for describing a condition that tests the distribution family, as in `family is debian`.
 pub(crate) const FAMILY_CONDITION_PREFIX: &str = "family is";
 
-enum FactTest {
+enum FactPredicate {
     Os(String),
     Family(Vec<Family>),
     Arch(Arch),
 }
 
-impl Test for FactTest {
+impl Predicate for FactPredicate {
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         let undeclared = |fact: &str| {
             super::Error::message(format!(
@@ -121,13 +121,13 @@ impl Test for FactTest {
     }
 }
 
-struct CustomTest<F> {
+struct CustomPredicate<F> {
     description: String,
     attributes: Vec<&'static str>,
     test: F,
 }
 
-impl<F: Fn(&HostView<'_>) -> Result<bool> + Send + Sync> Test for CustomTest<F> {
+impl<F: Fn(&HostView<'_>) -> Result<bool> + Send + Sync> Predicate for CustomPredicate<F> {
     fn holds(&self, host: &HostView<'_>) -> Result<bool> {
         (self.test)(host)
     }
@@ -150,7 +150,7 @@ impl Condition {
         attributes: Vec<&'static str>,
         test: impl Fn(&HostView<'_>) -> Result<bool> + Send + Sync + 'static,
     ) -> Self {
-        Self(Node::Test(Arc::new(CustomTest {
+        Self(Node::Test(Arc::new(CustomPredicate {
             description: description.into(),
             attributes,
             test,
@@ -163,7 +163,7 @@ impl Condition {
     /// Evaluating the condition fails for a host without a declared operating system.
     #[must_use]
     pub fn os(id: impl Into<String>) -> Self {
-        Self(Node::Test(Arc::new(FactTest::Os(id.into()))))
+        Self(Node::Test(Arc::new(FactPredicate::Os(id.into()))))
     }
 
     /// Creates a condition that holds if the host's declared operating system belongs to one of the given distribution
@@ -172,7 +172,7 @@ impl Condition {
     /// Evaluating the condition fails for a host whose family is unknown.
     #[must_use]
     pub fn family(families: impl AsRef<[Family]>) -> Self {
-        Self(Node::Test(Arc::new(FactTest::Family(families.as_ref().to_vec()))))
+        Self(Node::Test(Arc::new(FactPredicate::Family(families.as_ref().to_vec()))))
     }
 
     /// Creates a condition that holds if the host's declared architecture is `arch`.
@@ -180,7 +180,7 @@ impl Condition {
     /// Evaluating the condition fails for a host without a declared architecture.
     #[must_use]
     pub fn arch(arch: Arch) -> Self {
-        Self(Node::Test(Arc::new(FactTest::Arch(arch))))
+        Self(Node::Test(Arc::new(FactPredicate::Arch(arch))))
     }
 
     /// Returns whether the condition holds for a host.

@@ -61,7 +61,7 @@ impl Content {
         self.0.push(Segment::Secret(Secret::from_source(secret)));
     }
 
-    pub(crate) fn push_formed(&mut self, secret: FormedSecret) {
+    pub(crate) fn push_formed_secret(&mut self, secret: FormedSecret) {
         self.0.push(Segment::Formed(secret));
     }
 
@@ -160,7 +160,7 @@ impl Content {
     }
 
     /// Returns the text with each secret replaced by `stand_in`. Omits binary parts.
-    pub(crate) fn with_secrets_as(&self, stand_in: &str) -> String {
+    pub(crate) fn text_with_secrets_replaced(&self, stand_in: &str) -> String {
         let parts = self.0.iter().map(|segment| match segment {
             Segment::Text(part) => part,
             Segment::Secret(_) | Segment::Formed(_) => stand_in,
@@ -284,7 +284,7 @@ impl<T> IntoContent for Secret<T> {
 impl From<FormedSecret> for Content {
     fn from(secret: FormedSecret) -> Self {
         let mut content = Self::empty();
-        content.push_formed(secret);
+        content.push_formed_secret(secret);
         content
     }
 }
@@ -318,7 +318,7 @@ mod tests {
     use crate::system::FakeSystem;
 
     #[test]
-    fn serialises_secrets_by_reference() {
+    fn serializes_secrets_by_reference() {
         let mut content = Content::text("password = ");
         content.push_secret(SecretSource::Environment("DB".into()));
         content.push_text("\n".into());
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn within_escapes_text_and_secrets() {
+    fn content_within_form_escapes_text_and_secrets() {
         let secret = Content::secret(SecretSource::Environment("DB".into()));
         let content = Content::text("a\"").and(secret).within(SecretForm::Json);
         let system = FakeSystem::new().with_secret(SecretSource::Environment("DB".into()), "b\"");
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn serialises_binary_content() {
+    fn serializes_binary_content() {
         let content = Content::bytes(&[0xff, 0xfe]);
         assert_eq!(content.redacted(), None);
         let json = serde_json::to_string(&content).unwrap();

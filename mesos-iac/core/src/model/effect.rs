@@ -3,7 +3,8 @@ use crate::words::{AbsPath, CommandLine};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A part of a host that a resource reads, owns or provides. Automatic dependencies and conflicts are derived from effects.
+/// A part of a host that a resource reads, owns or provides. Automatic dependencies and conflicts are derived from
+/// effects.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Effect {
@@ -155,8 +156,8 @@ impl Effects {
             .read_if(invocation.user.clone().map(Effect::User))
     }
 
-    /// Adds the required version of a package. An architecture in the name (`libc6:i386`) is ignored, because all architectures
-    /// of a package need the same version.
+    /// Adds the required version of a package. An architecture in the name (`libc6:i386`) is ignored, because all
+    /// architectures of a package need the same version.
     #[must_use]
     pub fn pin(mut self, package: &str, version: impl Into<String>) -> Self {
         let name = package.split(':').next().unwrap_or(package);
@@ -198,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn run_reads_program_and_paths_in_arguments() {
+    fn command_reads_its_program_and_path_arguments() {
         let command = CommandLine::new([
             "/usr/sbin/haproxy",
             "-c",

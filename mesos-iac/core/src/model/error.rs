@@ -76,7 +76,8 @@ impl From<std::convert::Infallible> for Error {
 }
 
 impl Error {
-    /// Creates an error from a message in lower case, such as `cannot read /etc/x: …` or `invalid port "x": expected …`.
+    /// Creates an error from a message in lower case, such as `cannot read /etc/x: …` or
+    /// `invalid port "x": expected …`.
     #[must_use]
     pub fn message(text: impl Into<String>) -> Self {
         Self::Message(text.into())
@@ -112,7 +113,7 @@ mod tests {
     use crate::words::{AbsPath, CommandLine, HostPattern, SecretSource, check_account_name};
 
     #[test]
-    fn messages_name_the_object_and_the_problem() {
+    fn error_message_includes_object_and_problem() {
         let missing = |kind: &str| SystemError::Missing {
             what: kind.to_owned(),
             name: "zookeeper".to_owned(),

@@ -176,8 +176,8 @@ pub(crate) trait Uplink: Send + Sync {
 /// The handle through which a host communicates with the other hosts of a run. Clones share their state.
 /// `Exchange::default()` is for a host that runs alone.
 ///
-/// A run polls with [`Exchange::value`] and [`Exchange::take_turn_reply`], and calls [`Exchange::wait`] when it has nothing
-/// else to do. Any thread may poll and send, but only the main thread of the run may wait.
+/// A run polls with [`Exchange::value`] and [`Exchange::take_turn_reply`], and calls [`Exchange::wait`] when it has
+/// nothing else to do. Any thread may poll and send, but only the main thread of the run may wait.
 #[derive(Clone, Default)]
 pub(crate) struct Exchange(Arc<SharedExchange>);
 
@@ -250,7 +250,7 @@ impl Exchange {
         state.values.get(&(state.phase, id.clone())).cloned()
     }
 
-    pub(crate) fn send_turn(&self, status: TurnStatus) {
+    pub(crate) fn send_turn_status(&self, status: TurnStatus) {
         self.send(HostMessage::Turn(status));
     }
 

@@ -1,5 +1,5 @@
 use super::cluster::no_matching_host_problem;
-use super::reach::{InvalidValue, check_address, check_login, check_port};
+use super::reach::{InvalidConnectionSetting, check_address, check_login, check_port};
 use super::{Assignment, AttributeSpec, Cluster, Code, Host, Origin, Problem, Problems, nearest};
 use crate::words::HostPattern;
 use serde_json::Value as Json;
@@ -71,7 +71,7 @@ impl HostInput {
 }
 
 /// The parsed pattern and attributes of one `[host.…]` section.
-struct Section<'a> {
+struct HostSection<'a> {
     input: &'a HostInput,
     pattern: HostPattern,
     assignments: Vec<Assignment>,
@@ -96,7 +96,7 @@ impl Cluster {
             }
         }
         for source in inputs.hosts.chunk_by(|one, next| one.origin == next.origin) {
-            let sections: Vec<Section<'_>> = source
+            let sections: Vec<HostSection<'_>> = source
                 .iter()
                 .filter_map(|input| self.parse_section(input, &mut problems))
                 .collect();
@@ -138,7 +138,7 @@ impl Cluster {
     }
 
     /// Parses and checks a section. Returns `None` if its pattern is invalid.
-    fn parse_section<'a>(&self, input: &'a HostInput, problems: &mut Problems) -> Option<Section<'a>> {
+    fn parse_section<'a>(&self, input: &'a HostInput, problems: &mut Problems) -> Option<HostSection<'a>> {
         let origin = input.place();
         let pattern = match HostPattern::new(&input.pattern) {
             Ok(pattern) => pattern,
@@ -166,8 +166,9 @@ impl Cluster {
                     .hint("give each host its own section, and set the address there"),
             );
         }
-        let check_text =
-            |check: fn(&str) -> Result<(), InvalidValue>, text: &Option<String>| text.as_deref().map_or(Ok(()), check);
+        let check_text = |check: fn(&str) -> Result<(), InvalidConnectionSetting>, text: &Option<String>| {
+            text.as_deref().map_or(Ok(()), check)
+        };
         for (field, result) in [
             ("address", check_text(check_address, &input.address)),
             ("connect", check_text(check_address, &input.connect)),
@@ -179,7 +180,7 @@ impl Cluster {
                 problems.push(Problem::new(Code::InvalidValue, message));
             }
         }
-        Some(Section {
+        Some(HostSection {
             input,
             pattern,
             assignments,
@@ -191,7 +192,7 @@ impl Cluster {
 /// list would make it valid.
 ///
 /// The hint does not repeat the value, which may be a secret.
-fn spelling_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static str> {
+fn quoting_or_list_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static str> {
     let is_valid = |value: Json| spec.from_json(value).is_ok();
     let (other_spelling, hint) = match json {
         Json::String(text) => (serde_json::from_str(text).ok(), "write the value without quotes"),
@@ -208,7 +209,7 @@ fn spelling_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static str> {
 /// valid. Otherwise, shows the attribute's default, or its documentation if the default is missing or long.
 fn value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
     if let RawValue::Data(json) = invalid
-        && let Some(hint) = spelling_hint(spec, json)
+        && let Some(hint) = quoting_or_list_hint(spec, json)
     {
         return hint.to_owned();
     }
@@ -229,18 +230,19 @@ fn value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
 
 /// Applies the matching `[host.…]` sections of one file or option to `host`. A section for the exact host name
 /// overrides sections for patterns.
-fn apply_sections(host: &mut Host, sections: &[Section<'_>], problems: &mut Problems) {
+fn apply_sections(host: &mut Host, sections: &[HostSection<'_>], problems: &mut Problems) {
     let (own, others): (Vec<_>, Vec<_>) = sections
         .iter()
         .filter(|section| section.pattern.matches(host.name()))
         .partition(|section| section.pattern.as_str() == host.name().as_str());
     let own_fields: BTreeMap<String, RawValue> = own.iter().flat_map(|section| section_fields(section.input)).collect();
-    let mut first_values = BTreeMap::<String, (RawValue, &Section<'_>)>::new();
+    let mut first_values = BTreeMap::<String, (RawValue, &HostSection<'_>)>::new();
     for section in &others {
         for (field, value) in section_fields(section.input) {
             match first_values.get(&field) {
                 Some((first, first_section)) if *first != value && !own_fields.contains_key(&field) => {
-                    let describe = |section: &Section<'_>| format!("`{}` ({})", section.pattern, section.input.place());
+                    let describe =
+                        |section: &HostSection<'_>| format!("`{}` ({})", section.pattern, section.input.place());
                     let message = format!(
                         "{} and {} set different values for `{field}`",
                         describe(first_section),

@@ -15,23 +15,23 @@ use std::marker::PhantomData;
 /// `ClusterBuilder::attribute`.
 pub struct Key<T: 'static> {
     name: &'static str,
-    default: Option<Default<T>>,
+    default: Option<DefaultFn<T>>,
     value: PhantomData<fn() -> T>,
 }
 
 /// A function that creates a default value.
-enum Default<T> {
+enum DefaultFn<T> {
     Value(fn() -> T),
     Converted(fn() -> Result<T, String>),
 }
 
-impl<T> Clone for Default<T> {
+impl<T> Clone for DefaultFn<T> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<T> Copy for Default<T> {}
+impl<T> Copy for DefaultFn<T> {}
 
 impl<T> Clone for Key<T> {
     fn clone(&self) -> Self {
@@ -57,7 +57,7 @@ impl<T> Key<T> {
     pub const fn default(self, value: fn() -> T) -> Self {
         Self {
             name: self.name,
-            default: Some(Default::Value(value)),
+            default: Some(DefaultFn::Value(value)),
             value: PhantomData,
         }
     }
@@ -68,7 +68,7 @@ impl<T> Key<T> {
     pub const fn try_default(self, value: fn() -> Result<T, String>) -> Self {
         Self {
             name: self.name,
-            default: Some(Default::Converted(value)),
+            default: Some(DefaultFn::Converted(value)),
             value: PhantomData,
         }
     }
@@ -83,8 +83,8 @@ impl<T> Key<T> {
     #[must_use]
     pub fn default_value(self) -> Option<T> {
         match self.default? {
-            Default::Value(value) => Some(value()),
-            Default::Converted(value) => value().ok(),
+            DefaultFn::Value(value) => Some(value()),
+            DefaultFn::Converted(value) => value().ok(),
         }
     }
 
@@ -92,8 +92,8 @@ impl<T> Key<T> {
     #[must_use]
     pub fn default_error(self) -> Option<String> {
         match self.default? {
-            Default::Value(_) => None,
-            Default::Converted(value) => value().err(),
+            DefaultFn::Value(_) => None,
+            DefaultFn::Converted(value) => value().err(),
         }
     }
 }

@@ -12,14 +12,14 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// [`ReadSystem`], so that layers need not repeat the code that forwards each method.
 pub(crate) trait Layer: Send + Sync {
     /// Returns the underlying system.
-    fn below(&self) -> &dyn ReadSystem;
+    fn underlying_system(&self) -> &dyn ReadSystem;
 
     /// Translates `path` to the location of the same file or directory in the underlying system. A layer may resolve
     /// symlinks in the parent directories, but not in the last component.
     ///
     /// # Errors
     /// The path can't be resolved.
-    fn place(&self, path: &AbsPath) -> Result<AbsPath> {
+    fn translate_path(&self, path: &AbsPath) -> Result<AbsPath> {
         Ok(path.clone())
     }
 
@@ -28,7 +28,7 @@ pub(crate) trait Layer: Send + Sync {
     /// # Errors
     /// The path can't be resolved.
     fn resolve_link(&self, path: &AbsPath) -> Result<AbsPath> {
-        self.below().resolve(path)
+        self.underlying_system().resolve(path)
     }
 
     /// Returns the path to read in the underlying system to get the content of `path`.
@@ -41,11 +41,11 @@ pub(crate) trait Layer: Send + Sync {
 
     /// Notifies the layer of a query whose answer may differ after any change on the host. Examples are HTTP requests
     /// and lookups of available packages. The default does nothing.
-    fn notice_volatile_query(&self) {}
+    fn on_volatile_query(&self) {}
 
     /// Returns the cache for [`ReadSystem::shared_answers`]. The default is the cache of the underlying system.
     fn answer_cache(&self, runs_commands: bool) -> Option<&SharedAnswers> {
-        self.below().shared_answers(runs_commands)
+        self.underlying_system().shared_answers(runs_commands)
     }
 
     /// Checks whether a probe command may run. The default allows all probes.
@@ -59,11 +59,11 @@ pub(crate) trait Layer: Send + Sync {
 
 impl<L: Layer> ReadSystem for L {
     fn facts(&self) -> Result<Facts> {
-        self.below().facts()
+        self.underlying_system().facts()
     }
 
     fn entry(&self, path: &AbsPath) -> Result<Option<PathEntry>> {
-        self.below().entry(&self.place(path)?)
+        self.underlying_system().entry(&self.translate_path(path)?)
     }
 
     fn resolve(&self, path: &AbsPath) -> Result<AbsPath> {
@@ -71,55 +71,57 @@ impl<L: Layer> ReadSystem for L {
     }
 
     fn read(&self, path: &AbsPath) -> Result<Option<Vec<u8>>> {
-        self.below().read(&self.content_path(path)?)
+        self.underlying_system().read(&self.content_path(path)?)
     }
 
     fn digest(&self, path: &AbsPath) -> Result<Option<Sha256Digest>> {
-        self.below().digest(&self.content_path(path)?)
+        self.underlying_system().digest(&self.content_path(path)?)
     }
 
     fn require_changeable(&self, path: &AbsPath, change: PathChange) -> Result<()> {
-        self.below().require_changeable(&self.place(path)?, change)
+        self.underlying_system()
+            .require_changeable(&self.translate_path(path)?, change)
     }
 
     fn list(&self, path: &AbsPath) -> Result<Option<Vec<String>>> {
-        self.below().list(&self.content_path(path)?)
+        self.underlying_system().list(&self.content_path(path)?)
     }
 
     fn count_tree(&self, path: &AbsPath, unlike: Option<&super::TreeAttributes<'_>>) -> Result<super::TreeCount> {
-        self.below().count_tree(&self.place(path)?, unlike)
+        self.underlying_system().count_tree(&self.translate_path(path)?, unlike)
     }
 
     fn flags(&self, path: &AbsPath) -> Result<u32> {
-        self.below().flags(&self.content_path(path)?)
+        self.underlying_system().flags(&self.content_path(path)?)
     }
 
     fn extended_attribute(&self, path: &AbsPath, name: &str) -> Result<Option<Vec<u8>>> {
-        self.below().extended_attribute(&self.content_path(path)?, name)
+        self.underlying_system()
+            .extended_attribute(&self.content_path(path)?, name)
     }
 
     fn package(&self, name: &str) -> Result<Option<String>> {
-        self.below().package(name)
+        self.underlying_system().package(name)
     }
 
     fn package_is_unfinished(&self, name: &str) -> Result<bool> {
-        self.below().package_is_unfinished(name)
+        self.underlying_system().package_is_unfinished(name)
     }
 
     fn package_is_automatic(&self, name: &str) -> Result<bool> {
-        self.below().package_is_automatic(name)
+        self.underlying_system().package_is_automatic(name)
     }
 
     fn package_has_version(&self, name: &str, version: &str) -> Result<bool> {
-        self.below().package_has_version(name, version)
+        self.underlying_system().package_has_version(name, version)
     }
 
     fn package_provider(&self, package: &PackageRequest) -> Result<Option<String>> {
-        self.below().package_provider(package)
+        self.underlying_system().package_provider(package)
     }
 
     fn foresee_packages(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
-        self.below().foresee_packages(install, remove)
+        self.underlying_system().foresee_packages(install, remove)
     }
 
     fn foresee_packages_with(
@@ -128,73 +130,73 @@ impl<L: Layer> ReadSystem for L {
         remove: &[String],
         options: &PackageOptions,
     ) -> Result<PackageForecast> {
-        self.below().foresee_packages_with(install, remove, options)
+        self.underlying_system().foresee_packages_with(install, remove, options)
     }
 
     fn foresee_package_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
-        self.notice_volatile_query();
-        self.below().foresee_package_maintenance(maintenance)
+        self.on_volatile_query();
+        self.underlying_system().foresee_package_maintenance(maintenance)
     }
 
     fn package_is_held(&self, name: &str) -> Result<Option<bool>> {
-        self.below().package_is_held(name)
+        self.underlying_system().package_is_held(name)
     }
 
     fn package_has_leftovers(&self, name: &str) -> Result<bool> {
-        self.below().package_has_leftovers(name)
+        self.underlying_system().package_has_leftovers(name)
     }
 
     fn newer_package_version(&self, name: &str) -> Result<Option<String>> {
-        self.notice_volatile_query();
-        self.below().newer_package_version(name)
+        self.on_volatile_query();
+        self.underlying_system().newer_package_version(name)
     }
 
     fn package_in_file(&self, file: &AbsPath) -> Result<Option<PackageRequest>> {
-        self.notice_volatile_query();
-        self.below().package_in_file(&self.content_path(file)?)
+        self.on_volatile_query();
+        self.underlying_system().package_in_file(&self.content_path(file)?)
     }
 
     fn knows_package_source(&self, source: &PackageSource) -> Result<bool> {
-        self.below().knows_package_source(source)
+        self.underlying_system().knows_package_source(source)
     }
 
     fn unit(&self, name: &str) -> Result<UnitState> {
-        self.below().unit(name)
+        self.underlying_system().unit(name)
     }
 
     fn unit_details(&self, name: &str) -> Result<Option<UnitDetails>> {
-        self.below().unit_details(name)
+        self.underlying_system().unit_details(name)
     }
 
     fn user(&self, name: &str) -> Result<Option<Account>> {
-        self.below().user(name)
+        self.underlying_system().user(name)
     }
 
     fn group(&self, name: &str) -> Result<Option<GroupEntry>> {
-        self.below().group(name)
+        self.underlying_system().group(name)
     }
 
     fn probe(&self, probe: &Probe) -> Result<bool> {
         self.check_probe_allowed(probe)?;
-        self.below().probe(probe)
+        self.underlying_system().probe(probe)
     }
 
     fn http_get(&self, question: &HttpQuestion) -> Result<HttpAnswer> {
-        self.below().http_get(question)
+        self.underlying_system().http_get(question)
     }
 
     fn http_get_once(&self, question: &HttpQuestion) -> Option<Result<HttpAnswer>> {
-        self.notice_volatile_query();
-        self.below().http_get_once(question)
+        self.on_volatile_query();
+        self.underlying_system().http_get_once(question)
     }
 
     fn socket_request(&self, request: &SocketRequest) -> Result<Vec<u8>> {
-        self.below().socket_request(request)
+        self.underlying_system().socket_request(request)
     }
 
     fn probe_with(&self, probe: &Probe, data: &PrivateData) -> Result<Output> {
         self.check_probe_allowed(probe)?;
-        self.below().probe_with(probe, data)
+        self.underlying_system().probe_with(probe, data)
     }
 
     fn shared_answers(&self, runs_commands: bool) -> Option<&SharedAnswers> {
@@ -202,43 +204,43 @@ impl<L: Layer> ReadSystem for L {
     }
 
     fn is_simulated(&self) -> bool {
-        self.below().is_simulated()
+        self.underlying_system().is_simulated()
     }
 
     fn has_program(&self, program: &str) -> Result<bool> {
-        self.below().has_program(program)
+        self.underlying_system().has_program(program)
     }
 
     fn runs_commands(&self) -> bool {
-        self.below().runs_commands()
+        self.underlying_system().runs_commands()
     }
 
     fn makes_directories(&self) -> bool {
-        self.below().makes_directories()
+        self.underlying_system().makes_directories()
     }
 
     fn needs_accounts(&self) -> bool {
-        self.below().needs_accounts()
+        self.underlying_system().needs_accounts()
     }
 
     fn own_program(&self) -> Result<Vec<u8>> {
-        self.below().own_program()
+        self.underlying_system().own_program()
     }
 
     fn boot(&self) -> Result<Option<String>> {
-        self.below().boot()
+        self.underlying_system().boot()
     }
 
     fn reveal(&self, secret: &SecretSource) -> Result<SecretText> {
-        self.below().reveal(secret)
+        self.underlying_system().reveal(secret)
     }
 
     fn remember(&self, value: &ValueRef, bytes: &SecretText) {
-        self.below().remember(value, bytes);
+        self.underlying_system().remember(value, bytes);
     }
 
     fn capture(&self, invocation: &Invocation, limit: usize) -> Result<Output> {
-        self.below().capture(invocation, limit)
+        self.underlying_system().capture(invocation, limit)
     }
 
     fn capture_with(&self, invocation: &Invocation, data: &PrivateData, limit: usize) -> Result<Output> {
@@ -246,10 +248,10 @@ impl<L: Layer> ReadSystem for L {
             invocation: invocation.clone(),
             read_only: true,
         })?;
-        self.below().capture_with(invocation, data, limit)
+        self.underlying_system().capture_with(invocation, data, limit)
     }
 
     fn redacted(&self, text: String) -> String {
-        self.below().redacted(text)
+        self.underlying_system().redacted(text)
     }
 }

@@ -455,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn reading_record_makes_refresh_uncancellable() {
+    fn refresh_is_uncancelable_after_target_reads() {
         let mut ledger = Ledger::default();
         let target: ResourceId = "service[zookeeper]".parse().unwrap();
         let reading = LedgerRecord::Reading { target: target.clone() };

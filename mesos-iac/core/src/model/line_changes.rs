@@ -7,7 +7,7 @@ use similar::algorithms::{Capture, Compact, Replace, myers};
 ///
 /// This function calls the Myers algorithm directly. The convenience functions of the `similar` crate would compile all
 /// of the crate's algorithms into every program, once for each type of line.
-pub(crate) fn line_changes(old: &[&[u8]], new: &[&[u8]]) -> Vec<DiffOp> {
+pub(crate) fn diff_lines(old: &[&[u8]], new: &[&[u8]]) -> Vec<DiffOp> {
     let mut changes = Compact::new(Replace::new(Capture::new()), old, new);
     let Ok(()) = myers::diff(&mut changes, old, 0..old.len(), new, 0..new.len());
     changes.into_inner().into_inner().into_ops()

@@ -103,7 +103,7 @@ pub struct PackageOptions {
 
 impl PackageOptions {
     /// Options in which every package uses the defaults.
-    pub(crate) const NONE: &'static Self = &Self {
+    pub(crate) const DEFAULTS: &'static Self = &Self {
         recommends: BTreeMap::new(),
         files: BTreeMap::new(),
         holds: BTreeMap::new(),
@@ -113,7 +113,7 @@ impl PackageOptions {
     /// Groups packages by their `recommends` option, because package managers apply that option to a whole transaction.
     /// The group that installs recommended packages comes first, so that a dependency shared between groups also gets
     /// its recommended packages.
-    pub(crate) fn groups(&self, packages: &[PackageRequest]) -> Vec<Vec<PackageRequest>> {
+    pub(crate) fn group_by_recommends(&self, packages: &[PackageRequest]) -> Vec<Vec<PackageRequest>> {
         let group = |wanted: Option<bool>| {
             let is_member = |package: &&PackageRequest| self.recommends.get(&package.name).copied() == wanted;
             packages.iter().filter(is_member).cloned().collect::<Vec<_>>()
@@ -156,8 +156,8 @@ pub struct PackageSource {
     pub lists: Vec<String>,
 }
 
-/// The configuration directories that, together with `RPM_FILES`, determine which rpm packages are available.
-pub(crate) const RPM_DIRECTORIES: [&str; 6] = [
+/// The configuration directories that, together with `RPM_CONFIG_FILES`, determine which rpm packages are available.
+pub(crate) const RPM_CONFIG_DIRECTORIES: [&str; 6] = [
     "/etc/yum.repos.d",
     "/etc/zypp/repos.d",
     "/etc/pki/rpm-gpg",
@@ -165,7 +165,7 @@ pub(crate) const RPM_DIRECTORIES: [&str; 6] = [
     "/etc/dnf/modules.d",
     "/etc/yum/vars",
 ];
-pub(crate) const RPM_FILES: [&str; 8] = [
+pub(crate) const RPM_CONFIG_FILES: [&str; 8] = [
     "/etc/dnf/dnf.conf",
     "/etc/dnf/plugins/versionlock.list",
     "/etc/dnf/versionlock.toml",
@@ -206,7 +206,7 @@ impl PackageFailure {
         Self::Database,
     ];
 
-    pub(crate) fn of(error: &SystemError) -> Option<Self> {
+    pub(crate) fn from_error(error: &SystemError) -> Option<Self> {
         let SystemError::Tool { stderr, .. } = error else {
             return None;
         };

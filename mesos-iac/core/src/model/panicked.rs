@@ -6,14 +6,14 @@ use std::sync::Once;
 
 /// A panic that was caught in the code of a role or a resource kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Panicked {
+pub(crate) struct CaughtPanic {
     /// The panic message.
     pub(crate) message: String,
     /// The location, if known.
     pub(crate) at: Option<Location>,
 }
 
-impl fmt::Display for Panicked {
+impl fmt::Display for CaughtPanic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.at {
             Some(at) => write!(f, "panicked at {at}: {}", self.message),
@@ -34,7 +34,7 @@ thread_local! {
 ///
 /// # Errors
 /// The code panicked.
-pub(crate) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, Panicked> {
+pub(crate) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, CaughtPanic> {
     install_location_hook();
     let outer = IS_CATCHING.replace(true);
     let result = catch_unwind(AssertUnwindSafe(work));
@@ -43,7 +43,7 @@ pub(crate) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, Panicked> {
         let text = panic.downcast_ref::<&str>().copied().map(ToOwned::to_owned);
         let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
         let lines: Option<Vec<&str>> = text.as_ref().map(|text| text.lines().map(str::trim).collect());
-        Panicked {
+        CaughtPanic {
             // Join the lines of the panic message, because an error must fit on one line.
             message: lines.map_or_else(|| "without a message".to_owned(), |lines| lines.join("; ")),
             at: PANIC_LOCATION.take(),

@@ -10,14 +10,14 @@ use std::collections::BTreeSet;
 /// A run with `--only` still receives the whole catalog. If the run received only the selected resources, the other
 /// resources would look orphaned and would lose their pending refreshes.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Part {
+pub(crate) struct CatalogPart {
     /// The resources that `--only` selects, with their dependencies. `None` selects the whole catalog.
     selected: Option<BTreeSet<ResourceId>>,
     /// Unselected resources that may be refreshed when a selected resource changes.
     refreshable: BTreeSet<ResourceId>,
 }
 
-impl Part {
+impl CatalogPart {
     pub(crate) fn new(catalog: &Catalog, selected: Option<&BTreeSet<ResourceId>>, ledger: &Ledger) -> Self {
         let Some(selected) = selected else {
             return Self::default();
@@ -26,12 +26,12 @@ impl Part {
         // service whose package or files are still missing.
         let was_applied = |id: &ResourceId| ledger.owned.get(id).is_some_and(|owned| owned.desired.is_some());
         Self {
-            refreshable: subscribers(catalog, selected, was_applied),
+            refreshable: find_unselected_subscribers(catalog, selected, was_applied),
             selected: Some(selected.clone()),
         }
     }
 
-    pub(crate) const fn is_whole(&self) -> bool {
+    pub(crate) const fn is_whole_catalog(&self) -> bool {
         self.selected.is_none()
     }
 
@@ -47,7 +47,7 @@ impl Part {
 
     /// Returns whether the run may change or refresh any of a role's `resources`.
     pub(crate) fn affects(&self, resources: &BTreeSet<ResourceId>) -> bool {
-        self.is_whole() || resources.iter().any(|id| self.may_refresh(id))
+        self.is_whole_catalog() || resources.iter().any(|id| self.may_refresh(id))
     }
 
     /// Returns whether the run refreshes `target`. `causes` lists the resources that triggered the refresh.
@@ -56,9 +56,9 @@ impl Part {
     }
 
     /// Returns the catalog with only the entries that the run checks.
-    pub(crate) fn of<'c>(&self, catalog: &'c Catalog) -> Cow<'c, Catalog> {
+    pub(crate) fn filter_catalog<'c>(&self, catalog: &'c Catalog) -> Cow<'c, Catalog> {
         let mut part = Cow::Borrowed(catalog);
-        if !self.is_whole() {
+        if !self.is_whole_catalog() {
             part.to_mut().entries.retain(|entry| self.contains(&entry.id));
         }
         part
@@ -67,7 +67,7 @@ impl Part {
 
 /// Returns the unselected resources that are refreshed when a resource in `selected` changes, either directly or
 /// through a chain of refreshes.
-pub(crate) fn subscribers(
+pub(crate) fn find_unselected_subscribers(
     catalog: &Catalog,
     selected: &BTreeSet<ResourceId>,
     can_refresh: impl Fn(&ResourceId) -> bool,

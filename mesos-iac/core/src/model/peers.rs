@@ -42,7 +42,7 @@ impl<'w> World<'w> {
         self.incomplete_lookups[host].load(Ordering::Relaxed)
     }
 
-    fn record_lookup(&self, from: usize, lacking: &BTreeSet<usize>) {
+    fn flag_lookup_if_incomplete(&self, from: usize, lacking: &BTreeSet<usize>) {
         if lacking.iter().any(|other| self.cluster.is_visible(from, *other)) {
             self.incomplete_lookups[from].store(true, Ordering::Relaxed);
         }
@@ -60,7 +60,7 @@ impl<'w> World<'w> {
 
     /// Returns the hosts that have the role `R` and are visible to `from`, the host that does the lookup.
     pub(super) fn hosts_with<R: Role>(&self, from: HostView<'w>) -> Vec<HostView<'w>> {
-        self.record_lookup(from.index(), &self.lacking_roles);
+        self.flag_lookup_if_incomplete(from.index(), &self.lacking_roles);
         (0..self.roles.len())
             .filter(|index| self.has_role::<R>(*index) && self.cluster.is_visible(from.index(), *index))
             .map(|index| self.host_view(index))
@@ -118,7 +118,7 @@ impl<'w> Cx<'w> {
     #[must_use]
     pub fn endpoints<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
         self.world
-            .record_lookup(self.host.index(), &self.world.lacking_endpoints);
+            .flag_lookup_if_incomplete(self.host.index(), &self.world.lacking_endpoints);
         let mut endpoints = self.world.endpoints_of();
         endpoints.retain(|(host, _)| self.world.cluster.is_visible(self.host.index(), host.index()));
         endpoints

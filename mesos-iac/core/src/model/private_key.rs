@@ -6,12 +6,12 @@ use base64::engine::GeneralPurpose;
 use base64::engine::general_purpose::GeneralPurposeConfig;
 use std::ops::Range;
 
-const BEGIN: &str = "-----BEGIN ";
-const END: &str = "-----END ";
+const PEM_BEGIN: &str = "-----BEGIN ";
+const PEM_END: &str = "-----END ";
 const DASHES: &str = "-----";
 
 /// Returns the non-secret byte ranges of a PEM text, in order. Returns an empty list if the text is not in PEM format.
-pub(super) fn public_parts(text: &str) -> Vec<Range<usize>> {
+pub(super) fn find_non_secret_ranges(text: &str) -> Vec<Range<usize>> {
     let holds_key = text.contains("PRIVATE KEY");
     let mut parts = Vec::new();
     let mut position = 0;
@@ -40,12 +40,12 @@ struct PemBlock<'t> {
 impl<'t> PemBlock<'t> {
     /// Finds the first block in `text` that starts at or after `position`.
     fn find(text: &'t str, position: usize) -> Option<Self> {
-        let start = position + text.get(position..)?.find(BEGIN)?;
-        let label_start = start + BEGIN.len();
+        let start = position + text.get(position..)?.find(PEM_BEGIN)?;
+        let label_start = start + PEM_BEGIN.len();
         let label = &text[label_start..label_start + text[label_start..].find(DASHES)?];
         let body_start = label_start + label.len() + DASHES.len();
-        let body_end = body_start + text[body_start..].find(END)?;
-        let end_label = body_end + END.len();
+        let body_end = body_start + text[body_start..].find(PEM_END)?;
+        let end_label = body_end + PEM_END.len();
         let end = end_label + text[end_label..].find(DASHES)? + DASHES.len();
         Some(Self {
             label,

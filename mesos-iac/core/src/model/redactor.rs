@@ -1,7 +1,7 @@
 //! Finds and replaces secret values in text, even if the text contains only a fragment of a value.
 
 use super::SecretForm;
-use super::private_key::public_parts;
+use super::private_key::find_non_secret_ranges;
 use crate::words::{SecretSource, SecretText};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
@@ -89,7 +89,7 @@ impl SecretIndex {
 
     fn add(&mut self, text: String, replacement: String) {
         let owner = self.values.len();
-        let public = public_parts(&text);
+        let public = find_non_secret_ranges(&text);
         let mut end = 0;
         let lines = text.split_inclusive('\n').filter_map(|line| {
             let start = end;
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_secrets_without_surrounding_white_space() {
+    fn finds_trimmed_secrets() {
         for value in ["hunter2 ", " hunter2", "hunter2\n", "hunter2\r\n", "\thunter2\n\n"] {
             assert_redacted(&[("A", value)], "is:hunter2", "is:«env:A»");
         }
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn keeps_text_without_secrets() {
+    fn text_without_secrets_is_unchanged() {
         assert_redacted(
             &[("A", "hunter2"), ("B", "")],
             "hunter 2 and brackets {}",

@@ -19,7 +19,7 @@ impl Retry {
 
     /// Rejects values above [`Retry::MAX`]. Also rejects a pause with a fraction of a millisecond, because
     /// serialization would round it.
-    pub(super) fn check(self) -> Result<()> {
+    pub(super) fn validate(self) -> Result<()> {
         let (max_times, max_pause) = Self::MAX;
         if self.times > max_times || self.pause > max_pause {
             return Err(Error::message(format!(

@@ -3,10 +3,10 @@ use std::collections::HashSet;
 
 /// The host objects, such as paths, users and units, that a catalog's resources manage.
 #[derive(Debug, Default)]
-pub(crate) struct ManagedParts(HashSet<Effect>);
+pub(crate) struct ManagedObjects(HashSet<Effect>);
 
-impl ManagedParts {
-    pub(crate) fn of(catalog: &Catalog) -> Self {
+impl ManagedObjects {
+    pub(crate) fn from_catalog(catalog: &Catalog) -> Self {
         let writes = catalog
             .resources()
             .flat_map(|entry| entry.resource.behavior().effects().writes);
@@ -17,12 +17,12 @@ impl ManagedParts {
 /// Information about the current run that a resource can use while it is checked.
 #[derive(Debug, Clone, Copy)]
 pub struct RunContext<'r> {
-    managed: &'r ManagedParts,
+    managed: &'r ManagedObjects,
     refresh: Option<RefreshAction>,
 }
 
 impl<'r> RunContext<'r> {
-    pub(crate) const fn new(managed: &'r ManagedParts, refresh: Option<RefreshAction>) -> Self {
+    pub(crate) const fn new(managed: &'r ManagedObjects, refresh: Option<RefreshAction>) -> Self {
         Self { managed, refresh }
     }
 

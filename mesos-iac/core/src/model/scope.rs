@@ -127,7 +127,7 @@ impl Assignments {
 
     /// Inserts imported values so that they override earlier imports, but not the values that the definition sets.
     #[cfg(feature = "controller")]
-    pub(super) fn import(&mut self, imported: Vec<Assignment>) {
+    pub(super) fn insert_imported(&mut self, imported: Vec<Assignment>) {
         let position = self
             .0
             .partition_point(|assignment| matches!(assignment.origin, Origin::Input(_)));

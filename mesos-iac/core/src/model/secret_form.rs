@@ -54,7 +54,8 @@ forms! {
         /// A double-quoted value in a shell script or a systemd `EnvironmentFile`. Special characters are escaped;
         /// control characters are not allowed.
         EnvironmentFile,
-        /// Text between single quotes in an HAProxy configuration. Quotes are escaped; control characters are not allowed.
+        /// Text between single quotes in an HAProxy configuration. Quotes are escaped; control characters are not
+        /// allowed.
         HaProxyWord,
         /// Text between single quotes in standard SQL, such as that of PostgreSQL. Quotes are doubled.
         Sql,

@@ -29,8 +29,8 @@ impl fmt::Debug for SharedAnswers {
 impl SharedAnswers {
     /// Wraps `system` so that all checks that use the wrapper share this cache. The host must not change while the
     /// wrapper exists.
-    pub(crate) const fn share<'s>(&'s self, system: &'s dyn ReadSystem) -> Sharing<'s> {
-        Sharing { system, answers: self }
+    pub(crate) const fn wrap_system<'s>(&'s self, system: &'s dyn ReadSystem) -> CachingSystem<'s> {
+        CachingSystem { system, answers: self }
     }
 
     /// Discards all answers.
@@ -52,13 +52,13 @@ impl SharedAnswers {
 }
 
 /// A wrapper around a system that gives resource checks a shared cache of answers.
-pub(crate) struct Sharing<'s> {
+pub(crate) struct CachingSystem<'s> {
     system: &'s dyn ReadSystem,
     answers: &'s SharedAnswers,
 }
 
-impl Layer for Sharing<'_> {
-    fn below(&self) -> &dyn ReadSystem {
+impl Layer for CachingSystem<'_> {
+    fn underlying_system(&self) -> &dyn ReadSystem {
         self.system
     }
 

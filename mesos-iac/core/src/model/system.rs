@@ -97,7 +97,8 @@ pub struct FileWrite<'a> {
     pub content: &'a [u8],
     /// The owner, group and mode of the file. A field that is `None` keeps the value of the existing file.
     pub attributes: &'a Attributes,
-    /// A command that must accept the new file before it is moved into place. `{}` is replaced by the path of the new file.
+    /// A command that must accept the new file before it is moved into place. `{}` is replaced by the path of the new
+    /// file.
     pub verify: Option<&'a CommandLine>,
 }
 
@@ -440,8 +441,8 @@ pub trait ReadSystem: Send + Sync {
         None
     }
 
-    /// Connects to a TCP port or Unix socket from the host, sends a message, and reads the reply until the service closes
-    /// the connection. Checks must send only messages that change nothing.
+    /// Connects to a TCP port or Unix socket from the host, sends a message, and reads the reply until the service
+    /// closes the connection. Checks must send only messages that change nothing.
     ///
     /// # Errors
     /// Nothing listens ([`SystemError::NotListening`]), or the reply is late or larger than 16 MiB
@@ -579,8 +580,8 @@ pub trait System: ReadSystem {
     /// Creates a file or replaces its content atomically.
     ///
     /// # Errors
-    /// The parent directory doesn't exist, the path is not a regular file, `verify` rejects the file, the owner or group
-    /// doesn't exist, or a file operation fails.
+    /// The parent directory doesn't exist, the path is not a regular file, `verify` rejects the file, the owner or
+    /// group doesn't exist, or a file operation fails.
     fn write_file(&self, path: &AbsPath, write: &FileWrite<'_>) -> Result<()>;
 
     /// Writes a draft: a new file under a temporary name next to `path`. Call [`System::sync`] to flush the draft to
@@ -953,8 +954,8 @@ pub trait System: ReadSystem {
         Ok(Vec::new())
     }
 
-    /// Returns the notes that were recorded since the last call. For example, a note may report that a file could not be
-    /// replaced atomically.
+    /// Returns the notes that were recorded since the last call. For example, a note may report that a file could not
+    /// be replaced atomically.
     fn notes(&self) -> Vec<String> {
         Vec::new()
     }

@@ -69,7 +69,7 @@ impl fmt::Display for TreeCount {
 }
 
 /// Returns the relative path of `name` in the directory `parent`. For the top directory, `parent` is the empty string.
-pub(crate) fn child_name(parent: &str, name: &str) -> String {
+pub(crate) fn join_relative_path(parent: &str, name: &str) -> String {
     match parent {
         "" => name.to_owned(),
         _ => format!("{parent}/{name}"),
@@ -107,7 +107,7 @@ pub(crate) fn list_tree<S: ReadSystem + ?Sized>(
         }
         if entry.kind == PathKind::Directory {
             let children = system.list(&path)?.unwrap_or_default();
-            let children = children.iter().rev().map(|child| child_name(&name, child));
+            let children = children.iter().rev().map(|child| join_relative_path(&name, child));
             pending.extend(children.filter(|child| !is_excluded(child)));
         }
         entries.push(TreeEntry { name, path, entry });

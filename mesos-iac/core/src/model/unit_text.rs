@@ -72,7 +72,7 @@ impl UnitText {
 
     /// Returns whether a boolean setting is enabled, with a value such as `yes` or `true`.
     #[cfg(any(feature = "lint", test))]
-    pub(crate) fn is_set(&self, section: &str, key: &str) -> bool {
+    pub(crate) fn is_true(&self, section: &str, key: &str) -> bool {
         let value = self.value(section, key).unwrap_or_default();
         ["1", "yes", "y", "true", "t", "on"]
             .iter()
@@ -148,7 +148,7 @@ mod tests {
         unit.extend("[Service]\nRemainAfterExit=Yes\nType=\n[Install]\nWantedBy=\nWantedBy=c.target\n");
         assert_eq!(unit.words("Install", "WantedBy"), ["c.target"]);
         assert_eq!(unit.value("Service", "Type"), None);
-        assert!(unit.is_set("Service", "RemainAfterExit"));
+        assert!(unit.is_true("Service", "RemainAfterExit"));
         assert!(unit.can_enable());
     }
 

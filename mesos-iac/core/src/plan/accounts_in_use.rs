@@ -157,7 +157,7 @@ mod tests {
     use crate::system::FakeSystem;
 
     #[test]
-    fn finds_processes_by_any_uid() {
+    fn process_matches_on_any_of_its_uids() {
         let status = "Name:\tsleep\nUid:\t0\t4000\t0\t0\n";
         let system = FakeSystem::new().with_file(&AbsPath::new("/proc/7/status").unwrap(), status);
         assert_eq!(find_process(4000, &system).as_deref(), Some("sleep (7)"));

@@ -101,14 +101,14 @@ impl Plan {
     /// Returns the digests of the observed values that must not change between plan and run. These are the values that
     /// planned changes depend on, and all secrets that this host observes. Secrets are always included because they may
     /// be sent to a new host. A new host has no digest key yet, so it cannot detect a change itself.
-    pub(crate) fn bound_values(&self, catalog: &Catalog) -> HashMap<&ResourceId, &str> {
+    pub(crate) fn pinned_value_digests(&self, catalog: &Catalog) -> HashMap<&ResourceId, &str> {
         let relevant = relevant_resources(self, catalog);
         let is_secret = |id: &ResourceId| {
             catalog
                 .get::<ValueReader>(&id.key)
-                .is_some_and(|reader| reader.value(&catalog.host).is_secret)
+                .is_some_and(|reader| reader.value_ref(&catalog.host).is_secret)
         };
-        let values = self.resources.iter().filter(|resource| resource.id.is_value());
+        let values = self.resources.iter().filter(|resource| resource.id.is_observed_value());
         values
             .filter(|resource| relevant.contains(&resource.id) || is_secret(&resource.id))
             .filter_map(|resource| Some((&resource.id, resource.seal.as_deref()?)))
@@ -153,7 +153,7 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
         .map(|resource| (&resource.id, resource))
         .collect();
     let read = relevant_resources(earlier, catalog);
-    let values = earlier.bound_values(catalog);
+    let values = earlier.pinned_value_digests(catalog);
     let mut differences = Vec::new();
     for resource in &now.resources {
         let Some(known) = earlier_of.get(&resource.id) else {

@@ -51,12 +51,12 @@ impl<'c> EditedFiles<'c> {
                     Some(PlannedContent::Known(content)) => Some(content.clone()),
                     _ => system.read(edit.path()).ok()?,
                 };
-                let edited = edit.edit(current.as_deref(), system).ok()??;
+                let edited = edit.apply_to_content(current.as_deref(), system).ok()??;
                 Some((edit.path(), PlannedContent::Known(edited.content)))
             }
             (Planned::WouldChange(diff), None) if diff.has("content") => {
                 let file = new_file()?;
-                Some((file.path(), PlannedContent::Known(file.bytes(system).ok()?)))
+                Some((file.path(), PlannedContent::Known(file.reveal_content(system).ok()?)))
             }
             (Planned::Unknown { .. }, Some(edit)) => Some((edit.path(), PlannedContent::Unknown(&entry.id))),
             (Planned::Unknown { .. }, None) => Some((new_file()?.path(), PlannedContent::Unknown(&entry.id))),

@@ -9,14 +9,14 @@ const MAX_NESTED_LINKS: usize = 40;
 
 /// View of a system as if all symbolic links declared in a catalog already existed. A path through such a link follows
 /// the declared target, not the current one.
-pub(crate) struct Linked<'s> {
+pub(crate) struct PlannedLinksView<'s> {
     system: &'s dyn ReadSystem,
     /// Map from the path of a declared link to its declared target. Contains only links that are currently missing or
     /// point elsewhere.
     links: BTreeMap<AbsPath, AbsPath>,
 }
 
-impl<'s> Linked<'s> {
+impl<'s> PlannedLinksView<'s> {
     pub(crate) fn new(catalog: &Catalog, system: &'s dyn ReadSystem) -> Self {
         let mut linked = Self {
             system,
@@ -26,7 +26,9 @@ impl<'s> Linked<'s> {
             for (path, target) in entry.resource.behavior().effects().links {
                 // Skip a path that cannot be resolved: the check of the link's resource reports that error. One pass is
                 // enough, because the catalog lists each link before any link whose path leads through it.
-                let Ok(location) = linked.place(&path) else { continue };
+                let Ok(location) = linked.translate_path(&path) else {
+                    continue;
+                };
                 if !linked.has_target(&location, &target) {
                     linked.links.insert(location, target);
                 }
@@ -37,11 +39,15 @@ impl<'s> Linked<'s> {
 
     /// Returns this view, or the underlying system if all declared links are in place already.
     pub(crate) fn system(&self) -> &dyn ReadSystem {
-        if self.is_unchanged() { self.system } else { self }
+        if self.all_links_are_in_place() {
+            self.system
+        } else {
+            self
+        }
     }
 
     /// Returns whether all declared links already exist with their declared targets.
-    pub(crate) fn is_unchanged(&self) -> bool {
+    pub(crate) fn all_links_are_in_place(&self) -> bool {
         self.links.is_empty()
     }
 
@@ -100,14 +106,14 @@ fn join(directory: &AbsPath, name: &str, path: &AbsPath) -> Result<AbsPath> {
     })
 }
 
-impl Layer for Linked<'_> {
-    fn below(&self) -> &dyn ReadSystem {
+impl Layer for PlannedLinksView<'_> {
+    fn underlying_system(&self) -> &dyn ReadSystem {
         self.system
     }
 
     /// Resolves the links in the parent directories of `path`. A link in the last component is not followed, because
     /// the plan must compare that link's current target.
-    fn place(&self, path: &AbsPath) -> Result<AbsPath> {
+    fn translate_path(&self, path: &AbsPath) -> Result<AbsPath> {
         match path.parent() {
             Some(parent) => join(&self.resolve_all_links(&parent)?, path.file_name(), path),
             None => Ok(path.clone()),

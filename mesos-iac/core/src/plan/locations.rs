@@ -36,10 +36,10 @@ impl<'c> Locations<'c> {
     }
 
     /// Resolves the real path of every resource in `catalog` on this system.
-    pub(crate) fn all(catalog: &'c Catalog, system: &dyn ReadSystem) -> Self {
+    pub(crate) fn resolve_all(catalog: &'c Catalog, system: &dyn ReadSystem) -> Self {
         let mut all = Self::new(catalog);
         for entry in &catalog.entries {
-            if let Some(path) = location(entry, system) {
+            if let Some(path) = resolve_location(entry, system) {
                 all.add(&entry.id, path);
             }
         }
@@ -64,7 +64,7 @@ impl<'c> Locations<'c> {
     }
 
     /// Returns the resources whose real paths conflict, with an error message for each.
-    pub(crate) fn shared(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
+    pub(crate) fn find_conflicts(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut shared = self.exclusive_conflicts(system);
         for (path, ids) in &self.paths {
             for id in ids {
@@ -76,7 +76,7 @@ impl<'c> Locations<'c> {
         shared
     }
 
-    /// Like [`Locations::shared`], but returns only the conflicts at `paths`.
+    /// Like [`Locations::find_conflicts`], but returns only the conflicts at `paths`.
     pub(crate) fn conflicts_at(&self, paths: &[AbsPath], system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut shared = match paths.is_empty() {
             true => HashMap::new(),
@@ -123,7 +123,7 @@ fn conflict_message(id: &ResourceId, path: &AbsPath, ids: &[&ResourceId]) -> Opt
 
 /// Returns the real path of a resource, or `None` if the resource has no path. Also returns `None` if the path cannot
 /// be resolved, and leaves that error for the resource's check to report.
-pub(crate) fn location(entry: &Entry, system: &dyn ReadSystem) -> Option<AbsPath> {
+pub(crate) fn resolve_location(entry: &Entry, system: &dyn ReadSystem) -> Option<AbsPath> {
     call_kind("check", || entry.resource.behavior().location(system))
         .ok()
         .flatten()

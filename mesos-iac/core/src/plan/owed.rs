@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 /// Result of [`evaluate_refreshes`].
 #[derive(Default)]
-pub(crate) struct Evaluation {
+pub(crate) struct RefreshEvaluation {
     /// Journal records that cancel the refreshes that are no longer needed.
     pub(crate) records: Vec<LedgerRecord>,
     /// Pending refreshes that a reboot has made unnecessary.
@@ -24,9 +24,9 @@ pub(crate) fn evaluate_refreshes(
     system: &dyn ReadSystem,
     ledger: &Ledger,
     boot: Option<&str>,
-) -> Evaluation {
+) -> RefreshEvaluation {
     let entries: HashMap<&ResourceId, &Entry> = catalog.entries.iter().map(|entry| (&entry.id, entry)).collect();
-    let mut result = Evaluation::default();
+    let mut result = RefreshEvaluation::default();
     for (target, owed) in &ledger.owed {
         let cleared = LedgerRecord::Cleared { target: target.clone() };
         let Some(entry) = entries.get(target) else {

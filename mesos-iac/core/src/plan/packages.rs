@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// Predicted result for a declared package.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Foreseen<'c> {
+pub(super) enum PackagePrediction<'c> {
     /// This version will be installed.
     At(String),
     /// An earlier transaction installs the package as a dependency. The ID names the first declared package of the
@@ -24,7 +24,7 @@ pub(super) enum Foreseen<'c> {
 /// Predicted results of all package transactions in a plan.
 #[derive(Default)]
 pub(super) struct Forecast<'c> {
-    foreseen: HashMap<&'c ResourceId, Foreseen<'c>>,
+    foreseen: HashMap<&'c ResourceId, PackagePrediction<'c>>,
     members: HashSet<&'c ResourceId>,
     pub(super) transactions: Vec<PlannedTransaction>,
 }
@@ -40,12 +40,12 @@ struct TransactionPackages<'c> {
 impl<'c> Forecast<'c> {
     /// Predicts all transactions. Queries the package manager once per transaction, and not at all if no package would
     /// change.
-    pub(super) fn of(catalog: &'c Catalog, system: &dyn ReadSystem, left_out: &HashSet<ResourceId>) -> Self {
+    pub(super) fn predict(catalog: &'c Catalog, system: &dyn ReadSystem, left_out: &HashSet<ResourceId>) -> Self {
         let mut forecast = Self::default();
         let mut known = Vec::<PackageChange>::new();
         let mut install = Vec::<PackageRequest>::new();
         let mut before = None;
-        let options = Package::options_of(&catalog.entries);
+        let options = Package::collect_options(&catalog.entries);
         for members in group_into_transactions(catalog, system, left_out).into_values() {
             // Accumulate the packages, so that each simulation includes the effects of earlier transactions.
             install.extend(members.install.iter().map(|(_, request)| request.clone()));
@@ -59,11 +59,11 @@ impl<'c> Forecast<'c> {
                     for (id, request) in &members.install {
                         let came_along = known.iter().any(|change| change.name == request.name);
                         let foreseen = match (prediction.refused.get(&request.name), before) {
-                            (_, Some(before)) if came_along => Foreseen::InstalledAsDependency(before),
-                            (Some(_), _) if !prediction.has_lists => Foreseen::NoLists,
-                            (Some(error), _) => Foreseen::Refused(error.clone()),
+                            (_, Some(before)) if came_along => PackagePrediction::InstalledAsDependency(before),
+                            (Some(_), _) if !prediction.has_lists => PackagePrediction::NoLists,
+                            (Some(error), _) => PackagePrediction::Refused(error.clone()),
                             (None, _) => match prediction.version(&request.name) {
-                                Some(version) => Foreseen::At(version.to_owned()),
+                                Some(version) => PackagePrediction::At(version.to_owned()),
                                 None => continue,
                             },
                         };
@@ -71,7 +71,7 @@ impl<'c> Forecast<'c> {
                     }
                     for (id, name) in &members.remove {
                         if let Some(error) = prediction.refused.get(name) {
-                            forecast.foreseen.insert(id, Foreseen::Refused(error.clone()));
+                            forecast.foreseen.insert(id, PackagePrediction::Refused(error.clone()));
                         }
                     }
                     let is_asked = |change: &PackageChange| {
@@ -92,7 +92,7 @@ impl<'c> Forecast<'c> {
         forecast
     }
 
-    pub(super) fn foreseen(&self, id: &ResourceId) -> Option<&Foreseen<'c>> {
+    pub(super) fn prediction_for(&self, id: &ResourceId) -> Option<&PackagePrediction<'c>> {
         self.foreseen.get(id)
     }
 
@@ -107,7 +107,7 @@ impl<'c> Forecast<'c> {
     }
 
     /// Returns whether a package is part of a transaction.
-    pub(super) fn has(&self, id: &ResourceId) -> bool {
+    pub(super) fn contains(&self, id: &ResourceId) -> bool {
         self.members.contains(id)
     }
 }

@@ -15,7 +15,7 @@ pub(super) fn is_pin(effects: &Effects) -> bool {
 
 /// Returns whether the resource is an apt preferences file that has no effect on the packages in `names`. Both the
 /// current and the new content of the file are checked.
-pub(super) fn is_irrelevant(entry: &Entry, names: &[&str], system: &dyn ReadSystem) -> bool {
+pub(super) fn is_pin_for_other_packages(entry: &Entry, names: &[&str], system: &dyn ReadSystem) -> bool {
     let resource: &dyn Any = &*entry.resource;
     let Some(file) = resource.downcast_ref::<File>() else {
         return false;
@@ -23,7 +23,7 @@ pub(super) fn is_irrelevant(entry: &Entry, names: &[&str], system: &dyn ReadSyst
     if !is_pin(&entry.resource.behavior().effects()) {
         return false;
     }
-    let (Ok(new), Ok(old)) = (file.bytes(system), system.read(file.path())) else {
+    let (Ok(new), Ok(old)) = (file.reveal_content(system), system.read(file.path())) else {
         return false;
     };
     let selects = |text: &[u8]| may_select_any_package(&String::from_utf8_lossy(text), names);

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 /// Directories that earlier entries of a plan create.
 #[derive(Default)]
-pub(super) struct Directories<'c> {
+pub(super) struct PlannedDirectories<'c> {
     /// Paths that would be created or might be created.
     coming: HashSet<AbsPath>,
     /// Entries that may create arbitrary paths, such as commands and packages, and all their dependents. Each maps to
@@ -15,7 +15,7 @@ pub(super) struct Directories<'c> {
     open: HashMap<&'c ResourceId, &'c ResourceId>,
 }
 
-impl<'c> Directories<'c> {
+impl<'c> PlannedDirectories<'c> {
     /// Records the paths that an entry may create. `change` is `None` if the entry would not change.
     pub(super) fn record(&mut self, entry: &'c Entry, change: Option<&Diff>) {
         let mut is_open = self.find_unpredictable_dependency(entry).is_some();
@@ -55,7 +55,7 @@ impl<'c> Directories<'c> {
     }
 
     /// Returns an error if the change needs a missing directory or file that no earlier entry creates.
-    pub(super) fn missing(&self, entry: &Entry, diff: &Diff, system: &dyn ReadSystem) -> Option<SystemError> {
+    pub(super) fn find_missing_path(&self, entry: &Entry, diff: &Diff, system: &dyn ReadSystem) -> Option<SystemError> {
         let behavior = entry.resource.behavior();
         let no_directory = || {
             let path = behavior.makes(diff)?;
@@ -98,11 +98,11 @@ pub(super) fn creates_no_paths(effects: &Effects) -> bool {
 
 /// Users and groups that earlier entries of a plan create.
 #[derive(Default)]
-pub(super) struct Accounts {
+pub(super) struct PlannedAccounts {
     coming: HashSet<Effect>,
 }
 
-impl Accounts {
+impl PlannedAccounts {
     /// Records the users and groups that an entry creates. Called for each entry that may change.
     pub(super) fn record(&mut self, entry: &Entry) {
         let effects = entry.resource.behavior().effects();
@@ -115,7 +115,7 @@ impl Accounts {
     }
 
     /// Returns an error if a change needs a missing user or group that no earlier entry creates.
-    pub(super) fn missing(&self, effects: &Effects, system: &dyn ReadSystem) -> Option<SystemError> {
+    pub(super) fn find_missing_account(&self, effects: &Effects, system: &dyn ReadSystem) -> Option<SystemError> {
         if effects.removes || !system.needs_accounts() {
             return None;
         }

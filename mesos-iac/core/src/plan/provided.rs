@@ -5,7 +5,7 @@ use crate::model::{Diff, Effect, Effects, ReadSystem, Shown, UnitText, unit_temp
 use crate::words::AbsPath;
 
 /// Returns whether an earlier resource (`first`) provides something that a later resource (`then`) reads or writes.
-pub(super) fn provides_for(first: &Effects, then: &Effects) -> bool {
+pub(super) fn provides_prerequisite(first: &Effects, then: &Effects) -> bool {
     // A command lists its `.creates(path)` in `provides` and has no `writes`. Count that path as needed, because the
     // command is skipped if `first` creates the path.
     let created = then.provides.iter().filter(|_| then.writes.is_empty());
@@ -25,13 +25,13 @@ pub(super) fn creates_unit_file(first: &Effects, then: &Effects, system: &dyn Re
         Effect::Unit(unit) => first
             .writes
             .iter()
-            .any(|written| defines(written, unit) && then.reads.contains(written) && is_missing(written, system)),
+            .any(|written| defines_unit(written, unit) && then.reads.contains(written) && is_missing(written, system)),
         _ => false,
     })
 }
 
 /// Returns whether the effect is a unit file, unit template or init script that defines the unit `name`.
-pub(super) fn defines(effect: &Effect, name: &str) -> bool {
+pub(super) fn defines_unit(effect: &Effect, name: &str) -> bool {
     let Effect::Path(path) = effect else { return false };
     let file = path.file_name();
     file == name
@@ -48,14 +48,14 @@ pub(super) fn changes_install_section(first: &Effects, diff: &Diff, then: &Effec
     };
     let has_unit = then.writes.iter().any(|effect| matches!(effect, Effect::Unit(_)));
     has_unit
-        && first.writes.iter().any(|written| reads(then, written))
+        && first.writes.iter().any(|written| reads_object(then, written))
         && diff
             .change("content")
             .is_some_and(|change| section(&change.from) != section(&change.to))
 }
 
 /// Returns whether a resource reads the object `written`, either directly or as part of a directory tree.
-pub(super) fn reads(effects: &Effects, written: &Effect) -> bool {
+pub(super) fn reads_object(effects: &Effects, written: &Effect) -> bool {
     effects.reads.iter().any(|read| match (read, written) {
         (Effect::Tree(directory), Effect::Path(path) | Effect::FilePart(path, _)) => path.is_within(directory),
         (Effect::Path(file), Effect::FilePart(path, _)) => file == path,
@@ -92,7 +92,7 @@ pub(super) fn reads_directory_entries(effects: &Effects) -> bool {
 }
 
 /// Returns whether an earlier resource (`first`) writes or provides any part of the tree at the path `inspected`.
-pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
+pub(super) fn modifies_tree(first: &Effects, inspected: &AbsPath) -> bool {
     let is_inside =
         |effect: &Effect| matches!(effect, Effect::Path(path) | Effect::FilePart(path, _) if path.is_within(inspected));
     let is_above = |effect: &Effect| matches!(effect, Effect::Path(path) if inspected.is_within(path));
@@ -102,7 +102,7 @@ pub(super) fn modifies(first: &Effects, inspected: &AbsPath) -> bool {
 /// Returns whether an earlier resource (`first`) replaces something that a later resource (`then`) uses. This can be an
 /// object that `then` reads, or a directory in which `then` manages files. Mounting a file system on a directory counts
 /// as replacing the directory.
-pub(super) fn replaces(first: &Effects, then: &Effects) -> bool {
+pub(super) fn replaces_prerequisite(first: &Effects, then: &Effects) -> bool {
     let is_mounted = |provided: &Effect| matches!(provided, Effect::Path(path) if first.writes.contains(&Effect::Mount(path.clone())));
     let is_replaced = |provided: &&Effect| first.writes.contains(provided) || is_mounted(provided);
     let replaced = first.provides.iter().filter(is_replaced);
@@ -138,31 +138,34 @@ mod tests {
         let path = |path: &str| Effect::Path(AbsPath::new(path).unwrap());
         let unit = || Effect::Unit("zookeeper.service".into());
         let package = Effects::none().provide(path("/etc/zookeeper")).provide(unit());
-        assert!(provides_for(
+        assert!(provides_prerequisite(
             &package,
             &Effects::none().write(path("/etc/zookeeper/conf/zoo.cfg"))
         ));
-        assert!(provides_for(&package, &Effects::none().write(unit())));
-        assert!(!provides_for(&package, &Effects::none().write(path("/etc/zookeepers"))));
+        assert!(provides_prerequisite(&package, &Effects::none().write(unit())));
+        assert!(!provides_prerequisite(
+            &package,
+            &Effects::none().write(path("/etc/zookeepers"))
+        ));
         let command = Effects::none().provide(path("/etc/zookeeper/made"));
         assert!(
-            provides_for(&package, &command),
+            provides_prerequisite(&package, &command),
             "a command checks the file that it creates"
         );
         let other = Effects::none()
             .write(Effect::Package("other".into()))
             .provide(path("/etc/zookeeper"));
-        assert!(!provides_for(&package, &other), "a package does not");
+        assert!(!provides_prerequisite(&package, &other), "a package does not");
     }
 
     #[test]
     fn unit_file_matches_by_name_or_template() {
         let path = |path: &str| Effect::Path(AbsPath::new(path).unwrap());
         let template = path("/etc/systemd/system/worker@.service");
-        assert!(defines(&template, "worker@a.service") && defines(&template, "worker@.service"));
-        assert!(!defines(&template, "worker.service"));
-        assert!(defines(&path("/etc/init.d/app"), "app.service"));
-        assert!(!defines(&path("/etc/default/app"), "app.service"));
+        assert!(defines_unit(&template, "worker@a.service") && defines_unit(&template, "worker@.service"));
+        assert!(!defines_unit(&template, "worker.service"));
+        assert!(defines_unit(&path("/etc/init.d/app"), "app.service"));
+        assert!(!defines_unit(&path("/etc/default/app"), "app.service"));
     }
 
     #[test]

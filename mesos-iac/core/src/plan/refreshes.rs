@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// Predicted result of applying a catalog entry.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum PredictedResult {
     /// No change.
     Same,
     /// The entry will change.
@@ -23,7 +23,7 @@ pub(crate) enum Fate {
 pub(super) struct Predictions<'c> {
     /// Predicted result of each entry, with the ID of the entry that causes the result. Normally that is the entry
     /// itself, but an anchor inherits both the result and the ID from a dependency.
-    fates: HashMap<&'c ResourceId, (Fate, &'c ResourceId)>,
+    fates: HashMap<&'c ResourceId, (PredictedResult, &'c ResourceId)>,
     /// Map from each failed or skipped entry to the entry whose failure is the root cause.
     pub(super) failed: HashMap<&'c ResourceId, ResourceId>,
     /// Entries that a run would try to change. Their refreshes become pending even if the change fails.
@@ -42,25 +42,27 @@ impl<'c> Predictions<'c> {
         }
     }
 
-    pub(super) fn fate(&self, id: &ResourceId) -> Fate {
-        self.fates.get(id).map_or(Fate::Same, |(fate, _)| *fate)
+    pub(super) fn result_of(&self, id: &ResourceId) -> PredictedResult {
+        self.fates.get(id).map_or(PredictedResult::Same, |(fate, _)| *fate)
     }
 
     /// Returns whether an entry would change or might change.
     pub(super) fn is_changing(&self, id: &ResourceId) -> bool {
-        matches!(self.fate(id), Fate::Changes | Fate::Open)
+        matches!(self.result_of(id), PredictedResult::Changes | PredictedResult::Open)
     }
 
     /// Returns whether an entry was planned already and would not change.
     pub(super) fn is_unchanged(&self, id: &ResourceId) -> bool {
-        self.fates.get(id).is_some_and(|(fate, _)| *fate == Fate::Same)
+        self.fates
+            .get(id)
+            .is_some_and(|(fate, _)| *fate == PredictedResult::Same)
     }
 
     /// Returns each dependency of `entry` that has one of the predicted results in `fates`.
-    pub(super) fn after<'o>(
+    pub(super) fn dependencies_with_result<'o>(
         &'o self,
         entry: &'o Entry,
-        fates: &'o [Fate],
+        fates: &'o [PredictedResult],
     ) -> impl Iterator<Item = &'c ResourceId> + 'o {
         let known = entry.after.iter().filter_map(|edge| self.fates.get(&edge.on));
         known.filter(|(fate, _)| fates.contains(fate)).map(|(_, id)| *id)
@@ -68,12 +70,14 @@ impl<'c> Predictions<'c> {
 
     /// Derives the result of an anchor from its dependencies. A failure takes precedence over a change.
     pub(super) fn record_anchor(&mut self, anchor: &'c Entry) {
-        let failed = self.after(anchor, &[Fate::Fails]).next();
-        let changing = self.after(anchor, &[Fate::Changes, Fate::Open]).next();
+        let failed = self.dependencies_with_result(anchor, &[PredictedResult::Fails]).next();
+        let changing = self
+            .dependencies_with_result(anchor, &[PredictedResult::Changes, PredictedResult::Open])
+            .next();
         let known = match (failed, changing) {
-            (Some(id), _) => (Fate::Fails, id),
-            (None, Some(id)) => (self.fate(id), id),
-            (None, None) => (Fate::Same, &anchor.id),
+            (Some(id), _) => (PredictedResult::Fails, id),
+            (None, Some(id)) => (self.result_of(id), id),
+            (None, None) => (PredictedResult::Same, &anchor.id),
         };
         if let Some(root) = failed.and_then(|id| self.failed.get(id)).cloned() {
             self.failed.insert(&anchor.id, root);
@@ -82,8 +86,8 @@ impl<'c> Predictions<'c> {
     }
 
     /// Records the planned result of an entry.
-    pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, tried: bool) -> Fate {
-        let fate = planned.fate();
+    pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, tried: bool) -> PredictedResult {
+        let fate = planned.predicted_result();
         if tried {
             self.tried.insert(&entry.id);
         }
@@ -104,7 +108,7 @@ impl<'c> Predictions<'c> {
             Planned::WouldChange(diff) => entry.resource.behavior().is_noticed(diff),
             _ => true,
         };
-        let noticed = if is_noticed { fate } else { Fate::Same };
+        let noticed = if is_noticed { fate } else { PredictedResult::Same };
         self.fates.insert(&entry.id, (noticed, &entry.id));
         fate
     }
@@ -115,7 +119,7 @@ impl<'c> Predictions<'c> {
         let requested = entry
             .refresh_on
             .iter()
-            .filter(|subscription| self.fate(&subscription.on) == Fate::Changes)
+            .filter(|subscription| self.result_of(&subscription.on) == PredictedResult::Changes)
             .map(|subscription| subscription.action);
         requested.chain(owed.map(|owed| owed.action_for(entry))).max()
     }
@@ -123,7 +127,7 @@ impl<'c> Predictions<'c> {
     /// Predicts the strongest refresh that is requested for an entry. `earlier` lists the refreshes of preceding
     /// entries; each of them can trigger a refresh of this entry. `system` is `None` if the entry cannot be checked
     /// because an observed value is missing.
-    pub(super) fn refresh(
+    pub(super) fn predict_refresh(
         &self,
         entry: &Entry,
         owed: Option<&OwedRefresh>,
@@ -138,10 +142,11 @@ impl<'c> Predictions<'c> {
         };
         let behavior = entry.resource.behavior();
         let own = self.changes.get(&entry.id);
-        let fate = self.fate(&entry.id);
+        let fate = self.result_of(&entry.id);
         // The resource's own change may make the refresh unnecessary. For example, a service that this run starts reads
         // its new files anyway, and needs no restart.
-        let is_satisfied = |action| fate != Fate::Fails && own.is_some_and(|diff| behavior.satisfies(diff, action));
+        let is_satisfied =
+            |action| fate != PredictedResult::Fails && own.is_some_and(|diff| behavior.satisfies(diff, action));
         let (mut certainty, mut because) = (Certainty::IfChanged, Vec::new());
         if let Some(owed) = owed
             && let action = owed.action_for(entry)
@@ -155,15 +160,17 @@ impl<'c> Predictions<'c> {
             let refreshed = earlier
                 .iter()
                 .find(|refresh| refresh.target == subscription.on && refresh.held.is_none());
-            let cause_certainty = match self.fate(&subscription.on) {
-                Fate::Same | Fate::Open if refreshed.is_some_and(|refresh| refresh.certainty <= Certainty::Certain) => {
+            let cause_certainty = match self.result_of(&subscription.on) {
+                PredictedResult::Same | PredictedResult::Open
+                    if refreshed.is_some_and(|refresh| refresh.certainty <= Certainty::Certain) =>
+                {
                     Certainty::Certain
                 }
-                Fate::Same if refreshed.is_some() => Certainty::IfChanged,
-                Fate::Changes => Certainty::Certain,
-                Fate::Open => Certainty::IfChanged,
-                Fate::Fails if self.tried.contains(&subscription.on) => Certainty::Certain,
-                Fate::Same | Fate::Fails => continue,
+                PredictedResult::Same if refreshed.is_some() => Certainty::IfChanged,
+                PredictedResult::Changes => Certainty::Certain,
+                PredictedResult::Open => Certainty::IfChanged,
+                PredictedResult::Fails if self.tried.contains(&subscription.on) => Certainty::Certain,
+                PredictedResult::Same | PredictedResult::Fails => continue,
             };
             if is_satisfied(subscription.action) {
                 continue;
@@ -175,7 +182,7 @@ impl<'c> Predictions<'c> {
         let (action, timing, policy) = asked?;
         let held = self.blocking_failure(entry, timing, policy);
         if held.is_none() {
-            let is_open = fate == Fate::Open || self.may_be_held(timing, policy);
+            let is_open = fate == PredictedResult::Open || self.may_be_postponed(timing, policy);
             if is_open && certainty != Certainty::Pending {
                 certainty = Certainty::IfNeeded;
             }
@@ -218,7 +225,7 @@ impl<'c> Predictions<'c> {
 
     /// Returns whether an unrelated failure might postpone an immediate refresh. The outcome depends on whether the
     /// failure or the refresh happens first in the run.
-    fn may_be_held(&self, timing: Timing, policy: AfterFailure) -> bool {
+    fn may_be_postponed(&self, timing: Timing, policy: AfterFailure) -> bool {
         timing == Timing::Immediate && policy == AfterFailure::Hold && !self.failed.is_empty()
     }
 }

@@ -12,7 +12,7 @@ pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option
         (Step::Wait { .. }, Ok(_), Some(first)) => Because::Upstream(first.clone()),
         (Step::Wait { timeout, .. }, Ok(Check::Change(diff)), None) => Because::Waits {
             timeout: HumanDuration(timeout),
-            answer: describe_answer(diff),
+            answer: describe_unsatisfied_wait(diff),
         },
         _ => return None,
     };
@@ -24,7 +24,7 @@ pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option
 }
 
 /// Describes why a wait step is not satisfied yet. The text contains the expected answer and the last answer received.
-pub(crate) fn describe_answer(diff: &Diff) -> String {
+pub(crate) fn describe_unsatisfied_wait(diff: &Diff) -> String {
     let change = diff.changes.first();
     change.map_or_else(String::new, |change| {
         format!("expected {}; last answer: {}", change.to, change.from)

@@ -33,7 +33,7 @@ pub(crate) fn find_successor<'c>(
                 is_used || effects.provides.contains(effect) || declares_key(entry, &*inverse, system)
             }
             Effect::Path(path) => {
-                takes_over(entry, path, system)
+                takes_over_path(entry, path, system)
                     || is_tree && writes_within(entry, path, system)
                     || tree_contains(entry, path, system)
             }
@@ -46,17 +46,18 @@ pub(crate) fn find_successor<'c>(
 
 /// Returns whether `entry` edits the path `orphaned`, or owns that path under a new resource ID. For example, the ID of
 /// a download changes when its digest is removed from the definition.
-fn takes_over(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -> bool {
+fn takes_over_path(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -> bool {
     let effects = entry.resource.behavior().effects();
     let is_same = |effect: &Effect| match effect {
         Effect::Path(path) => is_same_entry(path, orphaned, system),
-        Effect::FilePart(path, _) => leads_to(path, orphaned, system),
+        Effect::FilePart(path, _) => resolves_to(path, orphaned, system),
         _ => false,
     };
     // Look up the SSH key file separately. The resource's effects omit this file, because its path depends on the
     // user's home directory.
-    let has_keys_there = key_file(&*entry.resource, system)
-        .is_some_and(|file| leads_to(&file, orphaned, system) || file.is_within(orphaned) && is_link(orphaned, system));
+    let has_keys_there = key_file(&*entry.resource, system).is_some_and(|file| {
+        resolves_to(&file, orphaned, system) || file.is_within(orphaned) && is_link(orphaned, system)
+    });
     !effects.removes && (has_keys_there || effects.writes.iter().any(is_same))
 }
 
@@ -71,8 +72,8 @@ fn declares_key(entry: &Entry, removal: &dyn Resource, system: &dyn ReadSystem) 
     let (Some(keys), Some(file)) = (any.downcast_ref::<AuthorizedKeys>(), entry.as_kind::<File>()) else {
         return false;
     };
-    key_file(removal, system).is_some_and(|path| leads_to(&path, file.path(), system))
-        && file.text().is_some_and(|text| keys.are_all_in(&text))
+    key_file(removal, system).is_some_and(|path| resolves_to(&path, file.path(), system))
+        && file.text().is_some_and(|text| keys.are_all_keys_in(&text))
 }
 
 /// Returns the file in which a resource manages SSH keys, or `None` for a resource of another kind.
@@ -81,7 +82,8 @@ fn key_file(resource: &dyn Resource, system: &dyn ReadSystem) -> Option<AbsPath>
     any.downcast_ref::<AuthorizedKeys>()?.unresolved_path(system).ok()?
 }
 
-/// Returns whether one of the two resources manages SSH keys, and the other writes the key file or a directory above it.
+/// Returns whether one of the two resources manages SSH keys, and the other writes the key file or a directory above
+/// it.
 pub(crate) fn share_key_file(one: &dyn Resource, other: &dyn Resource, system: &dyn ReadSystem) -> bool {
     [(one, other), (other, one)].into_iter().any(|(keys, writer)| {
         key_file(keys, system).is_some_and(|file| {
@@ -100,7 +102,7 @@ fn manages_content(entry: &Entry, file: &AbsPath, system: &dyn ReadSystem) -> bo
     let is_file = |effect: &Effect| match effect {
         // If `path` is a link to the file, writing to `path` changes the file, but removing `path` removes only the
         // link.
-        Effect::Path(path) => leads_to(file, path, system) || !effects.removes && leads_to(path, file, system),
+        Effect::Path(path) => resolves_to(file, path, system) || !effects.removes && resolves_to(path, file, system),
         _ => false,
     };
     let is_in_tree = || {
@@ -119,7 +121,7 @@ fn is_same_entry(one: &AbsPath, other: &AbsPath, system: &dyn ReadSystem) -> boo
 }
 
 /// Returns whether `path` names the same directory entry as `target`, or is a symbolic link to that entry.
-fn leads_to(path: &AbsPath, target: &AbsPath, system: &dyn ReadSystem) -> bool {
+fn resolves_to(path: &AbsPath, target: &AbsPath, system: &dyn ReadSystem) -> bool {
     is_same_entry(path, target, system)
         || system
             .resolve(path)

@@ -1,4 +1,4 @@
-use super::refreshes::Fate;
+use super::refreshes::PredictedResult;
 use crate::model::{ChangeCause, Diff, Ownership, PackageChange, RefreshAction};
 use crate::words::{HostName, HumanDuration, ResourceId};
 use serde::{Deserialize, Serialize};
@@ -171,17 +171,17 @@ pub enum Certainty {
 }
 
 impl Planned {
-    /// Reduces the result to the [`Fate`] that is used to plan dependent resources.
-    pub(crate) const fn fate(&self) -> Fate {
+    /// Reduces the result to the [`PredictedResult`] that is used to plan dependent resources.
+    pub(crate) const fn predicted_result(&self) -> PredictedResult {
         match self {
-            Self::WouldChange(_) | Self::Unknown { doubt: Doubt::How, .. } => Fate::Changes,
+            Self::WouldChange(_) | Self::Unknown { doubt: Doubt::How, .. } => PredictedResult::Changes,
             Self::NoChange
             | Self::Unknown {
                 because: Because::Unknowable(_),
                 ..
-            } => Fate::Same,
-            Self::Unknown { .. } => Fate::Open,
-            Self::Failed(_) | Self::Skipped { .. } => Fate::Fails,
+            } => PredictedResult::Same,
+            Self::Unknown { .. } => PredictedResult::Open,
+            Self::Failed(_) | Self::Skipped { .. } => PredictedResult::Fails,
         }
     }
 }
@@ -189,16 +189,28 @@ impl Planned {
 impl Plan {
     /// Returns whether a run may change or refresh any resource in `ids`.
     pub(crate) fn may_change_any_of(&self, ids: &BTreeSet<ResourceId>) -> bool {
-        let changes = |resource: &&PlannedResource| matches!(resource.planned.fate(), Fate::Changes | Fate::Open);
+        let changes = |resource: &&PlannedResource| {
+            matches!(
+                resource.planned.predicted_result(),
+                PredictedResult::Changes | PredictedResult::Open
+            )
+        };
         let changed = self.resources.iter().filter(changes).map(|resource| &resource.id);
         let refreshed = self.refreshes.iter().map(|refresh| &refresh.target);
-        changed.chain(refreshed).any(|id| ids.contains(id) && !id.is_value())
+        changed
+            .chain(refreshed)
+            .any(|id| ids.contains(id) && !id.is_observed_value())
     }
 
     /// Returns whether a run would change or might change anything.
     #[must_use]
     pub fn changes_anything(&self) -> bool {
-        let changes = |resource: &PlannedResource| matches!(resource.planned.fate(), Fate::Changes | Fate::Open);
+        let changes = |resource: &PlannedResource| {
+            matches!(
+                resource.planned.predicted_result(),
+                PredictedResult::Changes | PredictedResult::Open
+            )
+        };
         !self.refreshes.is_empty() || !self.orphans.is_empty() || self.resources.iter().any(changes)
     }
 

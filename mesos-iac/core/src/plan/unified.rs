@@ -1,4 +1,4 @@
-use crate::model::{Change, Diff, Shown, line_changes};
+use crate::model::{Change, Diff, Shown, diff_lines};
 use crate::words::visible;
 use similar::group_diff_ops;
 use similar::udiff::UnifiedHunkHeader;
@@ -26,13 +26,13 @@ pub fn change_text(diff: &Diff) -> ChangeText {
 fn push_change(change: &Change, lines: &mut Vec<String>) {
     let property = visible(&change.property);
     match (&change.from, &change.to) {
-        (Shown::Text(from), Shown::Text(to)) => push_unified(&property, from, to, lines),
-        (Shown::Absent, Shown::Text(to)) => push_unified(&property, "", to, lines),
-        (Shown::Text(from), Shown::Absent) => push_unified(&property, from, "", lines),
+        (Shown::Text(from), Shown::Text(to)) => push_unified_diff(&property, from, to, lines),
+        (Shown::Absent, Shown::Text(to)) => push_unified_diff(&property, "", to, lines),
+        (Shown::Text(from), Shown::Absent) => push_unified_diff(&property, from, "", lines),
         // Single-line text may be stored as `Shown::Value`, so also show a text diff if one side is `Text` and the
         // other is `Value`.
         (Shown::Text(from), Shown::Value(to)) | (Shown::Value(from), Shown::Text(to)) => {
-            push_unified(&property, from, to, lines);
+            push_unified_diff(&property, from, to, lines);
         }
         (Shown::Secret, Shown::Secret) => lines.push(format!("{property}: (secret, changed)")),
         (from, to) => lines.push(format!(
@@ -43,7 +43,7 @@ fn push_change(change: &Change, lines: &mut Vec<String>) {
     }
 }
 
-fn push_unified(property: &str, from: &str, to: &str, lines: &mut Vec<String>) {
+fn push_unified_diff(property: &str, from: &str, to: &str, lines: &mut Vec<String>) {
     lines.push(format!("{property}:"));
     if from.is_empty() && to.is_empty() {
         lines.push("  (empty)".to_owned());
@@ -51,7 +51,7 @@ fn push_unified(property: &str, from: &str, to: &str, lines: &mut Vec<String>) {
     }
     // Split only at `\n`, so that an added or removed `\r` appears in the diff.
     let [from, to] = [from, to].map(|text| text.split_inclusive('\n').map(str::as_bytes).collect::<Vec<_>>());
-    for hunk in group_diff_ops(line_changes(&from, &to), CONTEXT_LINES) {
+    for hunk in group_diff_ops(diff_lines(&from, &to), CONTEXT_LINES) {
         lines.push(format!("  {}", UnifiedHunkHeader::new(&hunk)));
         for change in hunk.iter().flat_map(|operation| operation.iter_changes(&from, &to)) {
             let line = String::from_utf8_lossy(change.value());
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn compares_text_with_a_single_line() {
+    fn single_line_value_is_diffed_as_text() {
         let mut diff = Diff::new();
         diff.push("content", "a", "a\nb\n");
         let text = change_text(&diff).lines.join("\n");

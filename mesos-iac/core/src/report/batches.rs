@@ -1,6 +1,6 @@
 //! Collects and prints the batches of the rolling updates in a plan.
 
-use super::markdown::code;
+use super::markdown::format_as_code;
 use super::paint::Paint;
 use crate::converge::{Event, PlannedTurn};
 use crate::fleet::FleetEvent;
@@ -15,11 +15,11 @@ pub(crate) fn record_batch(batches: &mut Vec<PlannedBatch>, event: &FleetEvent) 
         event: Event::TurnPlanned(turn),
     } = event
     {
-        add_turn(batches, host, turn);
+        add_host_to_batch(batches, host, turn);
     }
 }
 
-fn add_turn(batches: &mut Vec<PlannedBatch>, host: &HostName, turn: &PlannedTurn) {
+fn add_host_to_batch(batches: &mut Vec<PlannedBatch>, host: &HostName, turn: &PlannedTurn) {
     // Keep the batches grouped by role and sorted by number within each role. Roles stay in the order in which they
     // first appear, which is the update order.
     let earlier_roles = batches.iter().take_while(|batch| batch.role != turn.role).count();
@@ -60,11 +60,16 @@ pub(crate) fn write_batches(out: &mut dyn Write, paint: Paint, batches: &[Planne
 /// Writes the batches of each role as a Markdown table.
 pub(crate) fn write_batch_tables(out: &mut dyn Write, batches: &[PlannedBatch]) -> io::Result<()> {
     for update in batches.chunk_by(|a, b| a.role == b.role) {
-        writeln!(out, "\n### Rolling update of {}\n", code(&update[0].role))?;
+        writeln!(out, "\n### Rolling update of {}\n", format_as_code(&update[0].role))?;
         writeln!(out, "| batch | hosts | remarks |\n|---|---|---|")?;
         for batch in update {
-            let hosts = code(&fold_names(&batch.hosts));
-            writeln!(out, "| {} | {hosts} | {} |", batch.batch, format_remarks(batch, code))?;
+            let hosts = format_as_code(&fold_names(&batch.hosts));
+            writeln!(
+                out,
+                "| {} | {hosts} | {} |",
+                batch.batch,
+                format_remarks(batch, format_as_code)
+            )?;
         }
     }
     Ok(())

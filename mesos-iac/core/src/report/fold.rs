@@ -26,13 +26,13 @@ pub(super) struct FoldedLine {
 
 /// Collects the lines of all hosts, so that each distinct line is printed once.
 #[derive(Debug, Default)]
-pub(super) struct Fold {
+pub(super) struct LineFolder {
     lines: Vec<FoldedLine>,
     indexes: HashMap<Line, usize>,
     started: Option<Instant>,
 }
 
-impl Fold {
+impl LineFolder {
     pub(super) fn add(&mut self, host: &HostName, line: Line, milliseconds: u64) {
         self.started.get_or_insert_with(Instant::now);
         let index = *self.indexes.entry(line.clone()).or_insert_with(|| {

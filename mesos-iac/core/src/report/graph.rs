@@ -26,7 +26,7 @@ fn edges_between_hosts(hosts: &[&CompiledHost]) -> Vec<[(usize, usize); 2]> {
     for (number, host) in hosts.iter().enumerate() {
         for (index, entry) in host.catalog.entries.iter().enumerate() {
             if let Some(reader) = entry.as_kind::<ValueReader>() {
-                observed.insert(reader.value(host.name()), (number, index));
+                observed.insert(reader.value_ref(host.name()), (number, index));
             } else if let Some(RemoteValue { value }) = entry.as_kind() {
                 received.push((value, (number, index)));
             }

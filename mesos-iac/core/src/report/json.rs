@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use std::io::{self, Write};
 
 /// Version of the JSON output format. It increases when a field is removed or changes its meaning.
-const FORMAT: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 
 /// Prints a run in machine-readable form: one JSON object per line. The last object contains the totals.
 ///
@@ -40,7 +40,7 @@ impl<W: Write> JsonReporter<W> {
             return Ok(());
         }
         self.begun = true;
-        let value = json!({ "type": "started", "format": FORMAT, "command": self.command });
+        let value = json!({ "type": "started", "format": FORMAT_VERSION, "command": self.command });
         self.write_line(&value)
     }
 
@@ -151,7 +151,7 @@ impl<W: Write> Reporter for JsonReporter<W> {
             "agent_bytes": program,
             "message_bytes": messages,
         });
-        self.overview.add_fields(&mut value);
+        self.overview.add_json_fields(&mut value);
         self.write_line(&value)?;
         self.out.flush()
     }

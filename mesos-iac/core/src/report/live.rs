@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 static CURRENT_BAR: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
 
 /// Hides the live lines while `print` runs, so that their next redraw does not overwrite the printed text.
-pub(crate) fn above_live_lines<R>(print: impl FnOnce() -> R) -> R {
+pub(crate) fn print_above_live_lines<R>(print: impl FnOnce() -> R) -> R {
     let shown = lock(&CURRENT_BAR).as_ref().and_then(WeakProgressBar::upgrade);
     match shown {
         Some(bar) => bar.suspend(print),
@@ -39,7 +39,7 @@ impl LiveLines {
         // Format the lines at each redraw rather than at each event. Events then stay cheap, and the lines adapt when
         // the terminal is resized.
         let draw = move |_: &ProgressState, out: &mut dyn Write| {
-            let lines = lock(&drawn).lines(TerminalSize::of_terminal(), Instant::now());
+            let lines = lock(&drawn).format_lines(TerminalSize::detect(), Instant::now());
             out.write_str(&lines.join("\n")).ok();
         };
         let bar = ProgressBar::no_length();
@@ -52,7 +52,8 @@ impl LiveLines {
         Self { bar, hosts }
     }
 
-    /// Returns whether the live lines are shown. They are hidden if the terminal cannot redraw lines, as with `TERM=dumb`.
+    /// Returns whether the live lines are shown. They are hidden if the terminal cannot redraw lines, as with
+    /// `TERM=dumb`.
     pub(super) fn is_visible(&self) -> bool {
         !self.bar.is_hidden()
     }
@@ -75,7 +76,7 @@ struct TerminalSize {
 }
 
 impl TerminalSize {
-    fn of_terminal() -> Self {
+    fn detect() -> Self {
         match rustix::termios::tcgetwinsize(std::io::stderr()) {
             Ok(size) if size.ws_row > 0 && size.ws_col > 0 => Self {
                 rows: size.ws_row.into(),
@@ -113,7 +114,7 @@ impl ActiveHosts {
             }
             FleetEvent::HostWelcomed { host, .. } => {
                 if let Some(activity) = self.active.get_mut(host) {
-                    activity.enter_phase(CHECKING, now);
+                    activity.enter_phase(CHECKING_PHASE, now);
                 }
             }
             // A host that is not in `positions` was not selected; it takes part only because selected hosts need it.
@@ -156,14 +157,14 @@ impl ActiveHosts {
     }
 
     /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
-    fn lines(&self, size: TerminalSize, now: Instant) -> Vec<String> {
+    fn format_lines(&self, size: TerminalSize, now: Instant) -> Vec<String> {
         let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
         // The list may be truncated, so start with the hosts that hold up the run. Hosts that are being updated come
         // first, and hosts that wait for other hosts come last.
         hosts.sort_by_cached_key(|(host, activity)| {
             (
                 activity.turns.is_empty(),
-                activity.is_queued(),
+                activity.waits_for_other_hosts(),
                 self.positions.get(*host),
             )
         });
@@ -182,7 +183,10 @@ impl ActiveHosts {
         });
         let width = shown.iter().map(|(host, _)| host.as_str().len()).max().unwrap_or(0);
         for (host, activity) in shown {
-            lines.push(format!("  {host:width$}  {}", visible(&activity.text(self, now))));
+            lines.push(format!(
+                "  {host:width$}  {}",
+                visible(&activity.format_status(self, now))
+            ));
         }
         if room > 0 && !hidden.is_empty() {
             let names = fold_names(hidden.iter().map(|(host, _)| *host));
@@ -193,7 +197,7 @@ impl ActiveHosts {
 }
 
 /// Phase that is shown while a host checks resources and is not changing any.
-const CHECKING: &str = "checking";
+const CHECKING_PHASE: &str = "checking";
 
 /// The current work of one host.
 struct Activity {
@@ -227,12 +231,12 @@ impl Activity {
         match event {
             Event::RunStarted { resources } => {
                 self.resources = *resources;
-                self.enter_phase(CHECKING, now);
+                self.enter_phase(CHECKING_PHASE, now);
             }
             Event::Working(phase) => self.enter_phase(phase, now),
             Event::ResourceFinished { .. } => {
                 self.finished_resources += 1;
-                self.enter_phase(CHECKING, now);
+                self.enter_phase(CHECKING_PHASE, now);
             }
             Event::Waiting(wait) => {
                 let old = self.wait.replace(wait.clone());
@@ -248,7 +252,7 @@ impl Activity {
     }
 
     /// Returns whether the host waits for the progress of other hosts.
-    fn is_queued(&self) -> bool {
+    fn waits_for_other_hosts(&self) -> bool {
         let reason = self.wait.as_ref().map(|wait| &wait.reason);
         matches!(
             reason,
@@ -256,7 +260,7 @@ impl Activity {
         )
     }
 
-    fn text(&self, all: &ActiveHosts, now: Instant) -> String {
+    fn format_status(&self, all: &ActiveHosts, now: Instant) -> String {
         let mut parts = Vec::new();
         if self.resources > 0 {
             // Cap the count at the total. Resources that drain a host also count as finished, but the catalog's total
@@ -312,7 +316,9 @@ mod tests {
         let mut lines_after = |event| {
             let (host, now) = (supporting.clone(), Instant::now());
             hosts.record(&FleetEvent::Host { host, event }, now);
-            hosts.lines(TerminalSize { rows: 24, columns: 80 }, now).split_off(1)
+            hosts
+                .format_lines(TerminalSize { rows: 24, columns: 80 }, now)
+                .split_off(1)
         };
         assert!(lines_after(Event::Supporting).is_empty());
         let wait = Event::Waiting(Wait::new(WaitReason::HealthCheck("app".to_owned())));

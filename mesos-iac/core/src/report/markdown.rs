@@ -1,5 +1,5 @@
-use super::plan::{group_changes, group_transactions, names};
-use super::state::prune_effect;
+use super::plan::{format_host_names, group_changes, group_transactions};
+use super::state::describe_prune_effect;
 use crate::plan::{Certainty, Plan};
 use crate::words::HostName;
 use std::io::{self, Write};
@@ -14,7 +14,7 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
     writeln!(
         out,
         "## Plan for {}: {changing} of {} hosts would change\n",
-        code(cluster),
+        format_as_code(cluster),
         plans.len()
     )?;
     for (shown, on) in group_changes(plans, false) {
@@ -28,15 +28,23 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
         } else {
             mark.to_owned()
         };
-        let (id, on) = (code(&shown.id.to_string()), code(&names(&on)));
+        let (id, on) = (
+            format_as_code(&shown.id.to_string()),
+            format_as_code(&format_host_names(&on)),
+        );
         writeln!(out, "<details><summary>{mark}: {id} on {on}</summary>\n")?;
         let lines = shown.lines.join("\n");
         let fence = code_fence(&lines);
         writeln!(out, "{fence}diff\n{lines}\n{fence}\n\n</details>\n")?;
     }
     for (lines, on) in group_transactions(plans) {
-        let lines: Vec<String> = lines.iter().map(|line| code(line)).collect();
-        writeln!(out, "- packages on {}: {}", code(&names(&on)), lines.join("; "))?;
+        let lines: Vec<String> = lines.iter().map(|line| format_as_code(line)).collect();
+        writeln!(
+            out,
+            "- packages on {}: {}",
+            format_as_code(&format_host_names(&on)),
+            lines.join("; ")
+        )?;
     }
     for (host, plan) in plans {
         for refresh in &plan.refreshes {
@@ -47,18 +55,18 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
                 Certainty::IfNeeded => "if still needed",
             };
             let when = match &refresh.held {
-                Some(failed) => format!("postponed: {} cannot be planned", code(&failed.to_string())),
+                Some(failed) => format!("postponed: {} cannot be planned", format_as_code(&failed.to_string())),
                 None => when.to_owned(),
             };
-            let target = code(&format!("{} {}", refresh.action, refresh.target));
-            writeln!(out, "- {target} on {} ({when})", code(host.as_str()))?;
+            let target = format_as_code(&format!("{} {}", refresh.action, refresh.target));
+            writeln!(out, "- {target} on {} ({when})", format_as_code(host.as_str()))?;
         }
         for orphan in &plan.orphans {
-            let (id, host) = (code(&orphan.id.to_string()), code(host.as_str()));
+            let (id, host) = (format_as_code(&orphan.id.to_string()), format_as_code(host.as_str()));
             writeln!(
                 out,
                 "- {id} on {host} was removed from the definition; {}",
-                prune_effect(orphan)
+                describe_prune_effect(orphan)
             )?;
         }
     }
@@ -66,7 +74,7 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
 }
 
 /// Formats text as code, with all markup escaped.
-pub(super) fn code(text: &str) -> String {
+pub(super) fn format_as_code(text: &str) -> String {
     let text = crate::words::visible(text);
     let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     format!("<code>{escaped}</code>")

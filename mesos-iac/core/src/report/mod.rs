@@ -19,7 +19,7 @@ pub(crate) use batches::record_batch;
 pub use declared::Declared;
 pub use graph::{dot, mermaid};
 pub use json::JsonReporter;
-pub(crate) use live::above_live_lines;
+pub(crate) use live::print_above_live_lines;
 pub use markdown::write_markdown;
 pub(crate) use overview::Overview;
 pub use paint::Paint;

@@ -1,20 +1,21 @@
 //! Collects and prints the parts of a report that concern the whole run rather than one host.
 
 use super::batches::{record_batch, write_batch_tables, write_batches};
-use super::markdown::code;
+use super::markdown::format_as_code;
 use super::paint::Paint;
-use super::undone::Undone;
+use super::undone::UnfinishedWork;
 use crate::fleet::FleetEvent;
 use crate::plan::PlannedBatch;
 use crate::words::visible;
 use serde_json::{Value, json};
 use std::io::{self, Write};
 
-/// Information about a run as a whole: the `--only` selection, the planned batches, and the work that remains unfinished.
+/// Information about a run as a whole: the `--only` selection, the planned batches, and the work that remains
+/// unfinished.
 pub(crate) struct Overview {
     only: Vec<String>,
     batches: Vec<PlannedBatch>,
-    undone: Undone,
+    undone: UnfinishedWork,
     /// Shell command that continues the run. `None` for commands other than `apply`.
     continuation: Option<String>,
 }
@@ -24,7 +25,7 @@ impl Overview {
         Self {
             only,
             batches: Vec::new(),
-            undone: Undone::new(),
+            undone: UnfinishedWork::new(),
             continuation,
         }
     }
@@ -53,14 +54,14 @@ impl Overview {
     pub(crate) fn write_markdown(&self, out: &mut dyn Write) -> io::Result<()> {
         write_batch_tables(out, &self.batches)?;
         if !self.only.is_empty() {
-            writeln!(out, "\n**Partial plan:** {}", self.describe_selection(code))?;
+            writeln!(out, "\n**Partial plan:** {}", self.describe_selection(format_as_code))?;
         }
         Ok(())
     }
 
     /// Adds the fields `only`, `batches` and `undone` to the final object of the JSON output. Omits the fields that
     /// would be empty.
-    pub(super) fn add_fields(&self, object: &mut Value) {
+    pub(super) fn add_json_fields(&self, object: &mut Value) {
         if !self.only.is_empty() {
             object["only"] = json!(self.only);
         }

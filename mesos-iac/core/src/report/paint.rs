@@ -18,7 +18,7 @@ impl Paint {
         Self { on }
     }
 
-    fn wrap(self, code: &str, text: &str) -> String {
+    fn apply_ansi_style(self, code: &str, text: &str) -> String {
         if self.on {
             format!("\u{1b}[{code}m{text}\u{1b}[0m")
         } else {
@@ -29,37 +29,37 @@ impl Paint {
     /// Colors text red, for failures and removals.
     #[must_use]
     pub fn red(self, text: &str) -> String {
-        self.wrap("31", text)
+        self.apply_ansi_style("31", text)
     }
 
     /// Colors text green, for additions and successes.
     #[must_use]
     pub fn green(self, text: &str) -> String {
-        self.wrap("32", text)
+        self.apply_ansi_style("32", text)
     }
 
     /// Colors text yellow, for changes.
     #[must_use]
     pub fn yellow(self, text: &str) -> String {
-        self.wrap("33", text)
+        self.apply_ansi_style("33", text)
     }
 
     /// Colors text cyan, for hints and locations.
     #[must_use]
     pub fn cyan(self, text: &str) -> String {
-        self.wrap("36", text)
+        self.apply_ansi_style("36", text)
     }
 
     /// Dims secondary information.
     #[must_use]
     pub fn dim(self, text: &str) -> String {
-        self.wrap("2", text)
+        self.apply_ansi_style("2", text)
     }
 
     /// Emphasizes headings.
     #[must_use]
     pub fn bold(self, text: &str) -> String {
-        self.wrap("1", text)
+        self.apply_ansi_style("1", text)
     }
 
     /// Colors a line of a diff according to its marker (`+`, `-` or `@`).

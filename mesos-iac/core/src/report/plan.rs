@@ -1,5 +1,5 @@
 use super::paint::Paint;
-use super::state::prune_effect;
+use super::state::describe_prune_effect;
 use crate::model::{ChangeCause, PackageChange};
 use crate::plan::{
     Certainty, Doubt, Plan, Planned, PlannedOrphan, PlannedRefresh, PlannedResource, PlannedTransaction, change_text,
@@ -51,14 +51,14 @@ pub fn write_plans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]
             '?' => paint.cyan(&heading),
             _ => paint.dim(&heading),
         };
-        writeln!(out, "{heading}  {}", paint.dim(&names(&on)))?;
+        writeln!(out, "{heading}  {}", paint.dim(&format_host_names(&on)))?;
         for line in &shown.lines {
             writeln!(out, "    {}", paint.diff_line(line))?;
         }
     }
     for (lines, on) in group_transactions(plans) {
         let heading = paint.dim("  packages");
-        writeln!(out, "{heading}  {}", paint.dim(&names(&on)))?;
+        writeln!(out, "{heading}  {}", paint.dim(&format_host_names(&on)))?;
         for line in lines {
             writeln!(out, "    {line}")?;
         }
@@ -122,8 +122,12 @@ fn write_orphans(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) 
     }
     for (orphan, on) in order.iter().zip(&hosts) {
         let heading = format!("- {}", orphan.id);
-        writeln!(out, "{}  {}", paint.yellow(&heading), paint.dim(&names(on)))?;
-        writeln!(out, "    removed from the definition; {}", prune_effect(orphan))?;
+        writeln!(out, "{}  {}", paint.yellow(&heading), paint.dim(&format_host_names(on)))?;
+        writeln!(
+            out,
+            "    removed from the definition; {}",
+            describe_prune_effect(orphan)
+        )?;
     }
     Ok(())
 }
@@ -184,7 +188,7 @@ fn write_refreshes(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]
             Certainty::IfChanged => "if one of these changes:",
             Certainty::IfNeeded => "if still needed, because of",
         };
-        writeln!(out, "{}  {}", paint.yellow(&heading), paint.dim(&names(on)))?;
+        writeln!(out, "{}  {}", paint.yellow(&heading), paint.dim(&format_host_names(on)))?;
         writeln!(out, "    {when} {}", join_list(&refresh.because))?;
         if let Some(failed) = &refresh.held {
             writeln!(out, "    postponed: {failed} cannot be planned")?;
@@ -194,7 +198,7 @@ fn write_refreshes(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]
 }
 
 /// Formats host names: `backend-0-0`, or `5 hosts: backend-0-[0-4]`.
-pub(super) fn names(hosts: &[&HostName]) -> String {
+pub(super) fn format_host_names(hosts: &[&HostName]) -> String {
     let folded = fold_names(hosts.iter().copied());
     match hosts.len() {
         1 => folded,

@@ -1,5 +1,5 @@
-use super::fold::{Fold, Line};
-use super::live::{LiveLines, above_live_lines};
+use super::fold::{Line, LineFolder};
+use super::live::{LiveLines, print_above_live_lines};
 use super::paint::Paint;
 use super::plan::write_plans;
 use super::state::{View, write_orphans, write_pending, write_status};
@@ -37,7 +37,7 @@ pub struct RunReporter<W> {
     started: Instant,
     has_turns: bool,
     /// Lines held back so that identical lines of several hosts can be merged. `None` if each line is printed at once.
-    fold: Option<Fold>,
+    fold: Option<LineFolder>,
 }
 
 /// Maximum width of the column with host names, in characters.
@@ -61,7 +61,7 @@ impl Phase {
     }
 
     /// Returns a progress message if one is due. The interval doubles with each message.
-    fn progress_message(&mut self) -> Option<String> {
+    fn take_due_progress_message(&mut self) -> Option<String> {
         let elapsed = self.started.elapsed();
         if elapsed < self.next_message {
             return None;
@@ -100,7 +100,7 @@ impl<W: Write> RunReporter<W> {
             view: View::Changes,
             started: Instant::now(),
             has_turns: false,
-            fold: (!verbose && hosts.len() > 1).then(Fold::default),
+            fold: (!verbose && hosts.len() > 1).then(LineFolder::default),
         }
     }
 
@@ -143,7 +143,7 @@ impl<W: Write> RunReporter<W> {
 
     /// Prints the queued lines, each with the hosts that reported it.
     fn flush_queued_lines(&mut self) -> io::Result<()> {
-        let mut lines = self.fold.as_mut().map(Fold::take).unwrap_or_default();
+        let mut lines = self.fold.as_mut().map(LineFolder::take).unwrap_or_default();
         for line in &mut lines {
             let position = |host: &HostName| self.order.iter().position(|other| other == host);
             line.hosts.sort_by_cached_key(position);
@@ -180,7 +180,7 @@ impl<W: Write> RunReporter<W> {
     fn print(&mut self, line: &str) -> io::Result<()> {
         let out = &mut self.out;
         match self.live {
-            Some(_) => above_live_lines(|| writeln!(out, "{line}")),
+            Some(_) => print_above_live_lines(|| writeln!(out, "{line}")),
             None => writeln!(out, "{line}"),
         }
     }
@@ -373,7 +373,7 @@ impl<W: Write> RunReporter<W> {
                 self.phases.insert(host.clone(), Phase::new(visible(phase)));
                 Ok(())
             }
-            Event::Waiting(wait) => self.start_waiting(host, wait),
+            Event::Waiting(wait) => self.record_wait(host, wait),
             Event::Resumed => {
                 self.waits.remove(host);
                 Ok(())
@@ -421,10 +421,11 @@ impl<W: Write> RunReporter<W> {
 
     /// Records that a host is waiting, and prints each reason once per host. Prints nothing if a live progress line on
     /// the terminal already shows the reason.
-    fn start_waiting(&mut self, host: &HostName, wait: &Wait) -> io::Result<()> {
+    fn record_wait(&mut self, host: &HostName, wait: &Wait) -> io::Result<()> {
         let text = visible(&wait.to_string());
         self.waits.insert(host.clone(), Phase::new(text.clone()));
-        // Routine waits occur in every run or batch. Do not print them here: `report_progress` prints them if they take long.
+        // Routine waits occur in every run or batch. Do not print them here: `report_progress` prints them if they take
+        // long.
         let is_routine = match wait.reason {
             WaitReason::Turn(_) | WaitReason::Update(_) => wait.hosts.is_empty(),
             WaitReason::Drain(_) => true,
@@ -455,12 +456,12 @@ impl<W: Write> RunReporter<W> {
         if let Some(wait) = self.waits.get_mut(host) {
             // Omit the elapsed time, so that the lines of hosts with the same wait reason are identical and can be
             // merged.
-            return match wait.progress_message().map(|_| wait.name.clone()) {
+            return match wait.take_due_progress_message().map(|_| wait.name.clone()) {
                 Some(text) => self.queue_line(host, &self.paint.cyan("waiting "), &text),
                 None => Ok(()),
             };
         }
-        match self.phases.get_mut(host).and_then(Phase::progress_message) {
+        match self.phases.get_mut(host).and_then(Phase::take_due_progress_message) {
             Some(text) => self.print_host_line(host, &self.paint.cyan("running "), &text),
             None => Ok(()),
         }
@@ -473,7 +474,7 @@ impl<W: Write> Reporter for RunReporter<W> {
         if let Some(live) = &self.live {
             live.record(event);
         }
-        if self.fold.as_ref().is_some_and(Fold::is_due) {
+        if self.fold.as_ref().is_some_and(LineFolder::is_due) {
             self.flush_queued_lines()?;
         }
         let paint = self.paint;
@@ -606,12 +607,12 @@ mod tests {
     #[test]
     fn progress_messages_become_rarer() {
         let mut phase = Phase::new("packages".to_owned());
-        assert_eq!(phase.progress_message(), None);
+        assert_eq!(phase.take_due_progress_message(), None);
         phase.next_message = Duration::ZERO;
-        assert_eq!(phase.progress_message().as_deref(), Some("packages (0 s)"));
+        assert_eq!(phase.take_due_progress_message().as_deref(), Some("packages (0 s)"));
         phase.started = Instant::now().checked_sub(Duration::from_secs(20)).unwrap();
-        assert_eq!(phase.progress_message().as_deref(), Some("packages (20 s)"));
-        assert_eq!(phase.progress_message(), None);
+        assert_eq!(phase.take_due_progress_message().as_deref(), Some("packages (20 s)"));
+        assert_eq!(phase.take_due_progress_message(), None);
         assert!(phase.next_message >= Duration::from_secs(40));
     }
 }

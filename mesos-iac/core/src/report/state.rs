@@ -95,7 +95,7 @@ pub(super) fn write_orphans(out: &mut dyn Write, paint: Paint, plans: &[(HostNam
                 out,
                 "{host}  {}  {}",
                 paint.yellow(&orphan.id.to_string()),
-                prune_effect(orphan)
+                describe_prune_effect(orphan)
             )?;
         }
     }
@@ -103,7 +103,7 @@ pub(super) fn write_orphans(out: &mut dyn Write, paint: Paint, plans: &[(HostNam
 }
 
 /// Describes what `apply --prune` does with an orphan.
-pub(super) fn prune_effect(orphan: &PlannedOrphan) -> &'static str {
+pub(super) fn describe_prune_effect(orphan: &PlannedOrphan) -> &'static str {
     match (orphan.ownership, &orphan.removal) {
         (Ownership::Adopted, _) => {
             "existed before mesos-iac managed it: `apply --prune` stops managing it, but keeps it"

@@ -97,7 +97,8 @@ impl Tally {
                 OrphanOutcome::Released(_) => self.released += 1,
                 OrphanOutcome::Failed(_) => self.failed += 1,
             },
-            // Each host sends this event at most once, so the number of events equals the number of hosts with corrupt state.
+            // Each host sends this event at most once, so the number of events equals the number of hosts with corrupt
+            // state.
             Event::Damaged(_) => self.hosts_damaged += 1,
             _ => {}
         }

@@ -24,7 +24,7 @@ enum UnfinishedReason {
 }
 
 /// Collects unfinished work from the events of a run.
-pub(super) struct Undone {
+pub(super) struct UnfinishedWork {
     /// Unfinished turns of rolling updates. The key is `(role, host)`; the value is the reason.
     turns: BTreeMap<(String, HostName), UnfinishedReason>,
     /// Drains that are still in effect. The key is `(role, drained host)`. The value lists the hosts that keep the
@@ -41,7 +41,7 @@ pub(super) struct Undone {
     needs_new_plan: bool,
 }
 
-impl Undone {
+impl UnfinishedWork {
     pub(super) const fn new() -> Self {
         Self {
             turns: BTreeMap::new(),
@@ -111,10 +111,10 @@ impl Undone {
     /// Writes the unfinished work and the command that continues it. Writes nothing after a complete run.
     pub(super) fn write(&self, out: &mut dyn Write, paint: Paint, command: &str) -> io::Result<()> {
         let lines = [
-            self.turn_lines(),
-            self.drain_lines(),
-            self.value_lines(),
-            self.host_lines(),
+            self.unfinished_turn_lines(),
+            self.active_drain_lines(),
+            self.missing_value_lines(),
+            self.incomplete_host_lines(),
         ]
         .concat();
         if lines.is_empty() {
@@ -131,7 +131,7 @@ impl Undone {
         writeln!(out, "{}\n  {command}", paint.bold(heading))
     }
 
-    fn turn_lines(&self) -> Vec<String> {
+    fn unfinished_turn_lines(&self) -> Vec<String> {
         let mut groups = BTreeMap::<_, Vec<&HostName>>::new();
         for ((role, host), reason) in &self.turns {
             groups.entry((role, *reason)).or_default().push(host);
@@ -148,7 +148,7 @@ impl Undone {
         lines.collect()
     }
 
-    fn drain_lines(&self) -> Vec<String> {
+    fn active_drain_lines(&self) -> Vec<String> {
         let mut groups = BTreeMap::<_, BTreeSet<&HostName>>::new();
         for ((_, host), holders) in &self.drains {
             groups.entry(holders).or_default().insert(host);
@@ -157,7 +157,7 @@ impl Undone {
         groups.into_iter().map(line).collect()
     }
 
-    fn value_lines(&self) -> Vec<String> {
+    fn missing_value_lines(&self) -> Vec<String> {
         let lines = self.skipped.iter().map(|((value, source), users)| {
             let hosts: BTreeSet<&HostName> = users.iter().map(|(host, _)| host).collect();
             let ids: BTreeSet<&ResourceId> = users.iter().map(|(_, id)| id).collect();
@@ -175,7 +175,7 @@ impl Undone {
 
     /// Returns a line that lists the hosts that did not complete the run. Omits hosts that other lines already mention.
     /// Returns no line for a run on a single host.
-    fn host_lines(&self) -> Vec<String> {
+    fn incomplete_host_lines(&self) -> Vec<String> {
         let mut explained: BTreeSet<&HostName> = self.turns.keys().map(|(_, host)| host).collect();
         explained.extend(self.skipped.values().flatten().map(|(host, _)| host));
         let others: Vec<&HostName> = self

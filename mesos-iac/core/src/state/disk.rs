@@ -10,7 +10,7 @@ use std::path::Path;
 const TEMP_EXTENSION: &str = "new";
 
 /// Replaces a file atomically and flushes it: after a crash, either the old or the new file exists.
-pub(super) fn replace(path: &Path, content: &[u8]) -> Result<(), StateError> {
+pub(super) fn replace_atomically(path: &Path, content: &[u8]) -> Result<(), StateError> {
     let temp_path = path.with_extension(TEMP_EXTENSION);
     // Remove a temporary file that an interrupted run may have left behind. No other run can be using that file,
     // because either the caller holds the lock or the file name is unique.
@@ -24,7 +24,7 @@ pub(super) fn replace(path: &Path, content: &[u8]) -> Result<(), StateError> {
         file.write_all(content)?;
         file.sync_all()?;
         std::fs::rename(&temp_path, path)?;
-        sync_directory(path)
+        sync_parent_directory(path)
     };
     write().map_err(|error| {
         std::fs::remove_file(&temp_path).ok();
@@ -33,22 +33,22 @@ pub(super) fn replace(path: &Path, content: &[u8]) -> Result<(), StateError> {
 }
 
 /// Maximum number of copies of a damaged file.
-const MAX_COPIES: usize = 9;
+const MAX_DAMAGED_COPIES: usize = 9;
 
 /// Copies a damaged file to the first unused name among `NAME.damaged`, `NAME.damaged-2` and so on. Does nothing if an
-/// identical copy exists. If [`MAX_COPIES`] copies already exist, overwrites the last one.
+/// identical copy exists. If [`MAX_DAMAGED_COPIES`] copies already exist, overwrites the last one.
 pub(super) fn back_up_damaged(path: &Path) -> Result<(), StateError> {
     let Some(content) = read(path)? else { return Ok(()) };
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    for number in 1..=MAX_COPIES {
+    for number in 1..=MAX_DAMAGED_COPIES {
         let copy = path.with_file_name(match number {
             1 => format!("{name}.damaged"),
             number => format!("{name}.damaged-{number}"),
         });
         match read(&copy)? {
             Some(stored) if stored == content => break,
-            Some(_) if number < MAX_COPIES => {}
-            _ => return replace(&copy, &content),
+            Some(_) if number < MAX_DAMAGED_COPIES => {}
+            _ => return replace_atomically(&copy, &content),
         }
     }
     Ok(())
@@ -69,7 +69,7 @@ pub(super) fn remove_temp_files(directory: &Path) -> Result<(), StateError> {
 }
 
 /// Flushes a file's directory, so that the file's creation, renaming or removal survives a crash.
-pub(super) fn sync_directory(path: &Path) -> io::Result<()> {
+pub(super) fn sync_parent_directory(path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(directory) => File::open(directory)?.sync_all(),
         None => Ok(()),

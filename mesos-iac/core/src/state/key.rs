@@ -5,7 +5,8 @@ use std::path::Path;
 
 const KEY_FILE: &str = "key";
 
-/// A random key for keyed digests of secrets. The key never leaves the host, so a digest cannot be used to guess a secret.
+/// A random key for keyed digests of secrets. The key never leaves the host, so a digest cannot be used to guess a
+/// secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct HostKey(Vec<u8>);
 
@@ -20,7 +21,7 @@ impl HostKey {
     ///
     /// # Errors
     /// The key can't be read.
-    pub(crate) fn look(directory: &Path) -> Result<Option<Self>, StateError> {
+    pub(crate) fn read(directory: &Path) -> Result<Option<Self>, StateError> {
         Ok(disk::read(&directory.join(KEY_FILE))?.map(Self))
     }
 
@@ -28,13 +29,13 @@ impl HostKey {
     ///
     /// # Errors
     /// The key can't be written.
-    pub(super) fn ensure(directory: &Path) -> Result<(), StateError> {
+    pub(super) fn create_if_missing(directory: &Path) -> Result<(), StateError> {
         let path = directory.join(KEY_FILE);
         if path.exists() {
             return Ok(());
         }
         let key = crate::random::bytes::<32>().map_err(|error| io_error("create", &path, &error.into()))?;
-        disk::replace(&path, &key)
+        disk::replace_atomically(&path, &key)
     }
 
     pub(crate) fn bytes(&self) -> &[u8] {
@@ -49,11 +50,11 @@ mod tests {
     #[test]
     fn creates_a_different_key_for_each_host() {
         let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        assert!(HostKey::look(one.path()).unwrap().is_none());
+        assert!(HostKey::read(one.path()).unwrap().is_none());
         for directory in [&one, &other, &one] {
-            HostKey::ensure(directory.path()).unwrap();
+            HostKey::create_if_missing(directory.path()).unwrap();
         }
-        let key = |directory: &tempfile::TempDir| HostKey::look(directory.path()).unwrap().unwrap();
+        let key = |directory: &tempfile::TempDir| HostKey::read(directory.path()).unwrap().unwrap();
         assert_eq!(key(&one).bytes().len(), 32);
         assert!(key(&one) == key(&one) && key(&one) != key(&other));
     }

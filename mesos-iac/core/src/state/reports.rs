@@ -83,7 +83,7 @@ impl Reports {
             file: name.clone(),
             why: error.to_string(),
         })?;
-        disk::replace(&self.directory.join(name), &json)
+        disk::replace_atomically(&self.directory.join(name), &json)
     }
 
     /// Returns the names of the stored reports, oldest first.
@@ -117,7 +117,7 @@ impl Reports {
         };
         let json: serde_json::Value =
             serde_json::from_slice(&disk::read(&path)?.unwrap_or_default()).map_err(damaged)?;
-        owner::reject_newer(&json, REPORT_FORMAT, &path)?;
+        owner::reject_newer_format(&json, REPORT_FORMAT, &path)?;
         serde_json::from_value(json).map_err(damaged)
     }
 

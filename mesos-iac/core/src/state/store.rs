@@ -3,7 +3,7 @@ use super::error::StateError;
 use super::journal::Journal;
 use super::key::HostKey;
 use super::ledger::{LedgerFile, read_ledger};
-use super::lock::{LOCK, Lock};
+use super::lock::{LOCK_FILE, Lock};
 use super::owner::{self, HostIdentity, StateDecision, Takeover};
 use super::turns::UnfinishedRoles;
 use super::undo::{Armed, UndoLog};
@@ -14,8 +14,8 @@ use std::path::{Path, PathBuf};
 /// Default state directory of a host.
 pub const STATE_DIRECTORY: &str = "/var/lib/mesos-iac";
 
-const LEDGER: &str = "ledger.json";
-const JOURNAL: &str = "journal";
+const LEDGER_FILE: &str = "ledger.json";
+const JOURNAL_FILE: &str = "journal";
 
 /// The state of a host during a run. The store holds the host's lock.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub struct Store {
     ledger: Ledger,
     /// The ledger as it was last written to disk.
     written: Ledger,
-    disk: Option<Disk>,
+    disk: Option<OpenStateDirectory>,
     key: Option<HostKey>,
     /// Set if the files on disk are intact, or were repaired after damage.
     is_intact: bool,
@@ -33,7 +33,7 @@ pub struct Store {
 }
 
 #[derive(Debug)]
-struct Disk {
+struct OpenStateDirectory {
     directory: PathBuf,
     lock: Lock,
     journal: Journal,
@@ -57,7 +57,7 @@ impl Store {
 
     /// Creates an in-memory store for a supporting host (an unselected host that the selected hosts need). The store
     /// has the managed resources of `ledger`, but no pending refreshes.
-    pub(crate) fn detached(ledger: Ledger, unfinished_roles: UnfinishedRoles) -> Self {
+    pub(crate) fn for_supporting_host(ledger: Ledger, unfinished_roles: UnfinishedRoles) -> Self {
         Self {
             ledger: Ledger {
                 owned: ledger.owned,
@@ -84,7 +84,7 @@ impl Store {
             .create(directory)
             .map_err(|error| io_error("create", directory, &error))?;
         restrict_access(directory)?;
-        let lock = Lock::take(&directory.join(LOCK), who)?;
+        let lock = Lock::take(&directory.join(LOCK_FILE), who)?;
         let identity_file = directory.join("identity.json");
         let decision = owner::compare_identity(&identity_file, identity, takeover)?;
         let undo = UndoLog::of(directory);
@@ -101,13 +101,13 @@ impl Store {
             journal,
         } = LoadedState::read(directory)?;
         back_up_damaged_files(directory, &written, &ledger)?;
-        let broke_off = !journal.is_empty() || lock.previous().is_some();
+        let broke_off = !journal.is_empty() || lock.interrupted_run().is_some();
         let mut store = Self {
             broke_off,
             is_intact: ledger.damage.is_none(),
             written,
             ledger,
-            disk: Some(Disk {
+            disk: Some(OpenStateDirectory {
                 directory: directory.to_owned(),
                 lock,
                 journal,
@@ -127,10 +127,10 @@ impl Store {
         // Write the new identity only after the old state is discarded. In the opposite order, an interruption could
         // leave the old state under the new identity.
         if decision != StateDecision::Current {
-            owner::write(&identity_file, identity)?;
+            owner::write_identity(&identity_file, identity)?;
         }
-        HostKey::ensure(directory)?;
-        store.key = HostKey::look(directory)?;
+        HostKey::create_if_missing(directory)?;
+        store.key = HostKey::read(directory)?;
         Ok(store)
     }
 
@@ -192,13 +192,13 @@ impl Store {
     /// for a host in memory.
     #[must_use]
     pub fn runs(&self) -> Option<(&[String], &str)> {
-        self.disk.as_ref().map(|disk| disk.lock.runs())
+        self.disk.as_ref().map(|disk| disk.lock.run_ids())
     }
 
     /// Records that no processes of interrupted runs are left.
     pub fn end_earlier_runs(&mut self) {
         if let Some(disk) = &mut self.disk {
-            disk.lock.end_earlier_runs();
+            disk.lock.forget_interrupted_runs();
         }
     }
 
@@ -208,7 +208,7 @@ impl Store {
     /// # Errors
     /// The records can't be written. In that case, don't make the changes.
     pub fn promise(&mut self, records: Vec<LedgerRecord>) -> Result<(), StateError> {
-        self.write(records, true)
+        self.write_records(records, true)
     }
 
     /// Writes records to the journal without flushing them to disk. If the records are lost in a crash, the next run
@@ -217,7 +217,7 @@ impl Store {
     /// # Errors
     /// The records can't be written.
     pub fn tell(&mut self, records: Vec<LedgerRecord>) -> Result<(), StateError> {
-        self.write(records, false)
+        self.write_records(records, false)
     }
 
     /// Records that a resource is in its desired state. The record is written to disk at the end of the run.
@@ -225,7 +225,7 @@ impl Store {
         self.ledger.apply_record(record);
     }
 
-    fn write(&mut self, mut records: Vec<LedgerRecord>, durably: bool) -> Result<(), StateError> {
+    fn write_records(&mut self, mut records: Vec<LedgerRecord>, durably: bool) -> Result<(), StateError> {
         records.retain(|record| !self.ledger.already_contains(record));
         if let Some(disk) = &mut self.disk {
             disk.journal.append(&records, durably)?;
@@ -275,7 +275,7 @@ impl Store {
         self.is_intact = true;
         // It is harmless if the process is killed before the new journal is started. The old journal has a lower
         // generation than the ledger, so the next run ignores it.
-        disk.journal.begin(self.ledger.generation)
+        disk.journal.start_empty(self.ledger.generation)
     }
 }
 
@@ -292,7 +292,8 @@ fn restrict_access(directory: &Path) -> Result<(), StateError> {
     restrict().map_err(|error| io_error("restrict access to", directory, &error))
 }
 
-/// Restores the list of managed resources like [`Store::take_back`], but outside a run. The caller must hold the host's lock.
+/// Restores the list of managed resources like [`Store::take_back`], but outside a run. The caller must hold the host's
+/// lock.
 ///
 /// # Errors
 /// The state can't be read or written.
@@ -307,16 +308,16 @@ pub fn take_back(directory: &Path, before: Ledger) -> Result<(), StateError> {
     ledger.catalog = before.catalog;
     ledger.generation = written.generation + 1;
     write_ledger(directory, &ledger)?;
-    journal.begin(ledger.generation)
+    journal.start_empty(ledger.generation)
 }
 
 fn write_ledger(directory: &Path, ledger: &Ledger) -> Result<(), StateError> {
-    let path = directory.join(LEDGER);
+    let path = directory.join(LEDGER_FILE);
     let json = serde_json::to_vec(&LedgerFile::from(ledger)).map_err(|error| StateError::Damaged {
         file: path.display().to_string(),
         why: error.to_string(),
     })?;
-    disk::replace(&path, &json)
+    disk::replace_atomically(&path, &json)
 }
 
 /// The state as read from the ledger file and the journal file.
@@ -330,8 +331,8 @@ struct LoadedState {
 
 impl LoadedState {
     fn read(directory: &Path) -> Result<Self, StateError> {
-        let mut written = read_ledger(&directory.join(LEDGER))?;
-        let (journal, entries) = Journal::open(directory.join(JOURNAL), written.generation)?;
+        let mut written = read_ledger(&directory.join(LEDGER_FILE))?;
+        let (journal, entries) = Journal::open(directory.join(JOURNAL_FILE), written.generation)?;
         // If a damaged ledger has lost its generation number, recover the number from the journal.
         written.generation = written.generation.max(entries.generation.unwrap_or_default());
         let mut ledger = written.clone();
@@ -352,10 +353,10 @@ impl LoadedState {
 /// Saves a copy of each damaged file, because the next completed run overwrites the original.
 fn back_up_damaged_files(directory: &Path, written: &Ledger, ledger: &Ledger) -> Result<(), StateError> {
     if !written.damage.is_none() {
-        disk::back_up_damaged(&directory.join(LEDGER))?;
+        disk::back_up_damaged(&directory.join(LEDGER_FILE))?;
     }
     if written.damage.parts != ledger.damage.parts {
-        disk::back_up_damaged(&directory.join(JOURNAL))?;
+        disk::back_up_damaged(&directory.join(JOURNAL_FILE))?;
     }
     Ok(())
 }
@@ -501,7 +502,7 @@ mod tests {
         store.finish(None).unwrap();
         drop(store);
         assert_eq!(mode(&state), 0o700);
-        for name in [LEDGER, JOURNAL] {
+        for name in [LEDGER_FILE, JOURNAL_FILE] {
             assert_eq!(mode(&state.join(name)), 0o600, "{name}");
         }
         std::fs::set_permissions(&state, std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -512,7 +513,7 @@ mod tests {
     #[test]
     fn newer_ledger_is_rejected_and_left_unchanged() {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join(LEDGER);
+        let path = directory.path().join(LEDGER_FILE);
         let text = r#"{"format":99,"whatever":true}"#;
         std::fs::write(&path, text).unwrap();
         assert!(matches!(open(directory.path()), Err(StateError::Newer { .. })));
@@ -524,7 +525,7 @@ mod tests {
     #[test]
     fn valid_entries_survive_a_damaged_ledger() {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join(LEDGER);
+        let path = directory.path().join(LEDGER_FILE);
         std::fs::write(&path, DAMAGED_LEDGER).unwrap();
         let looked = Store::look(directory.path(), &identity("lab", "zk-1", "m1"), &Takeover::default()).unwrap();
         assert!(
@@ -568,7 +569,7 @@ mod tests {
     #[test]
     fn each_unreadable_ledger_is_backed_up() {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join(LEDGER);
+        let path = directory.path().join(LEDGER_FILE);
         let mut store = open(directory.path()).unwrap();
         store.finish(Some("c".to_owned())).unwrap();
         store.promise(vec![pending_refresh()]).unwrap();

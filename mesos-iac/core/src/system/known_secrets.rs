@@ -5,10 +5,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The secrets and observed values of a run.
 #[derive(Debug, Default)]
-pub(super) struct KnownSecrets(Mutex<Known>);
+pub(super) struct KnownSecrets(Mutex<SecretsState>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct SecretsState {
     values: BTreeMap<SecretSource, SecretText>,
     /// Redactor for the values. Created on first use, because a run without failures may not need it.
     redactor: Option<Redactor>,
@@ -16,7 +16,7 @@ struct Known {
 
 impl KnownSecrets {
     pub(super) const fn new(values: BTreeMap<SecretSource, SecretText>) -> Self {
-        Self(Mutex::new(Known { values, redactor: None }))
+        Self(Mutex::new(SecretsState { values, redactor: None }))
     }
 
     /// Adds a secret.
@@ -26,7 +26,7 @@ impl KnownSecrets {
     }
 
     /// Adds an observed value.
-    pub(super) fn remember(&self, value: &ValueRef, bytes: &SecretText) {
+    pub(super) fn add_observed_value(&self, value: &ValueRef, bytes: &SecretText) {
         self.insert(SecretSource::Observed(value.clone()), bytes.clone());
     }
 
@@ -41,7 +41,7 @@ impl KnownSecrets {
 
     /// Replaces all secret values in a text with their names.
     pub(super) fn redacted(&self, text: String) -> String {
-        let Known { values, redactor } = &mut *self.lock();
+        let SecretsState { values, redactor } = &mut *self.lock();
         redactor.get_or_insert_with(|| Redactor::new(values)).text(text)
     }
 
@@ -51,7 +51,7 @@ impl KnownSecrets {
         known.redactor = None;
     }
 
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, SecretsState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -86,11 +86,11 @@ impl Machine {
         });
     }
 
-    pub(super) fn knows_package_source(&self, source: &PackageSource) -> bool {
+    pub(super) fn has_package_lists_of(&self, source: &PackageSource) -> bool {
         source.lists.iter().all(|list| self.package_lists.contains(list))
     }
 
-    pub(super) fn read_package_source(&mut self, source: &PackageSource) {
+    pub(super) fn record_package_lists(&mut self, source: &PackageSource) {
         self.package_lists.extend(source.lists.iter().cloned());
     }
 
@@ -104,7 +104,7 @@ impl Machine {
         })
     }
 
-    pub(super) fn control(&mut self, name: &str, action: UnitAction) -> Result<(), SystemError> {
+    pub(super) fn apply_unit_action(&mut self, name: &str, action: UnitAction) -> Result<(), SystemError> {
         let mut state = self.unit(name);
         if state.file_state == "masked"
             && matches!(
@@ -163,7 +163,7 @@ impl Machine {
             .as_ref()
             .and_then(|group| self.groups.get(group))
             .map(|entry| entry.gid);
-        let user = self.users.get_mut(name).ok_or_else(|| missing("user", name))?;
+        let user = self.users.get_mut(name).ok_or_else(|| missing_error("user", name))?;
         user.uid = change.uid.unwrap_or(user.uid);
         user.gid = gid.unwrap_or(user.gid);
         if let Some(group) = &change.group {
@@ -196,7 +196,10 @@ impl Machine {
     }
 
     pub(super) fn change_group(&mut self, name: &str, gid: u32) -> Result<(), SystemError> {
-        self.groups.get_mut(name).ok_or_else(|| missing("group", name))?.gid = gid;
+        self.groups
+            .get_mut(name)
+            .ok_or_else(|| missing_error("group", name))?
+            .gid = gid;
         Ok(())
     }
 
@@ -213,7 +216,7 @@ impl Machine {
     }
 }
 
-fn missing(what: &str, name: &str) -> SystemError {
+fn missing_error(what: &str, name: &str) -> SystemError {
     SystemError::Missing {
         what: what.to_owned(),
         name: name.to_owned(),

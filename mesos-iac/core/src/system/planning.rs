@@ -4,7 +4,7 @@ use crate::model::{Layer, Probe, ReadSystem, SystemError};
 pub struct PlanningSystem<'a>(pub &'a dyn ReadSystem);
 
 impl Layer for PlanningSystem<'_> {
-    fn below(&self) -> &dyn ReadSystem {
+    fn underlying_system(&self) -> &dyn ReadSystem {
         self.0
     }
 

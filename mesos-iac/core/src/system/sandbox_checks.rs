@@ -8,11 +8,11 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 /// Directory that holds the sandbox's model and state. The path is relative to the root of the simulated host.
-pub(super) const OWN: &str = ".mesos-iac";
+pub(super) const RESERVED_DIR: &str = ".mesos-iac";
 
 /// Returns whether a path of the host is reserved for the sandbox.
 pub(super) fn is_reserved(path: &AbsPath) -> bool {
-    path.as_path().starts_with(Path::new("/").join(OWN))
+    path.as_path().starts_with(Path::new("/").join(RESERVED_DIR))
 }
 
 /// Rejects catalogs with paths that are reserved for the sandbox.
@@ -44,29 +44,29 @@ pub(super) fn check_file_types(directory: &Path) -> Result<(), SandboxError> {
         path: path.to_owned(),
         why: reason,
     };
-    let mut directories = vec![directory.to_owned(), directory.join(OWN)];
+    let mut directories = vec![directory.to_owned(), directory.join(RESERVED_DIR)];
     for directory in &directories {
         match file_type(directory).map_err(|error| fail(directory, error.to_string()))? {
             None => return Ok(()),
             Some(file_type) if file_type.is_dir() => {}
-            Some(file_type) => return Err(fail(directory, type_mismatch(file_type, "a directory"))),
+            Some(file_type) => return Err(fail(directory, describe_type_mismatch(file_type, "a directory"))),
         }
     }
     directories.remove(0);
     while let Some(directory) = directories.pop() {
-        let entries = list(&directory).map_err(|error| fail(&directory, error.to_string()))?;
+        let entries = list_entries(&directory).map_err(|error| fail(&directory, error.to_string()))?;
         for (path, file_type) in entries {
             if file_type.is_dir() {
                 directories.push(path);
             } else if !file_type.is_file() {
-                return Err(fail(&path, type_mismatch(file_type, "a file or directory")));
+                return Err(fail(&path, describe_type_mismatch(file_type, "a file or directory")));
             }
         }
     }
     Ok(())
 }
 
-fn list(directory: &Path) -> io::Result<Vec<(PathBuf, FileType)>> {
+fn list_entries(directory: &Path) -> io::Result<Vec<(PathBuf, FileType)>> {
     let mut entries = Vec::new();
     for entry in std::fs::read_dir(directory)? {
         let entry = entry?;
@@ -85,7 +85,7 @@ fn file_type(path: &Path) -> io::Result<Option<FileType>> {
     }
 }
 
-fn type_mismatch(file_type: FileType, expected: &str) -> String {
+fn describe_type_mismatch(file_type: FileType, expected: &str) -> String {
     let found = if file_type.is_symlink() {
         "a symbolic link, which may lead out of the sandbox"
     } else if file_type.is_file() {

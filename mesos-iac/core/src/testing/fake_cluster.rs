@@ -1,13 +1,13 @@
-use super::fake_host::{FakeHost, describe_change, describe_failure, with_generated_secret};
+use super::fake_host::{FakeHost, describe_change, describe_failure, with_placeholder_secret};
 use crate::agent::{Mode, Refusal, RunContext, RunOptions, execute_run};
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Control, Event, Summary};
 use crate::coordinator::{
-    HostContext, HostFailure, Progress, Roster, RunSettings, check_only, run_in_process, select_parts,
+    HostContext, HostFailure, Progress, Roster, RunSettings, resolve_only_option, run_in_process, validate_only_option,
 };
 use crate::model::updates::HostUpdates;
 use crate::model::{Cluster, Problems, Redactor};
-use crate::plan::{Fate, Plan};
+use crate::plan::{Plan, PredictedResult};
 use crate::system::FakeSystem;
 use crate::words::{HostName, HostPattern, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,7 +95,7 @@ impl FakeCluster {
     #[expect(clippy::panic, reason = "a misspelled name must fail the test")]
     pub fn only(&mut self, name: &str) -> &mut Self {
         self.only.push(name.to_owned());
-        if let Err(error) = check_only(&self.compiled, &Vec::from_iter(&self.compiled.hosts), &self.only) {
+        if let Err(error) = validate_only_option(&self.compiled, &Vec::from_iter(&self.compiled.hosts), &self.only) {
             panic!("{error}; {}", error.hint);
         }
         self
@@ -200,7 +200,7 @@ impl FakeCluster {
         let is_selected = |host: &&CompiledHost| limit.as_ref().is_none_or(|names| names.contains(host.name()));
         let mut selected: Vec<&CompiledHost> = self.compiled.hosts.iter().filter(is_selected).collect();
         let only = std::mem::take(&mut self.only);
-        self.settings.only = select_parts(&self.compiled, &selected, &only);
+        self.settings.only = resolve_only_option(&self.compiled, &selected, &only);
         selected.retain(|host| only.is_empty() || self.settings.only.contains_key(host.name()));
         let roster = Roster::new(&self.compiled, &selected, mode, &std::mem::take(&mut self.settings));
         self.hosts.values_mut().for_each(|host| host.events.clear());
@@ -215,7 +215,9 @@ impl FakeCluster {
                 }
                 emit(event);
             };
-            let fake = reachable.get(host.participant.name()).ok_or(FakeError::Unreachable)?;
+            let fake = reachable
+                .get(host.participant.name())
+                .ok_or(FakeHostError::Unreachable)?;
             run_on_fake_host(
                 &mut fake.lock().unwrap_or_else(PoisonError::into_inner),
                 host,
@@ -249,19 +251,19 @@ fn create_host(compiled: &Compiled, host: &CompiledHost) -> FakeHost {
         .into_iter()
         .flat_map(HostUpdates::entries);
     let secrets = entries.flat_map(|entry| entry.secrets().unwrap_or_default());
-    fake.system = secrets.fold(fake.system, with_generated_secret);
+    fake.system = secrets.fold(fake.system, with_placeholder_secret);
     fake
 }
 
 #[derive(Debug, thiserror::Error)]
-enum FakeError {
+enum FakeHostError {
     #[error("the host is unreachable")]
     Unreachable,
     #[error(transparent)]
     Refused(Refusal),
 }
 
-impl HostFailure for FakeError {
+impl HostFailure for FakeHostError {
     fn cause(&self) -> &'static str {
         match self {
             Self::Unreachable => "unreachable",
@@ -276,7 +278,7 @@ fn run_on_fake_host(
     mode: Mode,
     options: &RunOptions,
     emit: &mut dyn FnMut(Event),
-) -> Result<(), FakeError> {
+) -> Result<(), FakeHostError> {
     let context = RunContext {
         system: &fake.system,
         state: None,
@@ -290,7 +292,7 @@ fn run_on_fake_host(
         emit(event);
     };
     let catalog = &host.participant.catalog;
-    execute_run(context, mode, catalog, options, host.control.clone(), emit).map_err(FakeError::Refused)
+    execute_run(context, mode, catalog, options, host.control.clone(), emit).map_err(FakeHostError::Refused)
 }
 
 /// The results of a run on a [`FakeCluster`].
@@ -315,8 +317,9 @@ impl FakeRun {
         for (host, event) in &self.events {
             let Event::Planned(plan) = event else { continue };
             let resources = plan.resources.iter();
-            let changed =
-                resources.filter(|resource| resource.planned.fate() == Fate::Changes && !resource.id.is_value());
+            let changed = resources.filter(|resource| {
+                resource.planned.predicted_result() == PredictedResult::Changes && !resource.id.is_observed_value()
+            });
             lines.extend(changed.map(|resource| format!("{host}: {}", resource.id)));
             let refreshes = plan.refreshes.iter();
             lines.extend(refreshes.map(|refresh| format!("{host}: {} of {}", refresh.action, refresh.target)));

@@ -25,7 +25,7 @@ impl FakeHost {
     #[must_use]
     pub fn new(host: &CompiledHost) -> Self {
         let system = FakeSystem::new();
-        let base = system.own_facts().clone();
+        let base = system.configured_facts().clone();
         let declared = &host.catalog.declared;
         let facts = Facts {
             hostname: host.name().to_string(),
@@ -48,12 +48,19 @@ impl FakeHost {
         let secrets = host.catalog.secrets().unwrap_or_default();
         let system = secrets
             .into_iter()
-            .fold(system.with_facts(facts), with_generated_secret);
-        let system = system.with_directories_of(&paths).assuming_downloads();
+            .fold(system.with_facts(facts), with_placeholder_secret);
+        let system = system.with_directories_of(&paths).with_successful_downloads();
         let archives = host.catalog.entries.iter().filter_map(|entry| {
             let resource: &dyn Any = &*entry.resource;
-            let shared = || resource.downcast_ref::<ArchiveFiles>().map(ArchiveFiles::source);
-            resource.downcast_ref::<Archive>().map(Archive::source).or_else(shared)
+            let shared = || {
+                resource
+                    .downcast_ref::<ArchiveFiles>()
+                    .map(ArchiveFiles::archive_path_and_digest)
+            };
+            resource
+                .downcast_ref::<Archive>()
+                .map(Archive::archive_path_and_digest)
+                .or_else(shared)
         });
         // Create the archive files that the catalog extracts but does not write itself. On a real host, a package or
         // the machine image provides them.
@@ -141,7 +148,7 @@ impl FakeHost {
 }
 
 /// Gives a secret a placeholder value that every `SecretForm` accepts.
-pub(super) fn with_generated_secret(system: FakeSystem, secret: SecretSource) -> FakeSystem {
+pub(super) fn with_placeholder_secret(system: FakeSystem, secret: SecretSource) -> FakeSystem {
     let plain = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
     let name: String = secret.to_string().chars().map(plain).collect();
     system.with_secret(secret, &format!("value:of-{name}"))
@@ -156,8 +163,8 @@ pub(super) fn with_generated_secret(system: FakeSystem, secret: SecretSource) ->
 /// `.with_command_that_makes`.
 ///
 /// # Errors
-/// The cluster does not compile, the first run fails, or the second run changes or refreshes something. The message lists
-/// the causes by host.
+/// The cluster does not compile, the first run fails, or the second run changes or refreshes something. The message
+/// lists the causes by host.
 pub fn check_idempotent(cluster: &Cluster, prepare: impl Fn(FakeSystem) -> FakeSystem) -> Result<(), String> {
     let mut fake = FakeCluster::new(cluster).map_err(|problems| problems.to_string())?;
     if cluster.hosts().is_empty() {

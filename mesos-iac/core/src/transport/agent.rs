@@ -18,26 +18,26 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The message `SSH_AGENTC_REQUEST_IDENTITIES`: its length, then its type (draft-ietf-sshm-ssh-agent, section 3.4).
 const LIST_REQUEST: [u8; 5] = [0, 0, 0, 1, 11];
 /// Message type of the agent's reply with its keys, `SSH_AGENT_IDENTITIES_ANSWER`.
-const LIST_ANSWER: u8 = 12;
+const LIST_ANSWER_TYPE: u8 = 12;
 
 /// Returns the number of keys that the agent holds.
 ///
 /// # Errors
 /// The reason why the agent cannot be used.
 pub(super) async fn count_keys(socket: &Path) -> Result<u32, String> {
-    match tokio::time::timeout(RESPONSE_TIMEOUT, request_count(socket)).await {
+    match tokio::time::timeout(RESPONSE_TIMEOUT, request_key_count(socket)).await {
         Ok(Ok(count)) => Ok(count),
         Ok(Err(error)) => Err(error.to_string()),
         Err(_elapsed) => Err(format!("no answer within {} s", RESPONSE_TIMEOUT.as_secs())),
     }
 }
 
-async fn request_count(socket: &Path) -> io::Result<u32> {
+async fn request_key_count(socket: &Path) -> io::Result<u32> {
     let mut agent = UnixStream::connect(socket).await?;
     agent.write_all(&LIST_REQUEST).await?;
     let mut answer = [0; 9];
     agent.read_exact(&mut answer[..5]).await?;
-    if answer[4] != LIST_ANSWER {
+    if answer[4] != LIST_ANSWER_TYPE {
         return Err(io::Error::other("the agent refuses to list its keys"));
     }
     agent.read_exact(&mut answer[5..]).await?;

@@ -13,7 +13,7 @@ use ssh2::{Agent, PublicKey};
 
 use super::agent::count_keys;
 use super::certificate::Certificate;
-use super::error::{Attempt, KEY_IS_NOT_ENOUGH, SSH_AGENT, TransportError, printable};
+use super::error::{Attempt, KEY_IS_NOT_ENOUGH, SSH_AGENT_PREFIX, TransportError, printable};
 use super::host_key::HostKey;
 use super::identity::{self, Identity, certificate_path};
 use super::target::{LoginKeys, SshOptions, Target};
@@ -42,7 +42,10 @@ pub(super) async fn authenticate(
         user: target.login(),
         tried: Vec::new(),
     };
-    if login.try_all(&identities, options.agent_socket.as_deref(), keys).await {
+    if login
+        .try_all_keys(&identities, options.agent_socket.as_deref(), keys)
+        .await
+    {
         return Ok(());
     }
     Err(TransportError::Authentication {
@@ -61,7 +64,7 @@ struct Login<'a> {
 }
 
 impl Login<'_> {
-    async fn try_all(&mut self, identities: &[Identity], agent_socket: Option<&Path>, keys: LoginKeys) -> bool {
+    async fn try_all_keys(&mut self, identities: &[Identity], agent_socket: Option<&Path>, keys: LoginKeys) -> bool {
         // With `LoginKeys::Named`, contact the SSH agent only if some private key cannot be read from its file.
         let needs_agent = keys == LoginKeys::All || identities.iter().any(|identity| identity.private.is_err());
         let (agent, agent_keys) = match agent_socket.filter(|_| needs_agent) {
@@ -70,7 +73,7 @@ impl Login<'_> {
         };
         let (held, others): (Vec<_>, Vec<_>) = identities
             .iter()
-            .partition(|identity| agent_keys.iter().any(|key| identity.has_agent_key(key.blob())));
+            .partition(|identity| agent_keys.iter().any(|key| identity.matches_agent_key(key.blob())));
         for identity in held.into_iter().chain(others) {
             if self.try_identity(identity, agent.as_ref(), &agent_keys).await {
                 return true;
@@ -79,7 +82,7 @@ impl Login<'_> {
         if keys == LoginKeys::Named {
             return false;
         }
-        let is_named = |key: &PublicKey| identities.iter().any(|identity| identity.has_agent_key(key.blob()));
+        let is_named = |key: &PublicKey| identities.iter().any(|identity| identity.matches_agent_key(key.blob()));
         if let Some(agent) = &agent {
             for key in agent_keys.iter().filter(|key| !is_named(key)) {
                 if self.try_agent_key(agent, key).await {
@@ -93,7 +96,7 @@ impl Login<'_> {
     /// Tries the certificate of a key, then the key itself.
     async fn try_identity(&mut self, identity: &Identity, agent: Option<&Agent>, agent_keys: &[PublicKey]) -> bool {
         let is_plain = |key: &&PublicKey| identity.public.as_deref() == Some(key.blob());
-        let is_certificate = |key: &&PublicKey| !is_plain(key) && identity.has_agent_key(key.blob());
+        let is_certificate = |key: &&PublicKey| !is_plain(key) && identity.matches_agent_key(key.blob());
         if let (Some(certificate), Ok(private)) = (&identity.certificate, &identity.private) {
             if self.try_certificate(identity, certificate, private).await {
                 return true;
@@ -107,7 +110,7 @@ impl Login<'_> {
         }
         match agent.zip(agent_keys.iter().find(is_plain)) {
             Some((agent, key)) => self.try_agent_key(agent, key).await,
-            None => self.try_file(identity).await,
+            None => self.try_key_file(identity).await,
         }
     }
 
@@ -121,7 +124,7 @@ impl Login<'_> {
         match result {
             Ok((agent, keys)) => (Some(agent), keys),
             Err(reason) => {
-                self.record_failure(format!("{SSH_AGENT} {}", socket.display()), &reason);
+                self.record_failure(format!("{SSH_AGENT_PREFIX} {}", socket.display()), &reason);
                 (None, Vec::new())
             }
         }
@@ -157,7 +160,7 @@ impl Login<'_> {
         self.check_outcome(certificate_path(&identity.path).display().to_string(), outcome)
     }
 
-    async fn try_file(&mut self, identity: &Identity) -> bool {
+    async fn try_key_file(&mut self, identity: &Identity) -> bool {
         let with = identity.path.display().to_string();
         let outcome = match &identity.private {
             Ok(private) => self

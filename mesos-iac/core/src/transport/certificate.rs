@@ -45,7 +45,7 @@ impl Certificate {
 }
 
 /// Returns whether `blob` is a certificate for the public key in `public`. Both arguments are in wire format.
-pub(super) fn certifies(blob: &[u8], public: &[u8]) -> bool {
+pub(super) fn is_certificate_for(blob: &[u8], public: &[u8]) -> bool {
     fields_after_key(blob, public).is_some()
 }
 
@@ -90,7 +90,7 @@ mod tests {
         [wire_string(key_type.as_bytes()), wire_string(key)].concat()
     }
 
-    fn certificate(certificate_type: &str, key: &[u8], valid_before: u64) -> Vec<u8> {
+    fn certificate_blob(certificate_type: &str, key: &[u8], valid_before: u64) -> Vec<u8> {
         [
             wire_string(certificate_type.as_bytes()),
             wire_string(b"nonce"),
@@ -111,23 +111,23 @@ mod tests {
             ("ssh-ed25519", "ssh-ed25519-cert-v01@openssh.com"),
             ("sk-ssh-ed25519@openssh.com", "sk-ssh-ed25519-cert-v01@openssh.com"),
         ] {
-            let blob = certificate(certificate_type, b"one", 1);
-            assert!(certifies(&blob, &public_key_blob(key_type, b"one")));
-            assert!(!certifies(&blob, &public_key_blob(key_type, b"two")));
-            assert!(!certifies(&blob, &public_key_blob("ssh-rsa", b"one")));
-            assert!(!certifies(
+            let blob = certificate_blob(certificate_type, b"one", 1);
+            assert!(is_certificate_for(&blob, &public_key_blob(key_type, b"one")));
+            assert!(!is_certificate_for(&blob, &public_key_blob(key_type, b"two")));
+            assert!(!is_certificate_for(&blob, &public_key_blob("ssh-rsa", b"one")));
+            assert!(!is_certificate_for(
                 &public_key_blob(key_type, b"one"),
                 &public_key_blob(key_type, b"one")
             ));
         }
-        assert!(!certifies(b"", b""));
+        assert!(!is_certificate_for(b"", b""));
     }
 
     #[test]
     fn certificate_expires_at_valid_before() {
         let key = public_key_blob("ssh-ed25519", b"one");
         for (valid_before, has_expired) in [(1, true), (u64::MAX, false)] {
-            let blob = certificate("ssh-ed25519-cert-v01@openssh.com", b"one", valid_before);
+            let blob = certificate_blob("ssh-ed25519-cert-v01@openssh.com", b"one", valid_before);
             let text = format!(
                 "ssh-ed25519-cert-v01@openssh.com {} anna\n",
                 BASE64_STANDARD.encode(blob)

@@ -46,7 +46,7 @@ pub struct Channel {
 pub struct Exit {
     host: String,
     status: oneshot::Receiver<Result<ExitStatus, TransportError>>,
-    _guard: Guard,
+    _guard: ChannelGuard,
 }
 
 /// The exit status of a command.
@@ -162,7 +162,7 @@ impl Channel {
             }
             drop(stdin);
         };
-        let ((), captured) = tokio::join!(feed, read_all(stdout, stderr, exit, limit));
+        let ((), captured) = tokio::join!(feed, capture_outputs_and_status(stdout, stderr, exit, limit));
         captured
     }
 
@@ -184,7 +184,7 @@ impl Channel {
             stderr,
             exit,
         } = self;
-        let mut reading = std::pin::pin!(read_all(stdout, stderr, exit, limit));
+        let mut reading = std::pin::pin!(capture_outputs_and_status(stdout, stderr, exit, limit));
         if let Ok(captured) = tokio::time::timeout(time_out, &mut reading).await {
             return Ok(Some((captured?, true)));
         }
@@ -196,7 +196,7 @@ impl Channel {
     }
 }
 
-async fn read_all(
+async fn capture_outputs_and_status(
     stdout: Pin<Box<dyn AsyncRead>>,
     stderr: Pin<Box<dyn AsyncRead>>,
     exit: Exit,
@@ -226,11 +226,11 @@ async fn read_up_to(mut stream: Pin<Box<dyn AsyncRead>>, limit: usize) -> (Vec<u
 
 /// A drop guard that all fields of a [`Channel`] share. Notifies the transport's task when the last field is dropped.
 #[derive(Clone)]
-pub(super) struct Guard {
-    _shared: Rc<GuardInner>,
+pub(super) struct ChannelGuard {
+    _shared: Rc<ChannelGuardInner>,
 }
 
-struct GuardInner {
+struct ChannelGuardInner {
     _abandoned: oneshot::Sender<()>,
     /// An arbitrary value that is kept alive until the channel is dropped.
     _resource: Option<Rc<dyn std::any::Any>>,
@@ -254,8 +254,8 @@ pub(super) struct TransportEnds {
 /// channel is dropped.
 pub(super) fn channel(host: &str, resource: Option<Rc<dyn std::any::Any>>) -> (Channel, TransportEnds) {
     let (abandon, abandoned) = oneshot::channel();
-    let guard = Guard {
-        _shared: Rc::new(GuardInner {
+    let guard = ChannelGuard {
+        _shared: Rc::new(ChannelGuardInner {
             _abandoned: abandon,
             _resource: resource,
         }),
@@ -265,7 +265,7 @@ pub(super) fn channel(host: &str, resource: Option<Rc<dyn std::any::Any>>) -> (C
     let (stderr_sender, stderr) = output_pipe(guard.clone());
     let (exit, status) = oneshot::channel();
     let channel = Channel {
-        stdin: Box::pin(Input {
+        stdin: Box::pin(InputWriter {
             queue: Some(stdin),
             _guard: guard.clone(),
         }),
@@ -288,13 +288,13 @@ pub(super) fn channel(host: &str, resource: Option<Rc<dyn std::any::Any>>) -> (C
 }
 
 /// The caller's end of standard input.
-struct Input {
+struct InputWriter {
     /// Queue to the transport's task. `None` after `shutdown`.
     queue: Option<tokio::io::DuplexStream>,
-    _guard: Guard,
+    _guard: ChannelGuard,
 }
 
-impl AsyncWrite for Input {
+impl AsyncWrite for InputWriter {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
         match &mut self.queue {
             Some(queue) => Pin::new(queue).poll_write(cx, data),
@@ -339,10 +339,10 @@ struct OutputReader {
     chunks: mpsc::Receiver<io::Result<Vec<u8>>>,
     current: Vec<u8>,
     position: usize,
-    _guard: Guard,
+    _guard: ChannelGuard,
 }
 
-fn output_pipe(guard: Guard) -> (OutputSender, OutputReader) {
+fn output_pipe(guard: ChannelGuard) -> (OutputSender, OutputReader) {
     let (sender, chunks) = mpsc::channel(MAX_UNREAD_CHUNKS);
     let reader = OutputReader {
         chunks,
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn outputs_end_with_end_of_file_or_error() {
+    fn output_stream_yields_eof_or_an_error() {
         block_on(async {
             let (mut user, mut ends) = channel("host", None);
             ends.stdout.send(Ok(b"one ".to_vec())).await;
@@ -454,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn capture_limits_the_output() {
+    fn capture_truncates_output_at_the_limit() {
         block_on(async {
             let (user, mut ends) = channel("host", None);
             let task = async {

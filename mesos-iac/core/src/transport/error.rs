@@ -68,7 +68,7 @@ pub enum TransportError {
     #[error(transparent)]
     KnownHosts(#[from] KnownHostsError),
     /// The server accepted none of the login keys.
-    #[error("cannot log in to {host} at {endpoint} as {user}: {}", join_or_no_key(tried))]
+    #[error("cannot log in to {host} at {endpoint} as {user}: {}", format_key_list(tried))]
     Authentication {
         /// Name of the host in the definition.
         host: String,
@@ -265,10 +265,10 @@ impl TransportError {
         Some(match self {
             Self::Target { .. } => "correct the host in the definition".to_owned(),
             Self::Options { .. } => "correct the path on the command line".to_owned(),
-            Self::Resolve { host, .. } if host.contains(JUMP_HOST) => {
+            Self::Resolve { host, .. } if host.contains(JUMP_HOST_SEPARATOR) => {
                 "correct ProxyJump, or the HostName of the jump host, in the SSH configuration".to_owned()
             }
-            Self::Connect { endpoint, why, .. } if why.starts_with(NOT_FORWARDED) => {
+            Self::Connect { endpoint, why, .. } if why.starts_with(NOT_FORWARDED_PREFIX) => {
                 format!("check that the jump host can reach {endpoint}, and that its AllowTcpForwarding permits this")
             }
             Self::Resolve { host, address, .. } => {
@@ -315,7 +315,7 @@ impl HostKeyError {
         | Self::NotPinned { host, .. }) = self;
         // Name only the final host in the hint, without its jump host. `trust` takes the final host as its argument,
         // and also handles that host's jump hosts.
-        let host = host.split(JUMP_HOST).next().unwrap_or(host);
+        let host = host.split(JUMP_HOST_SEPARATOR).next().unwrap_or(host);
         match self {
             Self::Unknown { authority: None, .. } => {
                 format!("run `trust {host}` and compare the fingerprint with the one on the console of the host")
@@ -345,16 +345,16 @@ impl HostKeyError {
 }
 
 /// Separator between the names of a host and its jump host in error messages, as in `web-1's jump host gate`.
-pub(super) const JUMP_HOST: &str = "'s jump host ";
+pub(super) const JUMP_HOST_SEPARATOR: &str = "'s jump host ";
 
 /// Prefix of the error text for a connection that a jump host did not forward.
-pub(super) const NOT_FORWARDED: &str = "the jump host did not forward the connection";
+pub(super) const NOT_FORWARDED_PREFIX: &str = "the jump host did not forward the connection";
 
 /// Text of [`Attempt::outcome`] if the server accepts a key, but requires another login method in addition.
 pub(super) const KEY_IS_NOT_ENOUGH: &str = "accepted, but the server also requires another login method";
 
 /// Prefix of [`Attempt::with`] if the SSH agent is unusable or has no keys.
-pub(super) const SSH_AGENT: &str = "the SSH agent at";
+pub(super) const SSH_AGENT_PREFIX: &str = "the SSH agent at";
 
 fn authentication_hint(user: &str, tried: &[Attempt]) -> String {
     let has_outcome = |part: &str| tried.iter().any(|attempt| attempt.outcome.contains(part));
@@ -366,14 +366,14 @@ fn authentication_hint(user: &str, tried: &[Attempt]) -> String {
         "renew the certificate, which your SSH certificate authority issues".to_owned()
     } else if has_outcome("Too many authentication failures") {
         "choose the right key with `--identity FILE`: the SSH agent offers too many others first".to_owned()
-    } else if tried.iter().all(|attempt| attempt.with.starts_with(SSH_AGENT)) {
+    } else if tried.iter().all(|attempt| attempt.with.starts_with(SSH_AGENT_PREFIX)) {
         "load a key into a running SSH agent with `ssh-add`, or choose a private key with `--identity`".to_owned()
     } else {
         format!("add your public key to ~/.ssh/authorized_keys of {user} on the host")
     }
 }
 
-fn join_or_no_key<T: fmt::Display>(items: &[T]) -> String {
+fn format_key_list<T: fmt::Display>(items: &[T]) -> String {
     if items.is_empty() {
         return "no key available".to_owned();
     }
@@ -407,13 +407,13 @@ fn place_suffix(place: Option<&Place>) -> String {
 }
 
 fn describe_pin_mismatch(presented: &[HostKey], pinned: &[Fingerprint]) -> String {
-    let pinned = join_or_no_key(pinned);
+    let pinned = format_key_list(pinned);
     if presented.is_empty() {
         format!("the host key differs from the definition: expected {pinned}")
     } else {
         format!(
             "the host key {} differs from the definition: expected {pinned}",
-            join_or_no_key(presented)
+            format_key_list(presented)
         )
     }
 }
@@ -485,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn escapes_and_shortens_output_of_hosts() {
+    fn printable_escapes_and_shortens_host_output() {
         assert_eq!(printable(" a\u{1b}[31mb\r\nc "), "a\\u{1b}[31mb\\u{d}\\u{a}c");
         assert_eq!(printable("a\u{202e}b"), "a\\u{202e}b");
         assert_eq!(printable(&"x".repeat(1000)).chars().count(), 301);

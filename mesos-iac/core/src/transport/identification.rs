@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_other_servers() {
+    fn rejects_servers_that_do_not_speak_ssh_2() {
         for greeting in [
             "SSH-1.5-old\n".to_owned(),
             "\n".repeat(MAX_GREETING_BYTES),

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use ssh_key::{PrivateKey, PublicKey};
 
-use super::certificate::{Certificate, certifies};
+use super::certificate::{Certificate, is_certificate_for};
 
 /// Maximum size of a key file in bytes. Without a limit, a path such as `/dev/zero` would fill the memory.
 const MAX_FILE_SIZE: u64 = 1024 * 1024;
@@ -23,13 +23,14 @@ pub(super) struct Identity {
 impl Identity {
     /// Returns whether `blob` is this identity's public key, or a certificate for that key. `blob` comes from the SSH
     /// agent's key list.
-    pub(super) fn has_agent_key(&self, blob: &[u8]) -> bool {
+    pub(super) fn matches_agent_key(&self, blob: &[u8]) -> bool {
         let public = self.public.as_deref();
-        public.is_some_and(|public| public == blob || certifies(blob, public))
+        public.is_some_and(|public| public == blob || is_certificate_for(blob, public))
     }
 }
 
-/// Reads private key files. An unusable file is not an error here, because the SSH agent or another file may provide a key.
+/// Reads private key files. An unusable file is not an error here, because the SSH agent or another file may provide a
+/// key.
 ///
 /// Blocks on disk access.
 pub(super) fn read(paths: &[PathBuf]) -> Vec<Identity> {
@@ -60,16 +61,16 @@ fn read_text(path: &Path) -> Result<String, String> {
 
 /// Checks that libssh2 can use a private key without a passphrase.
 fn check_usable(text: &str) -> Result<(), String> {
-    const ENCRYPTED: &str = "encrypted: a passphrase is required";
+    const ENCRYPTED_MESSAGE: &str = "encrypted: a passphrase is required";
     if text.contains("-----BEGIN OPENSSH PRIVATE KEY-----") {
         return match PrivateKey::from_openssh(text.trim_start()) {
-            Ok(key) if key.is_encrypted() => Err(ENCRYPTED.to_owned()),
+            Ok(key) if key.is_encrypted() => Err(ENCRYPTED_MESSAGE.to_owned()),
             // Accept the key even if the ssh-key crate cannot parse it, because libssh2 may support more key types.
             Ok(_) | Err(_) => Ok(()),
         };
     }
     if text.contains("-----BEGIN ENCRYPTED PRIVATE KEY-----") || text.contains("Proc-Type: 4,ENCRYPTED") {
-        return Err(ENCRYPTED.to_owned());
+        return Err(ENCRYPTED_MESSAGE.to_owned());
     }
     if text.contains("PRIVATE KEY-----") {
         return Ok(());

@@ -15,23 +15,23 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::Semaphore;
 
 use super::channel::{CHUNK_BYTES, Channel};
-use super::error::{NOT_FORWARDED, Stage, TransportError};
+use super::error::{NOT_FORWARDED_PREFIX, Stage, TransportError};
 use super::libssh2::Libssh2Session;
-use super::libssh2_channel::Purpose;
+use super::libssh2_channel::ChannelPurpose;
 use super::route::Route;
 use super::target::Target;
 
 /// Maximum number of concurrent logins to one jump host. By default, OpenSSH starts to drop connections when ten
 /// connections are still unauthenticated (`MaxStartups`).
-const MAX_LOGINS: usize = 6;
+const MAX_CONCURRENT_LOGINS: usize = 6;
 
 /// Identifies a jump host by its position in the chain of hops and by its endpoint. The position is needed because an
 /// endpoint can occur twice in one chain. Both logins to it would otherwise compete for the same semaphore permits and
 /// could deadlock.
-type JumpHost = (usize, String);
+type JumpHostId = (usize, String);
 
 /// Concurrency limit and recent results of the logins to one jump host.
-struct Logins {
+struct JumpHostLogins {
     permits: Semaphore,
     /// Time of the last successful login.
     succeeded: Cell<Option<Instant>>,
@@ -41,7 +41,7 @@ struct Logins {
 }
 
 thread_local! {
-    static LOGINS: RefCell<BTreeMap<JumpHost, Rc<Logins>>> = RefCell::default();
+    static LOGINS: RefCell<BTreeMap<JumpHostId, Rc<JumpHostLogins>>> = RefCell::default();
 }
 
 /// Logs in to the last jump host of a route. Returns `None` if the route has no jump host.
@@ -50,8 +50,8 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
     let logins = LOGINS.with_borrow_mut(|all| {
         let entry = all.entry((jump.hops().len(), jump.target.endpoint()));
         Rc::clone(entry.or_insert_with(|| {
-            Rc::new(Logins {
-                permits: Semaphore::new(MAX_LOGINS),
+            Rc::new(JumpHostLogins {
+                permits: Semaphore::new(MAX_CONCURRENT_LOGINS),
                 succeeded: Cell::new(None),
                 timed_out: Cell::new(None),
             })
@@ -60,7 +60,7 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
     let queued = Instant::now();
     let _permit = logins.permits.acquire().await;
     // Fail at once if another login timed out while this login was queued. Otherwise, a jump host that is down would
-    // cost one full timeout for every `MAX_LOGINS` hosts.
+    // cost one full timeout for every `MAX_CONCURRENT_LOGINS` hosts.
     if let Some((_, stage)) = logins.timed_out.get().filter(|(time, _)| *time > queued) {
         let target = jump.target();
         return Err(TransportError::TimedOut {
@@ -71,7 +71,7 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
         });
     }
     let started = Instant::now();
-    let session = Box::pin(Libssh2Session::connect_over(jump)).await;
+    let session = Box::pin(Libssh2Session::connect_via_route(jump)).await;
     match &session {
         Ok(_) => logins.succeeded.set(Some(Instant::now())),
         Err(TransportError::TimedOut { stage, endpoint, .. })
@@ -93,10 +93,10 @@ pub(super) async fn open_tunnel(jump: &Libssh2Session, target: &Target) -> Resul
         why,
     };
     let channel = match jump
-        .open(Purpose::Forward(target.address.clone(), target.ssh_port()))
+        .open(ChannelPurpose::Forward(target.address.clone(), target.ssh_port()))
         .await
     {
-        Err(TransportError::Exec { why, .. }) => return Err(error(format!("{NOT_FORWARDED}: {why}"))),
+        Err(TransportError::Exec { why, .. }) => return Err(error(format!("{NOT_FORWARDED_PREFIX}: {why}"))),
         channel => channel?,
     };
     let (inside, outside) = socket_pair().map_err(|reason| error(reason.to_string()))?;

@@ -112,7 +112,7 @@ pub struct HostRecords {
 }
 
 /// A name under which a host may be listed.
-struct Name {
+struct LookupName {
     text: String,
     is_address: bool,
     with_port: bool,
@@ -157,7 +157,7 @@ impl KnownHosts {
                     line: index + 1,
                 };
                 records
-                    .add_matching_line(&line, &names, place)
+                    .add_line_if_matching(&line, &names, place)
                     .map_err(|why| KnownHostsError::Line {
                         host: target.host.clone(),
                         place: place(),
@@ -183,10 +183,10 @@ impl HostRecords {
         }
     }
 
-    fn add_matching_line(
+    fn add_line_if_matching(
         &mut self,
         line: &Line<'_>,
-        names: &[Name],
+        names: &[LookupName],
         place: impl Fn() -> Place,
     ) -> Result<(), &'static str> {
         let matches: Vec<Match> = names.iter().map(|name| line.matches(&name.text)).collect();
@@ -214,7 +214,7 @@ impl HostRecords {
             Marker::None if matches.contains(&Match::Excluded) => return Ok(()),
             Marker::None | Marker::Revoked => {}
         }
-        let LineKey::Key(key) = line.key()? else {
+        let LineKey::Key(key) = line.parse_key()? else {
             return Ok(());
         };
         let record = Record { key, place: place() };
@@ -331,7 +331,7 @@ impl HostRecords {
 }
 
 /// Returns the names under which a target may be listed, in lower case as in OpenSSH.
-fn lookup_names(target: &Target) -> Vec<Name> {
+fn lookup_names(target: &Target) -> Vec<LookupName> {
     let (address, host) = (target.address.to_ascii_lowercase(), target.host.to_ascii_lowercase());
     let mut names = Vec::new();
     for (text, is_address) in [(&address, true), (&host, false)] {
@@ -339,13 +339,13 @@ fn lookup_names(target: &Target) -> Vec<Name> {
             continue;
         }
         if target.ssh_port() != 22 {
-            names.push(Name {
+            names.push(LookupName {
                 text: format!("[{text}]:{}", target.ssh_port()),
                 is_address,
                 with_port: true,
             });
         }
-        names.push(Name {
+        names.push(LookupName {
             text: text.clone(),
             is_address,
             with_port: target.ssh_port() == 22,
@@ -382,7 +382,7 @@ mod tests {
 
     impl KnownHosts {
         /// Creates a `KnownHosts` from the text of a single file.
-        pub(in super::super) fn of_text(text: impl AsRef<[u8]>) -> Self {
+        pub(in super::super) fn from_text(text: impl AsRef<[u8]>) -> Self {
             Self {
                 files: vec![(PathBuf::from("/known_hosts"), text.as_ref().to_vec())],
             }
@@ -393,7 +393,7 @@ mod tests {
     /// "ok" or "revoked".
     fn verdict(text: impl AsRef<[u8]>, target: &Target) -> &'static str {
         let presented = key("ssh-ed25519", 1);
-        match KnownHosts::of_text(text)
+        match KnownHosts::from_text(text)
             .lookup(target)
             .map(|records| records.verify(target, &presented))
         {
@@ -407,7 +407,7 @@ mod tests {
     }
 
     /// Replaces the placeholders `K1` and `K2` with two Ed25519 keys, and `R1` with an RSA key.
-    fn with_keys(text: &str) -> String {
+    fn expand_key_placeholders(text: &str) -> String {
         text.replace("K1", &format!("ssh-ed25519 {}", key("ssh-ed25519", 1).base64()))
             .replace("K2", &format!("ssh-ed25519 {}", key("ssh-ed25519", 2).base64()))
             .replace("R1", &format!("ssh-rsa {}", key("ssh-rsa", 1).base64()))
@@ -439,7 +439,7 @@ mod tests {
             ("zk1 K1 comment", "ok"),
             ("zk1\tK1\r", "ok"),
         ] {
-            assert_eq!(verdict(with_keys(text), &target), expected, "{text:?}");
+            assert_eq!(verdict(expand_key_placeholders(text), &target), expected, "{text:?}");
         }
     }
 
@@ -458,7 +458,7 @@ mod tests {
             ("* K1", "ok"),
             ("* K2", "changed"),
         ] {
-            assert_eq!(verdict(with_keys(text), &target), expected, "{text:?}");
+            assert_eq!(verdict(expand_key_placeholders(text), &target), expected, "{text:?}");
         }
     }
 
@@ -474,35 +474,44 @@ mod tests {
             ("@revoked zk1 K2\nzk1 K1", "ok"),
             ("@revoked zk1 K2", "unknown"),
         ] {
-            assert_eq!(verdict(with_keys(text), &target), expected, "{text:?}");
+            assert_eq!(verdict(expand_key_placeholders(text), &target), expected, "{text:?}");
         }
         target.host_keys = vec![key("ssh-ed25519", 1).fingerprint()];
-        assert_eq!(verdict(with_keys("@revoked * K1"), &target), "revoked");
+        assert_eq!(verdict(expand_key_placeholders("@revoked * K1"), &target), "revoked");
     }
 
     #[test]
-    fn pins_override_the_files() {
+    fn pinned_keys_override_known_hosts_files() {
         let mut target = target("zk1", "192.0.2.1", 22);
         target.host_keys = vec![key("ssh-ed25519", 9).fingerprint(), key("ssh-ed25519", 1).fingerprint()];
         for text in ["", "zk1 K1", "zk1 K2"] {
-            assert_eq!(verdict(with_keys(text), &target), "ok", "{text:?}");
+            assert_eq!(verdict(expand_key_placeholders(text), &target), "ok", "{text:?}");
         }
         target.host_keys = vec![key("ssh-ed25519", 2).fingerprint()];
         for text in ["", "zk1 K1", "zk1 K2"] {
-            assert_eq!(verdict(with_keys(text), &target), "not pinned", "{text:?}");
+            assert_eq!(
+                verdict(expand_key_placeholders(text), &target),
+                "not pinned",
+                "{text:?}"
+            );
         }
     }
 
     #[test]
     fn does_not_trust_certificate_authorities() {
         let target = target("zk1", "192.0.2.1", 22);
-        let known = KnownHosts::of_text(with_keys("\n@cert-authority * K1\n@cert-authority zk1 K2"));
+        let known = KnownHosts::from_text(expand_key_placeholders(
+            "\n@cert-authority * K1\n@cert-authority zk1 K2",
+        ));
         let records = known.lookup(&target).unwrap();
         let Err(HostKeyError::Unknown { authority, .. }) = records.verify(&target, &key("ssh-ed25519", 1)) else {
             panic!("the key of a certificate authority is not a host key");
         };
         assert_eq!(authority.unwrap().to_string(), "/known_hosts:2");
-        assert_eq!(verdict(with_keys("@cert-authority * K1\nzk1 K1"), &target), "ok");
+        assert_eq!(
+            verdict(expand_key_placeholders("@cert-authority * K1\nzk1 K1"), &target),
+            "ok"
+        );
     }
 
     #[test]
@@ -533,14 +542,14 @@ mod tests {
             // An invalid revocation is an error if it might apply to this host.
             ("@revoked |1|junk K1\nzk1 K1", "unreadable"),
         ] {
-            assert_eq!(verdict(with_keys(text), &target), expected, "{text:?}");
+            assert_eq!(verdict(expand_key_placeholders(text), &target), expected, "{text:?}");
         }
     }
 
     #[test]
-    fn errors_name_the_line() {
+    fn error_includes_file_and_line_number() {
         let target = target("zk1", "192.0.2.1", 22);
-        let known = KnownHosts::of_text(with_keys("# one\nzk2 K1\nzk1 junk\n"));
+        let known = KnownHosts::from_text(expand_key_placeholders("# one\nzk2 K1\nzk1 junk\n"));
         assert_eq!(
             known.lookup(&target).unwrap_err().to_string(),
             "invalid entry for zk1 at /known_hosts:3: missing key"
@@ -551,10 +560,10 @@ mod tests {
     fn accepts_files_with_invalid_utf_8() {
         let target = target("zk1", "192.0.2.1", 22);
         let mut text = b"\xff\xfe\x00 \xff \xff\n".to_vec();
-        text.extend(with_keys("zk1 K1 \u{e9}").into_bytes());
+        text.extend(expand_key_placeholders("zk1 K1 \u{e9}").into_bytes());
         text.extend(b"\n\xc3\x28,zk3 ssh-ed25519 \xff\n");
         assert_eq!(verdict(text, &target), "ok");
-        let mut text = with_keys("zk1 K1\n").into_bytes();
+        let mut text = expand_key_placeholders("zk1 K1\n").into_bytes();
         text.extend(b"zk1 ssh-ed25519 \xff\xff\n");
         assert_eq!(verdict(text, &target), "unreadable");
     }
@@ -564,10 +573,10 @@ mod tests {
         let target = target("zk1", "192.0.2.1", 2222);
         let mut text = String::new();
         for number in 0..50_000 {
-            text += &with_keys(&format!("host{number}.example.org K2\n"));
+            text += &expand_key_placeholders(&format!("host{number}.example.org K2\n"));
             text += "|1|QmdQjp9gDasY0aH5AeUJ7BcFIyY=|zaQiqatBItcru0UBNwpBCHGGadA= ssh-ed25519 AAAA\n";
         }
-        text += &with_keys("[zk1]:2222 K1");
+        text += &expand_key_placeholders("[zk1]:2222 K1");
         let started = std::time::Instant::now();
         assert_eq!(verdict(text, &target), "ok");
         assert!(started.elapsed() < std::time::Duration::from_secs(30));
@@ -576,8 +585,8 @@ mod tests {
     #[test]
     fn known_types_are_in_order_of_preference() {
         let mut target = target("zk1", "192.0.2.1", 2222);
-        let text = with_keys("zk1 K2\n[zk1]:2222 R1\n[zk1]:2222 K1\n[zk1]:2222 K2\nzk2 K1");
-        let records = KnownHosts::of_text(text).lookup(&target).unwrap();
+        let text = expand_key_placeholders("zk1 K2\n[zk1]:2222 R1\n[zk1]:2222 K1\n[zk1]:2222 K2\nzk2 K1");
+        let records = KnownHosts::from_text(text).lookup(&target).unwrap();
         assert_eq!(records.known_types(&target), ["ssh-rsa", "ssh-ed25519"]);
         target.host_keys = vec![key("ssh-ed25519", 1).fingerprint()];
         assert_eq!(records.known_types(&target), ["ssh-ed25519"]);
@@ -586,7 +595,7 @@ mod tests {
     }
 
     #[test]
-    fn file_may_be_missing_but_not_unreadable() {
+    fn only_missing_files_are_treated_as_empty() {
         let missing = PathBuf::from("/nonexistent/known_hosts");
         let records = KnownHosts::read(std::slice::from_ref(&missing))
             .unwrap()

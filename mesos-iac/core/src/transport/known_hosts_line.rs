@@ -102,7 +102,7 @@ impl<'a> Line<'a> {
     ///
     /// # Errors
     /// The reason why the key is invalid.
-    pub(super) fn key(&self) -> Result<LineKey, &'static str> {
+    pub(super) fn parse_key(&self) -> Result<LineKey, &'static str> {
         let (key_type, rest) = split_first_word(self.key);
         let (base64, _comment) = split_first_word(rest);
         if key_type.is_empty() || base64.is_empty() {
@@ -186,7 +186,7 @@ mod tests {
     use super::super::host_key::tests::key;
     use super::*;
 
-    fn matches(hosts: &str, name: &str) -> Match {
+    fn match_hosts(hosts: &str, name: &str) -> Match {
         let line = format!("{hosts} ssh-ed25519 AAAA");
         Line::split(line.as_bytes()).unwrap().matches(name)
     }
@@ -229,7 +229,7 @@ mod tests {
             ("!", "x", No),
             ("!!x", "x", No),
         ] {
-            assert_eq!(matches(hosts, name), expected, "{hosts:?} and {name:?}");
+            assert_eq!(match_hosts(hosts, name), expected, "{hosts:?} and {name:?}");
         }
     }
 
@@ -238,12 +238,12 @@ mod tests {
         let pattern = "*a".repeat(20_000);
         let name = "a".repeat(250);
         let started = std::time::Instant::now();
-        assert_eq!(matches(&format!("{pattern}b"), &name), Match::No);
+        assert_eq!(match_hosts(&format!("{pattern}b"), &name), Match::No);
         assert!(started.elapsed() < std::time::Duration::from_secs(2));
     }
 
     #[test]
-    fn hashed_names_match() {
+    fn hashed_name_matches_only_its_own_host() {
         // Output of `ssh-keygen -H` for "zk1.example.org".
         let hosts = "|1|QmdQjp9gDasY0aH5AeUJ7BcFIyY=|zaQiqatBItcru0UBNwpBCHGGadA=";
         let computed = {
@@ -254,10 +254,10 @@ mod tests {
             let hash = BASE64_STANDARD.encode(mac.finalize().into_bytes());
             format!("|1|{}|{hash}", BASE64_STANDARD.encode(salt))
         };
-        assert_eq!(matches(&computed, "zk1.example.org"), Match::Yes);
-        assert_eq!(matches(&computed, "zk2.example.org"), Match::No);
-        assert_eq!(matches(hosts, "zk1.example.org"), Match::Yes);
-        assert_eq!(matches(hosts, "zk2.example.org"), Match::No);
+        assert_eq!(match_hosts(&computed, "zk1.example.org"), Match::Yes);
+        assert_eq!(match_hosts(&computed, "zk2.example.org"), Match::No);
+        assert_eq!(match_hosts(hosts, "zk1.example.org"), Match::Yes);
+        assert_eq!(match_hosts(hosts, "zk2.example.org"), Match::No);
     }
 
     #[test]
@@ -271,7 +271,7 @@ mod tests {
             "|1|!!!!|zaQiqatBItcru0UBNwpBCHGGadA=",
             "|1|QmdQjp9gDasY0aH5AeUJ7BcFIyY=|zaQiqatBItcru0UBNwpBCHGGadA=|x",
         ] {
-            assert_eq!(matches(hosts, "zk1"), Match::Unreadable, "{hosts:?}");
+            assert_eq!(match_hosts(hosts, "zk1"), Match::Unreadable, "{hosts:?}");
         }
     }
 
@@ -319,9 +319,12 @@ mod tests {
             format!("a ssh-ed25519 {}", base64.trim_end_matches('=')),
         ] {
             let line = Line::split(line.as_bytes()).unwrap();
-            assert_eq!(line.key(), Ok(LineKey::Key(key.clone())));
+            assert_eq!(line.parse_key(), Ok(LineKey::Key(key.clone())));
         }
-        assert_eq!(Line::split(b"a 1024 35 1477").unwrap().key(), Ok(LineKey::Obsolete));
+        assert_eq!(
+            Line::split(b"a 1024 35 1477").unwrap().parse_key(),
+            Ok(LineKey::Obsolete)
+        );
     }
 
     #[test]
@@ -338,9 +341,9 @@ mod tests {
             format!("{other} ssh-ed25519"),
         ] {
             let line = format!("a {rest}");
-            assert!(Line::split(line.as_bytes()).unwrap().key().is_err(), "{rest:?}");
+            assert!(Line::split(line.as_bytes()).unwrap().parse_key().is_err(), "{rest:?}");
         }
-        assert!(Line::split(b"a \xff\xfe \xff\xfe").unwrap().key().is_err());
+        assert!(Line::split(b"a \xff\xfe \xff\xfe").unwrap().parse_key().is_err());
     }
 
     #[test]

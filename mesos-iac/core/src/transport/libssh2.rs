@@ -23,7 +23,7 @@ use super::host_key::HostKey;
 use super::identification::wait_for_version_line;
 use super::jump;
 use super::known_hosts::HostRecords;
-use super::libssh2_channel::{self, Purpose};
+use super::libssh2_channel::{self, ChannelPurpose};
 use super::route::Route;
 use super::target::{SshOptions, Target};
 use super::thread::ensure_ssh_thread;
@@ -45,7 +45,7 @@ const HOST_KEY_ALGORITHMS: [(&str, &str); 6] = [
 
 /// Preferred ciphers, in order. AES comes first because processors accelerate it. libssh2's default, `ChaCha20`, is
 /// several times slower.
-const CIPHERS: &str = "aes256-gcm@openssh.com,aes128-gcm@openssh.com,chacha20-poly1305@openssh.com";
+const PREFERRED_CIPHERS: &str = "aes256-gcm@openssh.com,aes128-gcm@openssh.com,chacha20-poly1305@openssh.com";
 
 /// An open, authenticated SSH connection that uses libssh2. If the session is dropped, the connection stays open until
 /// its last channel is dropped.
@@ -68,10 +68,10 @@ impl Libssh2Session {
     /// # Errors
     /// Any [`TransportError`] except `Exec` and `Lost`.
     pub async fn connect(target: &Target, options: &SshOptions) -> Result<Self, TransportError> {
-        Self::connect_over(&Route::direct(target, options)).await
+        Self::connect_via_route(&Route::direct(target, options)).await
     }
 
-    pub(super) async fn connect_over(route: &Route) -> Result<Self, TransportError> {
+    pub(super) async fn connect_via_route(route: &Route) -> Result<Self, TransportError> {
         ensure_ssh_thread()?;
         route.target.validate()?;
         let (target, options) = (&route.target(), &route.options);
@@ -79,7 +79,7 @@ impl Libssh2Session {
         with_connect_timeout(target, options, async |stage| {
             let records = HostRecords::read(&route.known_as(), options).await?;
             let dialer = Dialer::new(target, jump).await?;
-            let (session, wire) = connect_verified(target, &records, &dialer, options, stage).await?;
+            let (session, wire) = connect_and_verify_host_key(target, &records, &dialer, options, stage).await?;
             stage.set(Stage::Authentication);
             authenticate(&session, &wire, target, options, route.keys).await?;
             Ok(Self {
@@ -98,10 +98,10 @@ impl Libssh2Session {
     /// # Errors
     /// [`TransportError::Exec`] if the server rejects the command, [`TransportError::Lost`] if disconnected.
     pub async fn exec(&self, command: &str) -> Result<Channel, TransportError> {
-        self.open(Purpose::Command(command.to_owned())).await
+        self.open(ChannelPurpose::Command(command.to_owned())).await
     }
 
-    pub(super) async fn open(&self, purpose: Purpose) -> Result<Channel, TransportError> {
+    pub(super) async fn open(&self, purpose: ChannelPurpose) -> Result<Channel, TransportError> {
         let (reply, opened) = oneshot::channel();
         // Open the channel in a separate task, so that dropping this future does not interrupt a libssh2 operation.
         tokio::task::spawn_local(libssh2_channel::run(self, purpose, reply));
@@ -123,7 +123,7 @@ impl Libssh2Session {
 }
 
 /// Returns the host key that a server presents. Neither verifies the key nor logs in.
-pub(super) async fn presented_key(route: &Route, preferred_types: &[&str]) -> Result<HostKey, TransportError> {
+pub(super) async fn fetch_host_key(route: &Route, preferred_types: &[&str]) -> Result<HostKey, TransportError> {
     ensure_ssh_thread()?;
     route.target.validate()?;
     let (target, options) = (&route.target(), &route.options);
@@ -208,7 +208,7 @@ async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, TransportError> {
 /// A server may have several host keys, and presents the key of the type that the client prefers. This function
 /// therefore first requests the key types that the known-hosts files list. A pinned fingerprint does not reveal its key
 /// type. So if the presented key matches no pinned fingerprint, the function reconnects with each remaining key type.
-async fn connect_verified(
+async fn connect_and_verify_host_key(
     target: &Target,
     records: &HostRecords,
     dialer: &Dialer,
@@ -334,8 +334,10 @@ async fn handshake(
         // Offer all other supported ciphers after the preferred ones, because older servers support none of the
         // preferred ciphers.
         let supported = session.supported_algs(direction).await.map_err(ssh)?;
-        let others = supported.into_iter().filter(|cipher| !CIPHERS.contains(cipher));
-        let ciphers: Vec<&str> = std::iter::once(CIPHERS).chain(others).collect();
+        let others = supported
+            .into_iter()
+            .filter(|cipher| !PREFERRED_CIPHERS.contains(cipher));
+        let ciphers: Vec<&str> = std::iter::once(PREFERRED_CIPHERS).chain(others).collect();
         session.method_pref(direction, &ciphers.join(",")).await.map_err(ssh)?;
     }
     // The session still uses a temporary socket instead of the TCP connection. Poll the handshake once, so that the
@@ -345,7 +347,10 @@ async fn handshake(
     if let Poll::Ready(Err(error)) = first {
         return Err(ssh(error));
     }
-    stream.write_all(&temporary.output().map_err(io)?).await.map_err(io)?;
+    stream
+        .write_all(&temporary.read_version_line().map_err(io)?)
+        .await
+        .map_err(io)?;
     wait_for_version_line(&stream).await.map_err(error)?;
     handle.connect(temporary, stream).map_err(io)?;
     stage.set(Stage::Handshake);

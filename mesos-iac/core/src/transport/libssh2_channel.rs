@@ -30,7 +30,7 @@ use super::wire::Wire;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The purpose of a channel: to run a command or to forward a TCP connection.
-pub(super) enum Purpose {
+pub(super) enum ChannelPurpose {
     /// Runs this command line.
     Command(String),
     /// Forwards a TCP connection from the server to this address and port.
@@ -41,7 +41,7 @@ pub(super) enum Purpose {
 /// closed.
 pub(super) fn run(
     session: &Libssh2Session,
-    purpose: Purpose,
+    purpose: ChannelPurpose,
     reply: oneshot::Sender<Result<Channel, TransportError>>,
 ) -> impl Future<Output = ()> + use<> {
     let mut in_use = session.in_use.subscribe();
@@ -74,7 +74,7 @@ struct OpenRequest {
     gate: Rc<Mutex<()>>,
     host: String,
     in_use: Weak<watch::Sender<()>>,
-    purpose: Purpose,
+    purpose: ChannelPurpose,
     reply: oneshot::Sender<Result<Channel, TransportError>>,
 }
 
@@ -97,7 +97,7 @@ impl OpenRequest {
             }
             Err(error) => {
                 let (host, why) = (self.host, error_message(&error));
-                let lost = matches!(&error, async_ssh2_lite::Error::Ssh2(error) if is_lost(error));
+                let lost = matches!(&error, async_ssh2_lite::Error::Ssh2(error) if is_connection_lost(error));
                 let error = if lost {
                     TransportError::Lost { host, why }
                 } else {
@@ -111,11 +111,11 @@ impl OpenRequest {
 
 async fn open(
     connection: &AsyncSession<Wire>,
-    purpose: &Purpose,
+    purpose: &ChannelPurpose,
 ) -> Result<AsyncChannel<Wire>, async_ssh2_lite::Error> {
     let command = match purpose {
-        Purpose::Command(command) => command,
-        Purpose::Forward(address, port) => return connection.channel_direct_tcpip(address, *port, None).await,
+        ChannelPurpose::Command(command) => command,
+        ChannelPurpose::Forward(address, port) => return connection.channel_direct_tcpip(address, *port, None).await,
     };
     let mut channel = connection.channel_session().await?;
     match channel.exec(command).await {
@@ -130,7 +130,7 @@ async fn open(
 
 /// Returns whether an error means that the connection is lost. The codes are `LIBSSH2_ERROR_SOCKET_SEND`,
 /// `…_SOCKET_DISCONNECT`, `…_SOCKET_RECV` and `…_BAD_SOCKET`.
-fn is_lost(error: &ssh2::Error) -> bool {
+fn is_connection_lost(error: &ssh2::Error) -> bool {
     matches!(error.code(), ssh2::ErrorCode::Session(-7 | -13 | -43 | -45))
 }
 
@@ -201,7 +201,7 @@ impl ChannelDriver {
     /// Repeats an operation on the channel until it is finished. Between two attempts, other operations may use the
     /// channel: for example, end-of-file can be sent while another operation waits for the command to end. libssh2
     /// itself stores the state of unfinished operations.
-    async fn run<T>(
+    async fn poll_until_done<T>(
         &self,
         mut operation: impl AsyncFnMut(&mut AsyncChannel<Wire>) -> Result<T, async_ssh2_lite::Error>,
     ) -> Result<T, async_ssh2_lite::Error> {
@@ -230,7 +230,9 @@ impl ChannelDriver {
         let _sending = self.sending.lock().await;
         if !self.closing.get() {
             // Ignore an error. It means that the connection is lost, which `forward_output` already reports.
-            self.run(async |channel| channel.send_eof().await).await.ok();
+            self.poll_until_done(async |channel| channel.send_eof().await)
+                .await
+                .ok();
         }
     }
 
@@ -260,18 +262,21 @@ impl ChannelDriver {
 
     async fn wait_for_exit_status(&self) -> Result<ExitStatus, TransportError> {
         let lost = |error: async_ssh2_lite::Error| self.lost_error(&error_message(&error));
-        self.run(async |channel| channel.wait_eof().await).await.map_err(lost)?;
-        // Wait for the server to close the channel. If the client closed the channel first, the server would not send
-        // the exit status.
-        self.run(async |channel| channel.wait_close().await)
+        self.poll_until_done(async |channel| channel.wait_eof().await)
             .await
             .map_err(lost)?;
-        let signal = self.run(async |channel| channel.exit_signal().await).await;
+        // Wait for the server to close the channel. If the client closed the channel first, the server would not send
+        // the exit status.
+        self.poll_until_done(async |channel| channel.wait_close().await)
+            .await
+            .map_err(lost)?;
+        let signal = self.poll_until_done(async |channel| channel.exit_signal().await).await;
         if let Some(signal) = signal.map_err(lost)?.exit_signal {
             return Ok(ExitStatus::signalled(printable(&signal)));
         }
         let code = self.channel.borrow().exit_status().map_err(lost)?;
-        // Convert the exit status back to unsigned: the protocol defines it as unsigned, but libssh2 stores it in an `int`.
+        // Convert the exit status back to unsigned: the protocol defines it as unsigned, but libssh2 stores it in an
+        // `int`.
         Ok(ExitStatus::exited(code.cast_unsigned()))
     }
 
@@ -283,7 +288,7 @@ impl ChannelDriver {
         tokio::task::yield_now().await;
         let _sending = self.sending.lock().await;
         if is_first {
-            self.run(async |channel| channel.close().await).await.ok();
+            self.poll_until_done(async |channel| channel.close().await).await.ok();
         }
     }
 

@@ -8,8 +8,8 @@ use tokio::process::Command;
 use super::channel::{Channel, ExitStatus};
 use super::error::TransportError;
 use super::known_hosts::HostRecords;
-use super::openssh_arguments::arguments;
-use super::openssh_failure::transport_error;
+use super::openssh_arguments::build_ssh_arguments;
+use super::openssh_failure::parse_transport_error;
 use super::target::{LoginKeys, SshOptions, Target};
 
 /// A session that uses the OpenSSH client. It holds only the client's arguments, because each command starts its own
@@ -46,7 +46,7 @@ impl OpenSshSession {
         target.validate()?;
         let records = HostRecords::read(target, options).await?;
         Ok(Self {
-            arguments: arguments(target, options, keys, &records)?,
+            arguments: build_ssh_arguments(target, options, keys, &records)?,
             target: target.clone(),
             options: options.clone(),
         })
@@ -61,7 +61,8 @@ impl OpenSshSession {
         let mut process = Command::new(&self.options.openssh_program);
         process.args(&self.arguments).arg(command).kill_on_drop(true);
         if let Some(socket) = &self.options.agent_socket {
-            // Pass the socket in `SSH_AUTH_SOCK` and not with `-o IdentityAgent`, which would override the user's ssh_config.
+            // Pass the socket in `SSH_AUTH_SOCK` and not with `-o IdentityAgent`, which would override the user's
+            // ssh_config.
             process.env("SSH_AUTH_SOCK", socket);
         }
         let (target, options) = (self.target.clone(), self.options.clone());
@@ -85,7 +86,7 @@ fn interpret_exit_status(
     tail: &[u8],
 ) -> Result<ExitStatus, TransportError> {
     match status.code() {
-        Some(255) => Err(transport_error(target, options, &String::from_utf8_lossy(tail))),
+        Some(255) => Err(parse_transport_error(target, options, &String::from_utf8_lossy(tail))),
         Some(code) => Ok(ExitStatus::exited(code.cast_unsigned())),
         None => Err(TransportError::Lost {
             host: target.host.clone(),

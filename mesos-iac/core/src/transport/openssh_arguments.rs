@@ -12,7 +12,7 @@ use super::target::{LoginKeys, SshOptions, Target};
 /// # Errors
 /// [`TransportError::Options`] if a path cannot be passed in an `ssh` option. [`HostKeyError::Revoked`] if all pinned
 /// keys of the target are revoked.
-pub(super) fn arguments(
+pub(super) fn build_ssh_arguments(
     target: &Target,
     options: &SshOptions,
     keys: LoginKeys,
@@ -125,14 +125,14 @@ fn echo_script<'a>(marker: &str, records: impl Iterator<Item = &'a Record>) -> S
         format!(r#"echo "{marker}$2 {key_type} {base64}"; "#)
     };
     records
-        .filter(|record| is_plain_word(record.key.key_type()))
+        .filter(|record| is_safe_key_type(record.key.key_type()))
         .map(echo)
         .collect::<Vec<_>>()
         .concat()
 }
 
 /// Returns whether a key type from a known-hosts file is safe to embed in a shell script and in an `ssh` option.
-fn is_plain_word(key_type: &str) -> bool {
+fn is_safe_key_type(key_type: &str) -> bool {
     key_type
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b"-.@_".contains(&byte))
@@ -191,7 +191,7 @@ mod tests {
     }
 
     fn argument_strings(target: &Target, options: &SshOptions, records: &HostRecords) -> Vec<String> {
-        let arguments = arguments(target, options, LoginKeys::All, records).unwrap();
+        let arguments = build_ssh_arguments(target, options, LoginKeys::All, records).unwrap();
         arguments.into_iter().map(|text| text.into_string().unwrap()).collect()
     }
 
@@ -233,7 +233,7 @@ mod tests {
                 identities: vec![path.into()],
                 ..options()
             };
-            let result = arguments(
+            let result = build_ssh_arguments(
                 &target("h", "192.0.2.1", 22),
                 &options,
                 LoginKeys::All,
@@ -246,7 +246,7 @@ mod tests {
     #[test]
     fn sets_an_alias_for_hosts_listed_by_name() {
         let key = key("ssh-ed25519", 1).base64();
-        let known = |line: &str| KnownHosts::of_text(format!("{line} ssh-ed25519 {key}\n"));
+        let known = |line: &str| KnownHosts::from_text(format!("{line} ssh-ed25519 {key}\n"));
         let target = target("zk1", "192.0.2.1", 2222);
         for (line, alias) in [
             ("[zk1]:2222", Some("HostKeyAlias=[zk1]:2222")),
@@ -261,10 +261,10 @@ mod tests {
     }
 
     #[test]
-    fn pins_replace_the_known_hosts_files() {
+    fn pinned_keys_replace_known_hosts_files() {
         let mut target = target("zk1", "192.0.2.1", 22);
         target.host_keys = vec![key("ssh-ed25519", 1).fingerprint(), key("ssh-rsa", 2).fingerprint()];
-        let known = KnownHosts::of_text(format!("zk1 ssh-rsa {}\n", key("ssh-rsa", 2).base64()));
+        let known = KnownHosts::from_text(format!("zk1 ssh-rsa {}\n", key("ssh-rsa", 2).base64()));
         let texts = argument_strings(&target, &options(), &known.lookup(&target).unwrap());
         assert!(texts.contains(&"UserKnownHostsFile=/dev/null".to_owned()));
         assert!(texts.contains(&"GlobalKnownHostsFile=/dev/null".to_owned()));
@@ -288,7 +288,7 @@ mod tests {
     fn key_revoked_under_any_name_is_passed_to_ssh() {
         let target = target("zk1", "192.0.2.1", 22);
         let revoked = key("ssh-ed25519", 2);
-        let known = KnownHosts::of_text(format!("@revoked zk1 ssh-ed25519 {}\n", revoked.base64()));
+        let known = KnownHosts::from_text(format!("@revoked zk1 ssh-ed25519 {}\n", revoked.base64()));
         let texts = argument_strings(&target, &options(), &known.lookup(&target).unwrap());
         let command = format!(
             "KnownHostsCommand=/bin/sh -c 'echo \"@revoked $2 ssh-ed25519 {}\"; ' sh %f %H",
@@ -302,7 +302,7 @@ mod tests {
         let target = target("zk1", "192.0.2.1", 22);
         for key_type in ["$(reboot)", "a';reboot;'", "%k", "`x`", "a\"b", "a\\b"] {
             let bad = key(key_type, 1);
-            let known = KnownHosts::of_text(format!("@revoked zk1 {key_type} {}\n", bad.base64()));
+            let known = KnownHosts::from_text(format!("@revoked zk1 {key_type} {}\n", bad.base64()));
             let records = known.lookup(&target).unwrap();
             assert_eq!(records.revoked().len(), 1, "{key_type}");
             let texts = argument_strings(&target, &options(), &records);
@@ -314,13 +314,13 @@ mod tests {
     fn excludes_revoked_pins() {
         let mut target = target("zk1", "192.0.2.1", 22);
         let (good, bad) = (key("ssh-ed25519", 1), key("ssh-ed25519", 2));
-        let known = KnownHosts::of_text(format!("@revoked * ssh-ed25519 {}\n", bad.base64()));
+        let known = KnownHosts::from_text(format!("@revoked * ssh-ed25519 {}\n", bad.base64()));
         let records = known.lookup(&target).unwrap();
         target.host_keys = vec![good.fingerprint(), bad.fingerprint()];
         let texts = argument_strings(&target, &options(), &records);
         assert!(!texts.iter().any(|text| text.contains(&bad.fingerprint().to_string())));
         target.host_keys = vec![bad.fingerprint()];
-        let error = arguments(&target, &options(), LoginKeys::All, &records).unwrap_err();
+        let error = build_ssh_arguments(&target, &options(), LoginKeys::All, &records).unwrap_err();
         assert_eq!(error.kind(), "host-key");
     }
 }

@@ -12,11 +12,11 @@ use super::target::{SshOptions, Target};
 use crate::model::Fingerprint;
 
 /// Converts the client's messages into an error. `output` is the last part of the client's standard error.
-pub(super) fn transport_error(target: &Target, options: &SshOptions, output: &str) -> TransportError {
+pub(super) fn parse_transport_error(target: &Target, options: &SshOptions, output: &str) -> TransportError {
     let (host, endpoint) = (target.host.clone(), target.endpoint());
     let line_with = |part: &str| output.lines().find(|line| line.contains(part)).map(printable);
     let any_line = |parts: &[&str]| parts.iter().find_map(|part| line_with(part));
-    if let Some(error) = host_key_error(target, options, output) {
+    if let Some(error) = parse_host_key_error(target, options, output) {
         return error.into();
     }
     if let Some(why) = line_with("Could not resolve hostname") {
@@ -95,7 +95,7 @@ pub(super) fn transport_error(target: &Target, options: &SshOptions, output: &st
     }
 }
 
-fn host_key_error(target: &Target, options: &SshOptions, output: &str) -> Option<HostKeyError> {
+fn parse_host_key_error(target: &Target, options: &SshOptions, output: &str) -> Option<HostKeyError> {
     let (host, endpoint) = (target.host.clone(), target.endpoint());
     if output.contains("REVOKED HOST KEY DETECTED") || output.contains("is marked as revoked") {
         return Some(HostKeyError::Revoked {
@@ -177,7 +177,7 @@ mod tests {
     }
 
     fn parse_client_error(output: &str) -> TransportError {
-        transport_error(&target("zk1", "192.0.2.1", 22), &options(), output)
+        parse_transport_error(&target("zk1", "192.0.2.1", 22), &options(), output)
     }
 
     #[test]
@@ -250,12 +250,12 @@ Host key verification failed.\r
     }
 
     #[test]
-    fn unknown_key_error_names_the_pinned_key() {
+    fn unknown_key_error_includes_the_pinned_key() {
         let mut target = target("zk1", "192.0.2.1", 22);
         let pin = "SHA256:+DiY3wvvV6TuJJhbpZisF/zLDA0zPMSvHdkr4UvCOqU";
         target.host_keys = vec![pin.parse().unwrap()];
         let output = "No ED25519 host key is known for 192.0.2.1 and you have requested strict checking.";
-        let error = transport_error(&target, &options(), output);
+        let error = parse_transport_error(&target, &options(), output);
         assert!(error.to_string().contains(pin), "{error}");
     }
 

@@ -68,7 +68,8 @@ async fn drive(
     };
     tokio::select! {
         () = work => {}
-        // The caller has dropped the channel. Returning drops `child`, which kills the process if `kill_on_drop` is set.
+        // The caller has dropped the channel. Returning drops `child`, which kills the process if `kill_on_drop` is
+        // set.
         _ = ends.abandoned => {}
     }
 }

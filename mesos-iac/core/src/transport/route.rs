@@ -1,6 +1,6 @@
 //! Routes, which describe how to reach a host: its address, its SSH settings and its jump hosts.
 
-use super::error::{JUMP_HOST, TransportError};
+use super::error::{JUMP_HOST_SEPARATOR, TransportError};
 use super::host_key::HostKey;
 use super::known_hosts::HostRecords;
 use super::libssh2::{self, Libssh2Session};
@@ -41,7 +41,7 @@ impl Route {
 
     /// Makes the route accept only these host keys. Also requires a new connection, because a shared connection may
     /// have been verified with other keys.
-    pub(crate) fn pin(&mut self, keys: Vec<super::Fingerprint>) {
+    pub(crate) fn pin_host_keys(&mut self, keys: Vec<super::Fingerprint>) {
         self.target.host_keys = keys;
         self.require_new_connection();
     }
@@ -60,7 +60,7 @@ impl Route {
     pub fn target(&self) -> Target {
         let mut target = self.target.clone();
         if let Some(name) = &self.jump_name {
-            target.host = format!("{}{JUMP_HOST}{name}", target.host);
+            target.host = format!("{}{JUMP_HOST_SEPARATOR}{name}", target.host);
         }
         target
     }
@@ -101,7 +101,7 @@ impl Route {
     /// # Errors
     /// A [`TransportError`] that names the hop and the failed step.
     pub async fn connect(&self) -> Result<Session, TransportError> {
-        Ok(Session::Libssh2(Libssh2Session::connect_over(self).await?))
+        Ok(Session::Libssh2(Libssh2Session::connect_via_route(self).await?))
     }
 
     /// Returns the key that the host presents, without verifying it. Prefers key types that the known-hosts files list
@@ -111,6 +111,6 @@ impl Route {
     /// A [`TransportError`] that names the hop and the failed step.
     pub async fn scan_host_key(&self) -> Result<HostKey, TransportError> {
         let records = HostRecords::read(&self.known_as(), &self.options).await?;
-        libssh2::presented_key(self, &records.known_types(&self.target)).await
+        libssh2::fetch_host_key(self, &records.known_types(&self.target)).await
     }
 }

@@ -17,5 +17,5 @@ use super::target::{SshOptions, Target};
 /// `Resolve`, `Connect`, `Handshake` or `TimedOut` if the connection fails. `NotOnSshThread` if called outside
 /// [`run_on_ssh_thread`](super::run_on_ssh_thread).
 pub async fn scan_host_key(target: &Target, options: &SshOptions) -> Result<HostKey, TransportError> {
-    libssh2::presented_key(&Route::direct(target, options), &[]).await
+    libssh2::fetch_host_key(&Route::direct(target, options), &[]).await
 }

@@ -24,11 +24,11 @@ impl Session {
     /// # Errors
     /// A [`TransportError`] that names the failed step.
     pub async fn connect(method: Method, target: &Target, options: &SshOptions) -> Result<Self, TransportError> {
-        Self::connect_over(method, &Route::direct(target, options)).await
+        Self::connect_via_route(method, &Route::direct(target, options)).await
     }
 
     /// Connects to the host of a route. The OpenSSH client finds the jump hosts itself.
-    pub(crate) async fn connect_over(method: Method, route: &Route) -> Result<Self, TransportError> {
+    pub(crate) async fn connect_via_route(method: Method, route: &Route) -> Result<Self, TransportError> {
         Ok(match method {
             Method::Libssh2 => route.connect().await?,
             Method::OpenSsh => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::error::TransportError;
 use crate::model::Fingerprint;
-use crate::words::{NOT_IN_ADDRESSES, NOT_IN_LOGINS, check_command_line_word};
+use crate::words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, check_command_line_word};
 
 /// Address and login of a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,8 +74,8 @@ impl Target {
     pub fn validate(&self) -> Result<(), TransportError> {
         for (label, value, forbidden) in [
             ("host name", self.host.as_str(), &[':', '%', '@'][..]),
-            ("address", &self.address, NOT_IN_ADDRESSES),
-            ("login", self.login(), NOT_IN_LOGINS),
+            ("address", &self.address, FORBIDDEN_IN_ADDRESSES),
+            ("login", self.login(), FORBIDDEN_IN_LOGINS),
         ] {
             check_command_line_word(value, forbidden).map_err(|reason| invalid_target_error(label, value, reason))?;
         }
@@ -143,7 +143,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn rejects_options_and_shell_characters() {
+    fn rejects_leading_dash_and_shell_characters() {
         for bad in [
             "",
             "-oProxyCommand=touch",
@@ -180,7 +180,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn endpoint_brackets_ipv6_addresses() {
+    fn endpoint_puts_ipv6_address_in_brackets() {
         assert_eq!(target("h", "192.0.2.1", 22).endpoint(), "192.0.2.1:22");
         assert_eq!(target("h", "::1", 2222).endpoint(), "[::1]:2222");
     }

@@ -24,7 +24,7 @@ pub fn append(file: &Path, target: &Target, key: &HostKey) -> Result<bool, Trans
     if KnownHosts::read(&[PathBuf::from(file)])?.lookup(target)?.contains(key) {
         return Ok(false);
     }
-    write_line(file, &entry(target, key)).map_err(|error| KnownHostsError::Unwritable {
+    append_line(file, &entry(target, key)).map_err(|error| KnownHostsError::Unwritable {
         file: file.to_owned(),
         why: error.to_string(),
     })?;
@@ -37,7 +37,7 @@ pub fn entry(target: &Target, key: &HostKey) -> String {
     format!("{} {} {}", entry_name(target), key.key_type(), key.base64())
 }
 
-fn write_line(file: &Path, line: &str) -> io::Result<()> {
+fn append_line(file: &Path, line: &str) -> io::Result<()> {
     if let Some(directory) = file.parent().filter(|directory| !directory.as_os_str().is_empty()) {
         DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     }
@@ -89,7 +89,7 @@ mod tests {
         }
     }
 
-    fn mode(path: &Path) -> u32 {
+    fn permission_bits(path: &Path) -> u32 {
         fs::metadata(path).unwrap().permissions().mode() & 0o777
     }
 
@@ -100,8 +100,8 @@ mod tests {
         let target = target("zk1", "2001:DB8::1", 2222);
         let key = key("ssh-ed25519", 1);
         assert!(append(&file, &target, &key).unwrap());
-        assert_eq!(mode(&file), 0o600);
-        assert_eq!(mode(file.parent().unwrap()), 0o700);
+        assert_eq!(permission_bits(&file), 0o600);
+        assert_eq!(permission_bits(file.parent().unwrap()), 0o700);
         let text = fs::read_to_string(&file).unwrap();
         assert_eq!(text, format!("[2001:db8::1]:2222 ssh-ed25519 {}\n", key.base64()));
         let records = KnownHosts::read(&[file]).unwrap().lookup(&target).unwrap();
@@ -129,7 +129,7 @@ mod tests {
         append(&file, &target, &key("ssh-ed25519", 1)).unwrap();
         let text = fs::read_to_string(&file).unwrap();
         assert!(text.starts_with("# mine\n192.0.2.1 ssh-ed25519 ") && text.ends_with('\n'));
-        assert_eq!(mode(&file), 0o644);
+        assert_eq!(permission_bits(&file), 0o644);
     }
 
     #[test]

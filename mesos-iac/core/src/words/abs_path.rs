@@ -5,7 +5,7 @@ use std::path::Path;
 use std::str::FromStr;
 
 /// Maximum length of a path on Linux, in bytes.
-pub(crate) const LONGEST: usize = 4095;
+pub(crate) const MAX_PATH_BYTES: usize = 4095;
 
 /// An absolute path on a host: UTF-8, without `.`, `..`, empty components, control characters or a trailing slash.
 ///
@@ -51,7 +51,7 @@ impl AbsPath {
         if path.chars().any(char::is_control) {
             return Err(invalid("it contains a control character"));
         }
-        if path.len() > LONGEST {
+        if path.len() > MAX_PATH_BYTES {
             return Err(invalid("it is longer than 4095 bytes, the limit of Linux"));
         }
         let mut normal = String::with_capacity(path.len());

@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_missing_units_signs_and_overflows() {
+    fn rejects_invalid_durations() {
         for text in [
             "",
             "5",

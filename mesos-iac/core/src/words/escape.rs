@@ -1,5 +1,5 @@
 /// Returns whether a character is a control character, a line separator or a text-direction mark.
-pub(crate) fn is_misleading(c: char) -> bool {
+pub(crate) fn is_unsafe_to_display(c: char) -> bool {
     c.is_control()
         || matches!(
             c,
@@ -14,7 +14,7 @@ pub(crate) fn is_misleading(c: char) -> bool {
 pub fn visible(text: &str) -> String {
     let mut line = String::with_capacity(text.len());
     for c in text.chars() {
-        if c != '\t' && is_misleading(c) {
+        if c != '\t' && is_unsafe_to_display(c) {
             line.extend(c.escape_unicode());
         } else {
             line.push(c);
@@ -25,7 +25,7 @@ pub fn visible(text: &str) -> String {
 
 /// Escapes control characters like [`visible`], but keeps newlines.
 #[cfg(feature = "controller")]
-pub(crate) fn visible_lines(text: &str) -> String {
+pub(crate) fn escape_each_line(text: &str) -> String {
     let lines: Vec<String> = text.split('\n').map(visible).collect();
     lines.join("\n")
 }
@@ -49,6 +49,6 @@ mod tests {
             assert_eq!(visible(text), shown);
         }
         #[cfg(feature = "controller")]
-        assert_eq!(visible_lines("a\r\n\u{1b}b\n"), "a\\u{d}\n\\u{1b}b\n");
+        assert_eq!(escape_each_line("a\r\n\u{1b}b\n"), "a\\u{d}\n\\u{1b}b\n");
     }
 }

@@ -34,12 +34,12 @@ pub fn fold_names<'a>(names: impl IntoIterator<Item = &'a HostName>) -> String {
         let mut members = numbers.remove(&key).unwrap_or_default();
         members.sort_unstable();
         members.dedup();
-        fold_group(&key, &members)
+        format_group_as_pattern(&key, &members)
     });
     folded.collect::<Vec<_>>().join(",")
 }
 
-fn fold_group((stem, rest, _): &GroupKey, members: &[(u64, usize)]) -> String {
+fn format_group_as_pattern((stem, rest, _): &GroupKey, members: &[(u64, usize)]) -> String {
     match members {
         [] => return format!("{stem}{rest}"),
         [(number, width)] => return format!("{stem}{number:0width$}{rest}"),
@@ -93,21 +93,24 @@ mod tests {
     use super::*;
     use crate::words::HostPattern;
 
-    fn fold(names: &[&str]) -> String {
+    fn fold_to_pattern(names: &[&str]) -> String {
         let names: Vec<HostName> = names.iter().map(|name| HostName::new(name).unwrap()).collect();
         fold_names(&names)
     }
 
     #[test]
     fn combines_consecutive_numbers() {
-        assert_eq!(fold(&["backend-0-0", "backend-0-1", "backend-0-2"]), "backend-0-[0-2]");
-        assert_eq!(fold(&["a1", "a3", "a4"]), "a[1,3-4]");
-        assert_eq!(fold(&["web08", "web09", "web10"]), "web[08-10]");
-        assert_eq!(fold(&["zk1.x", "zk2.x", "frontend"]), "zk[1-2].x,frontend");
-        assert_eq!(fold(&["solo"]), "solo");
-        assert_eq!(fold(&["a9", "a010"]), "a[9,010]");
-        assert_eq!(fold(&["a", "a1"]), "a,a1");
-        assert_eq!(fold(&["a", "a1", "a2", "b"]), "a,a[1-2],b");
+        assert_eq!(
+            fold_to_pattern(&["backend-0-0", "backend-0-1", "backend-0-2"]),
+            "backend-0-[0-2]"
+        );
+        assert_eq!(fold_to_pattern(&["a1", "a3", "a4"]), "a[1,3-4]");
+        assert_eq!(fold_to_pattern(&["web08", "web09", "web10"]), "web[08-10]");
+        assert_eq!(fold_to_pattern(&["zk1.x", "zk2.x", "frontend"]), "zk[1-2].x,frontend");
+        assert_eq!(fold_to_pattern(&["solo"]), "solo");
+        assert_eq!(fold_to_pattern(&["a9", "a010"]), "a[9,010]");
+        assert_eq!(fold_to_pattern(&["a", "a1"]), "a,a1");
+        assert_eq!(fold_to_pattern(&["a", "a1", "a2", "b"]), "a,a[1-2],b");
     }
 
     #[test]

@@ -69,7 +69,7 @@ impl HostPattern {
     /// A bracket is unclosed or empty, or contains something other than numbers and ascending ranges. Parsing also
     /// fails if the bounds of a range are padded to different widths, or if a character is not allowed in host names.
     pub fn new(pattern: &str) -> Result<Self, PatternError> {
-        let parts = parse(pattern, parse_numbers).map_err(|reason| PatternError {
+        let parts = parse_pattern(pattern, parse_numbers).map_err(|reason| PatternError {
             pattern: pattern.to_owned(),
             reason,
         })?;
@@ -87,7 +87,7 @@ impl HostPattern {
     /// # Errors
     /// A bracket is not closed or is empty, or a character is not allowed in host names.
     pub fn fnmatch(pattern: &str) -> Result<Self, PatternError> {
-        let parts = parse(pattern, parse_class).map_err(|reason| PatternError {
+        let parts = parse_pattern(pattern, parse_character_class).map_err(|reason| PatternError {
             pattern: pattern.to_owned(),
             reason,
         })?;
@@ -154,9 +154,9 @@ impl HostPattern {
     #[must_use]
     pub fn matches(&self, host: &HostName) -> bool {
         if self.ignore_case {
-            matches(&self.parts, &host.as_str().to_ascii_lowercase(), true)
+            matches_whole_text(&self.parts, &host.as_str().to_ascii_lowercase(), true)
         } else {
-            matches(&self.parts, host.as_str(), false)
+            matches_whole_text(&self.parts, host.as_str(), false)
         }
     }
 
@@ -202,7 +202,7 @@ impl FromStr for HostPattern {
 
 type BracketParser = fn(&str) -> Result<PatternPart, String>;
 
-fn parse(pattern: &str, bracket: BracketParser) -> Result<Vec<PatternPart>, String> {
+fn parse_pattern(pattern: &str, bracket: BracketParser) -> Result<Vec<PatternPart>, String> {
     if pattern.is_empty() {
         return Err("expected a host name or pattern".into());
     }
@@ -276,7 +276,7 @@ fn parse_numbers(inside: &str) -> Result<PatternPart, String> {
         .map(PatternPart::Numbers)
 }
 
-fn parse_class(inside: &str) -> Result<PatternPart, String> {
+fn parse_character_class(inside: &str) -> Result<PatternPart, String> {
     let (negated, inside) = match inside.strip_prefix('!') {
         Some(rest) => (true, rest),
         None => (false, inside),
@@ -304,7 +304,7 @@ fn parse_class(inside: &str) -> Result<PatternPart, String> {
 /// Instead of backtracking, the function records every position in the text at which the current part can end. The
 /// running time is therefore bounded by the pattern length times the text length, even if the pattern has many `*`
 /// wildcards.
-fn matches(parts: &[PatternPart], text: &str, ignore_case: bool) -> bool {
+fn matches_whole_text(parts: &[PatternPart], text: &str, ignore_case: bool) -> bool {
     // `ends[i]` is set if the parts so far can match `text[..i]`. Byte offsets are safe, because host names are ASCII.
     let mut ends = vec![false; text.len() + 1];
     ends[0] = true;
@@ -449,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_reason() {
+    fn invalid_pattern_error_includes_the_reason() {
         for (pattern, reason) in [
             ("", "expected a host name"),
             ("a[1-", "missing `]`"),

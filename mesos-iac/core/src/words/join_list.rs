@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_digits() {
+    fn inserts_thousands_separators() {
         for (number, text) in [(7, "7"), (999, "999"), (1000, "1,000"), (12_345_678, "12,345,678")] {
             assert_eq!(group_digits(number), text);
         }

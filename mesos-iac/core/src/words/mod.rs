@@ -17,13 +17,13 @@ mod ssh_words;
 mod system_names;
 mod value_ref;
 
-pub(crate) use abs_path::LONGEST as LONGEST_PATH;
+pub(crate) use abs_path::MAX_PATH_BYTES as LONGEST_PATH;
 pub use abs_path::{AbsPath, PathError};
 pub use command_line::{CommandLine, CommandLineError};
 pub use duration::{DurationError, HumanDuration};
-pub(crate) use escape::visible;
 #[cfg(feature = "controller")]
-pub(crate) use escape::visible_lines;
+pub(crate) use escape::escape_each_line;
+pub(crate) use escape::visible;
 pub use fold::fold_names;
 pub use host_pattern::{HostPattern, PatternError};
 pub(crate) use join_list::join_list;
@@ -31,7 +31,7 @@ pub use location::Location;
 pub use mode::{Mode, ModeError};
 pub use name::{HostName, KindName, NameError, ResourceId};
 pub use secret::{SECRET_FIELD, Secret, SecretSource, SecretSourceError, SecretText};
-pub(crate) use ssh_words::{NOT_IN_ADDRESSES, NOT_IN_LOGINS, check_command_line_word};
+pub(crate) use ssh_words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, check_command_line_word};
 pub(crate) use system_names::{
     check_account_name, check_new_account_name, check_package_name, check_package_version, check_rpm_name,
     check_rpm_version, check_unit_name,

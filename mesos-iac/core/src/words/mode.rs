@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_decimal_and_long_modes() {
+    fn rejects_invalid_modes() {
         assert!(Mode::new(0o10000).is_err());
         for decimal in [600_u32, 640, 644, 700, 755, 777, 6440] {
             assert!(Mode::try_from(decimal).is_err(), "{decimal}");

@@ -1,4 +1,4 @@
-use super::escape::is_misleading;
+use super::escape::is_unsafe_to_display;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::borrow::Borrow;
 use std::fmt;
@@ -188,7 +188,7 @@ impl ResourceId {
         if key.is_empty() {
             return Err(NameError::new("resource key", &key, "it is empty"));
         }
-        if key.chars().any(is_misleading) {
+        if key.chars().any(is_unsafe_to_display) {
             let reason = "it contains a control character";
             return Err(NameError::new("resource key", &key, reason));
         }
@@ -233,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn host_names_contain_plain_characters() {
+    fn host_names_reject_special_characters() {
         for name in ["backend-0-0", "zk1.example.org", "10.1.2.3", "a_b"] {
             assert_eq!(HostName::new(name).unwrap().as_str(), name);
         }

@@ -12,7 +12,7 @@ pub const OWN_FIELDS: &str = "mesos_iac.";
 pub const SECRET_FIELD: &str = "mesos_iac.secret";
 
 /// The phrase that precedes the name of an observed value in error messages.
-pub(crate) const OBSERVED_VALUE: &str = "the observed value";
+pub(crate) const OBSERVED_VALUE_PREFIX: &str = "the observed value";
 
 /// The source from which a secret is read. A cluster definition contains only this source, never the secret's value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -32,7 +32,7 @@ pub enum SecretSource {
 }
 
 impl SecretSource {
-    pub(crate) const fn observed(&self) -> Option<&ValueRef> {
+    pub(crate) const fn as_observed_value(&self) -> Option<&ValueRef> {
         match self {
             Self::Observed(value) => Some(value),
             _ => None,
@@ -41,13 +41,13 @@ impl SecretSource {
 
     /// Returns whether the value must not appear in any output.
     pub(crate) fn is_secret(&self) -> bool {
-        self.observed().is_none_or(|value| value.is_secret)
+        self.as_observed_value().is_none_or(|value| value.is_secret)
     }
 
     /// Describes this source for use in messages, such as `the secret env:TOKEN`.
     pub(crate) fn describe(&self) -> String {
         match self {
-            Self::Observed(value) => format!("{OBSERVED_VALUE}[{}]", value.name),
+            Self::Observed(value) => format!("{OBSERVED_VALUE_PREFIX}[{}]", value.name),
             _ => format!("the secret {self}"),
         }
     }
@@ -200,14 +200,14 @@ impl<T> FromStr for Secret<T> {
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Reference {
+struct SerializedSecret {
     #[serde(rename = "mesos_iac.secret")]
     source: SecretSource,
 }
 
 impl<T> Serialize for Secret<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Reference {
+        SerializedSecret {
             source: self.source.clone(),
         }
         .serialize(serializer)
@@ -249,7 +249,7 @@ impl<'de, T> Deserialize<'de> for Secret<T> {
             }
 
             fn visit_map<A: de::MapAccess<'de>>(self, map: A) -> Result<SecretSource, A::Error> {
-                let reference = Reference::deserialize(de::value::MapAccessDeserializer::new(map))?;
+                let reference = SerializedSecret::deserialize(de::value::MapAccessDeserializer::new(map))?;
                 Ok(reference.source)
             }
         }
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_do_not_repeat_the_value() {
+    fn parse_error_does_not_reveal_the_secret() {
         let error = "hunter2".parse::<Secret>().unwrap_err().to_string();
         assert!(!error.contains("hunter2"), "{error}");
         assert!("env:".parse::<Secret>().is_err());

@@ -3,10 +3,10 @@
 const SHELL_CHARACTERS: &str = "'\"`$\\;&<>|(){}*?!#~^=,/";
 
 /// Characters that are not allowed in addresses. `:` and `%` are allowed, because IPv6 addresses use them.
-pub(crate) const NOT_IN_ADDRESSES: &[char] = &['@'];
+pub(crate) const FORBIDDEN_IN_ADDRESSES: &[char] = &['@'];
 /// Characters that are not allowed in logins. `@` is allowed, because directory services use logins such as
 /// `user@realm`.
-pub(crate) const NOT_IN_LOGINS: &[char] = &[':', '%'];
+pub(crate) const FORBIDDEN_IN_LOGINS: &[char] = &[':', '%'];
 
 /// Checks that an SSH parameter is safe on a command line and in a known-hosts file. `forbidden` lists additional
 /// characters to reject.

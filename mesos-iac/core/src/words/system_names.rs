@@ -1,5 +1,5 @@
 use super::NameError;
-use super::escape::is_misleading;
+use super::escape::is_unsafe_to_display;
 
 /// Checks the name of an existing user or group. The check accepts names from directory services, such as `CORP\anna`,
 /// `anna@corp.example` and `domain users`.
@@ -12,7 +12,7 @@ pub(crate) fn check_account_name(name: &str) -> Result<(), NameError> {
         && name.trim() == name
         && !name.starts_with(['-', '+'])
         && !name.contains([':', ','])
-        && !name.contains(is_misleading)
+        && !name.contains(is_unsafe_to_display)
         && !name.bytes().all(|byte| byte.is_ascii_digit());
     if is_valid {
         return Ok(());
@@ -110,15 +110,16 @@ fn is_rpm_capability(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
         && parts
             .next()
-            .is_some_and(|name| has_only_alphanumerics_or(name, b"+-._"))
+            .is_some_and(|name| has_only_alphanumeric_or_listed_bytes(name, b"+-._"))
         && parts.all(|part| {
             part.strip_suffix(')')
-                .is_some_and(|argument| has_only_alphanumerics_or(argument, b"+-._:/"))
+                .is_some_and(|argument| has_only_alphanumeric_or_listed_bytes(argument, b"+-._:/"))
         })
 }
 
 fn is_rpm_path(text: &str) -> bool {
-    let is_name = |name: &str| !matches!(name, "" | "." | "..") && has_only_alphanumerics_or(name, b"+-._@");
+    let is_name =
+        |name: &str| !matches!(name, "" | "." | "..") && has_only_alphanumeric_or_listed_bytes(name, b"+-._@");
     text.strip_prefix('/').is_some_and(|path| path.split('/').all(is_name))
 }
 
@@ -130,8 +131,9 @@ fn is_rpm_path(text: &str) -> bool {
 /// managers would look for a file.
 pub(crate) fn check_rpm_version(version: &str) -> Result<(), NameError> {
     let (epoch, rest) = version.split_once(':').unwrap_or(("0", version));
-    let is_part =
-        |part: &str| part.starts_with(|c: char| c.is_ascii_alphanumeric()) && has_only_alphanumerics_or(part, b"._+~^");
+    let is_part = |part: &str| {
+        part.starts_with(|c: char| c.is_ascii_alphanumeric()) && has_only_alphanumeric_or_listed_bytes(part, b"._+~^")
+    };
     let is_valid = !epoch.starts_with('+')
         && epoch.parse::<u32>().is_ok()
         && rest.splitn(2, '-').all(is_part)
@@ -144,7 +146,7 @@ pub(crate) fn check_rpm_version(version: &str) -> Result<(), NameError> {
     Err(NameError::new("package version", version, reason))
 }
 
-fn has_only_alphanumerics_or(text: &str, others: &[u8]) -> bool {
+fn has_only_alphanumeric_or_listed_bytes(text: &str, others: &[u8]) -> bool {
     text.bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || others.contains(&byte))
 }
@@ -202,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn unit_names_follow_systemd() {
+    fn unit_names_follow_systemd_rules() {
         for name in ["ssh", "getty@tty1.service", "_a", "dev-disk\\x2d1.swap", "a:b-c.timer"] {
             assert!(check_unit_name(name).is_ok(), "{name}");
         }
@@ -233,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn rpm_names_include_capabilities_and_files() {
+    fn rpm_name_may_be_a_capability_or_a_path() {
         for name in [
             "ImageMagick",
             "R",
@@ -279,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn rpm_versions_have_epoch_version_and_release() {
+    fn rpm_version_may_have_an_epoch_and_a_release() {
         for version in [
             "2.4.57",
             "2.4.57-5.el9_3",

@@ -3,15 +3,15 @@
 mod roles;
 mod yum;
 
-use super::code::{Built, built, call, identifier};
+use super::code::{Built, built, call, to_identifier};
 use super::json::Node;
-use super::program::{DEFAULT_NAME, Program, check};
+use super::program::{DEFAULT_CLUSTER_NAME, Program, find_check_errors};
 use super::{Conversion, ConvertError, SourceFile};
 use crate::machines::Machine;
 use crate::model::{Appliance, Cluster, ClusterBuilder, Os, appliance, host};
 use crate::roles::Version;
 use crate::roles::zookeeper::ZooKeeperHost;
-use roles::{ROLES, Software};
+use roles::{SUPPORTED_CHEF_ROLES, SharedRoleSettings};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -50,15 +50,15 @@ pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
 
     let from_map = spec.and_then(|(file, _)| find_cluster_type(&entries, file));
     let name = spec
-        .and_then(|(_, root)| root.take::<String>("name"))
-        .or_else(|| Some(identifier(&from_map?.read::<String>()?, "-")));
-    let name = name.unwrap_or_else(|| DEFAULT_NAME.into());
+        .and_then(|(_, root)| root.read_field::<String>("name"))
+        .or_else(|| Some(to_identifier(&from_map?.read::<String>()?, "-")));
+    let name = name.unwrap_or_else(|| DEFAULT_CLUSTER_NAME.into());
     let groups_with_hosts = groups.iter().filter(|group| group.instances > 0);
     let roles: BTreeSet<String> = groups_with_hosts
         .flat_map(|group| group.node.list("roles"))
         .filter_map(Node::text)
         .collect();
-    let mut software = Software {
+    let mut software = SharedRoleSettings {
         cluster_name: &name,
         mesos_version: None,
         repository: None,
@@ -75,18 +75,18 @@ pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
             );
         }
     }
-    if let Some((_, root)) = spec.filter(|_| software.has_masters()) {
+    if let Some((_, root)) = spec.filter(|_| software.has_mesos_master_and_zookeeper()) {
         software.mesos_version = read_mesos_version(&entries, root, repo_name);
     }
 
-    if let Some(image) = spec.and_then(|(_, root)| root.take::<String>("templateName")) {
-        program.call("set", format!("Machine::IMAGE, {image:?}"));
+    if let Some(image) = spec.and_then(|(_, root)| root.read_field::<String>("templateName")) {
+        program.add_cluster_call("set", format!("Machine::IMAGE, {image:?}"));
     }
     let cluster = add_groups(&groups, &software, &mut program);
     for (file, root) in &documents {
-        root.report(file, &mut program);
+        root.record_outcomes(file, &mut program);
     }
-    Ok(program.finish(&name, &check(cluster)))
+    Ok(program.finish(&name, &find_check_errors(cluster)))
 }
 
 struct ClassifiedFiles<'a> {
@@ -159,13 +159,16 @@ fn read_mesos_version(entries: &[&Node], spec: &Node, repo_name: Option<&str>) -
     let Some(entry) = entries.iter().find(is_selected) else {
         return field_by_either_name(spec, ["distroVersion", "distro_version"])?.read();
     };
-    let version = entry.take("version")?;
+    let version = entry.read_field("version")?;
     [distro, entry.get("name"), entry.get("vendor")]
         .into_iter()
         .flatten()
         .for_each(Node::mark_converted);
     for package in entry.list("packages") {
-        let is_known = |role: &&Node| role.text().is_some_and(|name| ROLES.contains(&name.as_str()));
+        let is_known = |role: &&Node| {
+            role.text()
+                .is_some_and(|name| SUPPORTED_CHEF_ROLES.contains(&name.as_str()))
+        };
         package
             .list("roles")
             .iter()
@@ -199,8 +202,8 @@ fn read_node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Prog
         .unwrap_or_default()
     {
         let Some(name) = node
-            .take::<String>("name")
-            .map(|name| identifier(&name, "-"))
+            .read_field::<String>("name")
+            .map(|name| to_identifier(&name, "-"))
             .filter(|name| groups.iter().all(|group| group.name != *name))
         else {
             node.mark_unconverted("missing or duplicate `name` of the node group");
@@ -240,7 +243,7 @@ impl NodeGroup<'_> {
 
     /// Splits a value such as `[2,1,max]` (default, minimum, maximum) at its commas. A plain value yields a single
     /// part. A value with several parts is also copied to the generated program as a comment.
-    fn split_parts(&self, field: &Node, program: &mut Program) -> Vec<String> {
+    fn split_at_commas(&self, field: &Node, program: &mut Program) -> Vec<String> {
         let text = field.read::<String>().unwrap_or_default();
         if text.contains(',') {
             self.add_remark(field, program);
@@ -252,7 +255,7 @@ impl NodeGroup<'_> {
     }
 
     fn read_number(&self, field: Option<&Node>, range: RangeInclusive<u32>, program: &mut Program) -> Option<u32> {
-        let parts = self.split_parts(field?, program);
+        let parts = self.split_at_commas(field?, program);
         let part = |index: usize| parts.get(index)?.trim_end_matches(".0").parse::<u32>().ok();
         let (min, max) = (
             part(1).unwrap_or(0).max(*range.start()),
@@ -268,7 +271,7 @@ impl NodeGroup<'_> {
     fn set_machine_attributes(&self, mut appliance: Built<Appliance>, program: &mut Program) -> Built<Appliance> {
         let node = self.node;
         let preset = field_by_either_name(node, ["instanceType", "instance_type"]).and_then(|field| {
-            let parts = self.split_parts(field, program);
+            let parts = self.split_at_commas(field, program);
             let preset = INSTANCE_TYPES
                 .iter()
                 .find(|(name, ..)| parts[0].eq_ignore_ascii_case(name));
@@ -304,12 +307,12 @@ impl NodeGroup<'_> {
                 .get("type")
                 .filter(|kind| kind.children.is_empty() && !kind.is_empty())
             {
-                program.todo("replace the values of `Machine::DISK_TYPE` with volume types of your provider");
+                program.add_todo("replace the values of `Machine::DISK_TYPE` with volume types of your provider");
                 appliance = call!(
                     appliance,
                     set(
                         built!(Machine::DISK_TYPE),
-                        self.split_parts(kind, program)[0].to_lowercase().as_str()
+                        self.split_at_commas(kind, program)[0].to_lowercase().as_str()
                     )
                 );
             }
@@ -332,17 +335,17 @@ impl NodeGroup<'_> {
 }
 
 /// Adds an appliance and hosts for each node group to the program. Returns the resulting cluster.
-fn add_groups(groups: &[NodeGroup<'_>], software: &Software<'_>, program: &mut Program) -> ClusterBuilder {
+fn add_groups(groups: &[NodeGroup<'_>], software: &SharedRoleSettings<'_>, program: &mut Program) -> ClusterBuilder {
     let mut cluster = Cluster::new(software.cluster_name);
     let mut zookeeper_ids = 1..=u8::MAX;
     for group in groups {
         let roles = group.node.list("roles");
         let appliance = software.add_roles(built!(appliance(group.name.as_str())), roles, program);
         let appliance = group.set_machine_attributes(appliance, program);
-        program.call("appliance", appliance.code);
+        program.add_cluster_call("appliance", appliance.code);
         cluster = cluster.appliance(appliance.value);
         for index in 0..group.instances {
-            program.todo("review the operating system in `.os(…)`");
+            program.add_todo("review the operating system in `.os(…)`");
             let mut host = call!(
                 built!(host(format!("{}-{index}", group.name).as_str())),
                 appliance(group.name.as_str())
@@ -356,14 +359,14 @@ fn add_groups(groups: &[NodeGroup<'_>], software: &Software<'_>, program: &mut P
             {
                 host = call!(host, set(built!(ZooKeeperHost::ID), id));
             }
-            program.call("hosts", host.code);
+            program.add_cluster_call("hosts", host.code);
             cluster = cluster.hosts(host.value);
         }
     }
     if groups.iter().all(|group| group.instances == 0) {
-        program.todo("replace the host `placeholder.invalid`, or import a specification with instances too");
+        program.add_todo("replace the host `placeholder.invalid`, or import a specification with instances too");
         let host = built!(host("placeholder.invalid"));
-        program.call("hosts", host.code);
+        program.add_cluster_call("hosts", host.code);
         cluster = cluster.hosts(host.value);
     }
     cluster

@@ -15,7 +15,7 @@ use crate::roles::{Source, Version};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-pub(super) const ROLES: [&str; 6] = [
+pub(super) const SUPPORTED_CHEF_ROLES: [&str; 6] = [
     "zookeeper",
     "mesos_master",
     "mesos_slave",
@@ -25,14 +25,14 @@ pub(super) const ROLES: [&str; 6] = [
 ];
 
 /// Versions of Mesos, Marathon and Chronos that Big Data Extensions ships.
-const MESOS: Version = Version::new(0, 21, 0);
-const MARATHON: Version = Version::new(0, 7, 5);
-const CHRONOS: Version = Version::new(2, 3, 0);
-/// A version of Docker that works with [`MESOS`].
-const DOCKER: Version = Version::new(1, 7, 1);
+const MESOS_VERSION: Version = Version::new(0, 21, 0);
+const MARATHON_VERSION: Version = Version::new(0, 7, 5);
+const CHRONOS_VERSION: Version = Version::new(2, 3, 0);
+/// A version of Docker that works with [`MESOS_VERSION`].
+const DOCKER_VERSION: Version = Version::new(1, 7, 1);
 
 /// Settings that the roles of all node groups share.
-pub(super) struct Software<'a> {
+pub(super) struct SharedRoleSettings<'a> {
     pub(super) cluster_name: &'a str,
     pub(super) mesos_version: Option<Version>,
     pub(super) repository: Option<Built<YumRepositoryBuilder>>,
@@ -51,14 +51,14 @@ fn extract_function<T>(name: &str, type_name: &str, built: Built<T>, program: &m
 }
 
 fn assume_version(software: &str, version: Version, program: &mut Program) -> Version {
-    program.todo(format!(
+    program.add_todo(format!(
         "review the version of {software}, for which {version} is assumed"
     ));
     version
 }
 
-impl Software<'_> {
-    pub(super) fn has_masters(&self) -> bool {
+impl SharedRoleSettings<'_> {
+    pub(super) fn has_mesos_master_and_zookeeper(&self) -> bool {
         self.roles.contains("zookeeper") && self.roles.contains("mesos_master")
     }
 
@@ -81,7 +81,7 @@ impl Software<'_> {
     fn build_mesos_role(&self, program: &mut Program) -> Built<Mesos> {
         let version = self
             .mesos_version
-            .unwrap_or_else(|| assume_version("Mesos", MESOS, program));
+            .unwrap_or_else(|| assume_version("Mesos", MESOS_VERSION, program));
         let layout = call!(
             built!(MesosLayout::mesosphere()),
             source(self.build_package_source("mesos", program))
@@ -103,7 +103,7 @@ impl Software<'_> {
         program: &mut Program,
     ) -> Built<Appliance> {
         let has_docker = roles.iter().any(|role| role.to_json() == "mesos_docker");
-        let has_masters = self.has_masters();
+        let has_masters = self.has_mesos_master_and_zookeeper();
         for role in roles {
             appliance = match role.read::<String>().unwrap_or_default().as_str() {
                 "zookeeper" => call!(
@@ -116,7 +116,7 @@ impl Software<'_> {
                 "mesos_docker" => call!(
                     appliance,
                     role(built!(Docker::new(
-                        assume_version("Docker", DOCKER, program),
+                        assume_version("Docker", DOCKER_VERSION, program),
                         self.build_package_source("docker", program)
                     )))
                 ),
@@ -150,7 +150,7 @@ impl Software<'_> {
                     call!(
                         appliance,
                         role(built!(Marathon::new(
-                            assume_version("Marathon", MARATHON, program),
+                            assume_version("Marathon", MARATHON_VERSION, program),
                             layout,
                             &mesos
                         )))
@@ -165,15 +165,18 @@ impl Software<'_> {
                     call!(
                         appliance,
                         role(call!(
-                            built!(Chronos::new(assume_version("Chronos", CHRONOS, program), &mesos)),
+                            built!(Chronos::new(
+                                assume_version("Chronos", CHRONOS_VERSION, program),
+                                &mesos
+                            )),
                             layout(layout)
                         ))
                     )
                 }
                 name => {
-                    role.mark_unconverted(match ROLES.contains(&name) {
+                    role.mark_unconverted(match SUPPORTED_CHEF_ROLES.contains(&name) {
                         true => "the role needs hosts with the roles zookeeper and mesos_master".to_owned(),
-                        false => format!("unknown role: expected one of {}", ROLES.join(", ")),
+                        false => format!("unknown role: expected one of {}", SUPPORTED_CHEF_ROLES.join(", ")),
                     });
                     appliance
                 }

@@ -21,8 +21,8 @@ pub(super) fn convert(
     program: &mut Program,
 ) -> Result<Option<Built<YumRepositoryBuilder>>, ConvertError> {
     let mut first = None;
-    for section in parse(file, program)? {
-        let outcome = match skip_reason.map_or_else(|| section.build(), Err) {
+    for section in parse_sections(file, program)? {
+        let outcome = match skip_reason.map_or_else(|| section.build_repository(), Err) {
             Ok(repository) => {
                 (first, skip_reason) = (Some(repository), Some(SECOND_REPOSITORY_REASON));
                 Outcome::Carried
@@ -33,7 +33,7 @@ pub(super) fn convert(
             if outcome == Outcome::Carried && text.starts_with("name") {
                 program.add_remark(&file.name, line, text);
             }
-            program.record(&file.name, line, hide(text), outcome.clone());
+            program.record_item(&file.name, line, hide(text), outcome.clone());
         }
     }
     Ok(first)
@@ -42,7 +42,7 @@ pub(super) fn convert(
 pub(super) const SECOND_REPOSITORY_REASON: &str =
     "a source has only one repository: declare others with `yum_repository(…)` in a role";
 
-fn parse<'a>(file: &'a SourceFile, program: &mut Program) -> Result<Vec<Section<'a>>, ConvertError> {
+fn parse_sections<'a>(file: &'a SourceFile, program: &mut Program) -> Result<Vec<Section<'a>>, ConvertError> {
     let mut sections = Vec::<Section<'a>>::new();
     let mut last_key = "";
     for (raw, line) in file.text.lines().zip(1..).filter(|(raw, _)| !raw.trim().is_empty()) {
@@ -56,7 +56,7 @@ fn parse<'a>(file: &'a SourceFile, program: &mut Program) -> Result<Vec<Section<
         };
         if text.starts_with(['#', ';']) {
             program.add_remark(&file.name, line, text);
-            program.record(&file.name, line, hide(text), Outcome::Carried);
+            program.record_item(&file.name, line, hide(text), Outcome::Carried);
         } else if let Some(name) = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
             sections.push(Section {
                 name,
@@ -85,7 +85,7 @@ fn parse<'a>(file: &'a SourceFile, program: &mut Program) -> Result<Vec<Section<
 }
 
 impl Section<'_> {
-    fn build(&self) -> Result<Built<YumRepositoryBuilder>, &'static str> {
+    fn build_repository(&self) -> Result<Built<YumRepositoryBuilder>, &'static str> {
         let is_off = |key| {
             self.settings
                 .get(key)

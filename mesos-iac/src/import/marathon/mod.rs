@@ -6,7 +6,7 @@ mod unchecked;
 
 use super::code::{Built, built, call};
 use super::json::Node;
-use super::program::{DEFAULT_NAME, Program, check};
+use super::program::{DEFAULT_CLUSTER_NAME, Program, find_check_errors};
 use super::{Conversion, ConvertError, Outcome, SourceFile};
 use crate::kinds::MARATHON_STATUS_FIELDS;
 use crate::model::{Cluster, ClusterBuilder, Hosts, host};
@@ -35,22 +35,22 @@ pub fn convert(files: &[SourceFile], version: Option<Version>) -> Result<Convers
     }
     let version = version.unwrap_or_else(|| {
         let version = guess_version(&entries);
-        program.todo(format!(
+        program.add_todo(format!(
             "Marathon {version} is assumed: import again with `--marathon-version` for another version"
         ));
         version
     });
-    program.todo("replace the host `marathon` and the placeholder address 192.0.2.1");
-    let role = external_marathon(([192, 0, 2, 1], 8080).into(), version);
+    program.add_todo("replace the host `marathon` and the placeholder address 192.0.2.1");
+    let role = build_external_marathon_role(([192, 0, 2, 1], 8080).into(), version);
     let host = call!(call!(built!(host("marathon")), addr("192.0.2.1")), role(role));
     let cluster = add_apps(&entries, version, host, &mut program);
     for (file, root) in &documents {
-        root.report(file, &mut program);
+        root.record_outcomes(file, &mut program);
     }
-    Ok(program.finish(DEFAULT_NAME, &check(cluster)))
+    Ok(program.finish(DEFAULT_CLUSTER_NAME, &find_check_errors(cluster)))
 }
 
-fn external_marathon(address: SocketAddr, version: Version) -> Built<MarathonElsewhere> {
+fn build_external_marathon_role(address: SocketAddr, version: Version) -> Built<MarathonElsewhere> {
     let code = match address {
         SocketAddr::V4(address) => format!("{:?}", (address.ip().octets(), address.port())),
         SocketAddr::V6(address) => format!("{:?}", (address.ip().segments(), address.port())),
@@ -60,7 +60,7 @@ fn external_marathon(address: SocketAddr, version: Version) -> Built<MarathonEls
 
 /// A Marathon app or group in an imported JSON file.
 #[derive(Clone)]
-struct Entry<'a> {
+struct AppOrGroup<'a> {
     file: &'a str,
     node: &'a Node,
     /// Absolute ID of the app or group, such as `/shop/web`. Empty for the root group.
@@ -70,7 +70,7 @@ struct Entry<'a> {
     dependencies: Vec<(&'a Node, String)>,
 }
 
-impl<'a> Entry<'a> {
+impl<'a> AppOrGroup<'a> {
     /// Returns whether the JSON was exported from a running Marathon, which adds fields such as `tasksRunning`.
     fn is_from_server(&self) -> bool {
         ["version", "tasksRunning"]
@@ -80,12 +80,12 @@ impl<'a> Entry<'a> {
 
     /// Adds the apps in `node` to `apps`. `node` is a child of this group: an app, a subgroup, or a list of apps or
     /// subgroups.
-    fn collect(&self, node: &'a Node, is_group: bool, apps: &mut Vec<Self>) {
+    fn collect_apps(&self, node: &'a Node, is_group: bool, apps: &mut Vec<Self>) {
         if let Some(items) = node.items() {
-            return items.iter().for_each(|item| self.collect(item, is_group, apps));
+            return items.iter().for_each(|item| self.collect_apps(item, is_group, apps));
         }
         let is_group = is_group || ["app", "apps", "groups"].iter().any(|name| node.get(name).is_some());
-        let id = match node.take::<String>("id") {
+        let id = match node.read_field::<String>("id") {
             _ if node.get("containers").is_some() => return node.mark_unconverted("pods are not supported"),
             Some(id) => resolve_id(&self.id, &id),
             None if is_group => self.id.clone(),
@@ -96,7 +96,7 @@ impl<'a> Entry<'a> {
             .iter()
             .filter(|field| MARATHON_STATUS_FIELDS.contains(&field.name.as_str()))
         {
-            status.mark(&Outcome::Status);
+            status.mark_with_outcome(&Outcome::Status);
         }
         let parent = resolve_id(&id, "..");
         let mut entry = Self {
@@ -115,22 +115,22 @@ impl<'a> Entry<'a> {
         for field in &node.children {
             match field.name.as_str() {
                 _ if field.is_empty() => field.mark_converted(),
-                "app" | "apps" | "groups" | "pods" => entry.collect(field, field.name == "groups", apps),
+                "app" | "apps" | "groups" | "pods" => entry.collect_apps(field, field.name == "groups", apps),
                 _ => {}
             }
         }
     }
 }
 
-fn find_apps<'a>(file: &'a SourceFile, root: &'a Node) -> Result<Vec<Entry<'a>>, ConvertError> {
+fn find_apps<'a>(file: &'a SourceFile, root: &'a Node) -> Result<Vec<AppOrGroup<'a>>, ConvertError> {
     let mut apps = Vec::new();
-    let group = Entry {
+    let group = AppOrGroup {
         file: &file.name,
         node: root,
         id: String::new(),
         dependencies: Vec::new(),
     };
-    group.collect(root, false, &mut apps);
+    group.collect_apps(root, false, &mut apps);
     match apps.is_empty() {
         true => Err(file.error(
             root.line,
@@ -158,7 +158,7 @@ fn resolve_id(group: &str, id: &str) -> String {
     path
 }
 
-fn guess_version(entries: &[Entry<'_>]) -> Version {
+fn guess_version(entries: &[AppOrGroup<'_>]) -> Version {
     let has = |pointer: &&str| {
         entries
             .iter()
@@ -174,7 +174,7 @@ fn guess_version(entries: &[Entry<'_>]) -> Version {
 }
 
 /// Adds the host and all valid apps to the program. Returns the resulting cluster.
-fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program: &mut Program) -> ClusterBuilder {
+fn add_apps(entries: &[AppOrGroup<'_>], version: Version, host: Built<Hosts>, program: &mut Program) -> ClusterBuilder {
     let (mut apps, mut ids) = (Vec::new(), Vec::<&str>::new());
     for entry in entries {
         let is_from_server = entry.is_from_server();
@@ -203,25 +203,25 @@ fn add_apps(entries: &[Entry<'_>], version: Version, host: Built<Hosts>, program
             ));
         }
     }
-    program.call("hosts", host.code);
-    let mut cluster = Cluster::new(DEFAULT_NAME).hosts(host.value);
+    program.add_cluster_call("hosts", host.code);
+    let mut cluster = Cluster::new(DEFAULT_CLUSTER_NAME).hosts(host.value);
     for (entry, mut imported) in apps {
         for id in convert_dependencies(entry, &ids) {
             imported.app = call!(imported.app, depends_on(id));
         }
-        let app = imported.complete(program);
-        program.call("workload", app.code);
+        let app = imported.add_secrets_and_remaining_fields(program);
+        program.add_cluster_call("workload", app.code);
         cluster = cluster.workload(app.value);
     }
     cluster
 }
 
 /// Returns the IDs of the imported apps that this app depends on. Marks all other dependencies as not converted.
-fn convert_dependencies<'e>(entry: &'e Entry<'_>, imported: &[&str]) -> BTreeSet<&'e str> {
+fn convert_dependencies<'e>(entry: &'e AppOrGroup<'_>, imported: &[&str]) -> BTreeSet<&'e str> {
     let mut found = BTreeSet::new();
     for (node, id) in &entry.dependencies {
         if entry.is_from_server() && !node.pointer.starts_with(&entry.node.pointer) {
-            node.mark_unconverted(server::GROUP_SETTING_REASON);
+            node.mark_unconverted(server::UNMANAGED_GROUP_SETTING_REASON);
         } else if is_within(&entry.id, id) || !imported.iter().any(|other| is_within(other, id)) {
             node.mark_unconverted("the dependency is not among the other imported apps");
         } else {

@@ -1,9 +1,9 @@
 //! Reads the apps of a running Marathon.
 
-use super::{add_apps, external_marathon, find_apps};
+use super::{add_apps, build_external_marathon_role, find_apps};
 use crate::import::code::{built, call};
 use crate::import::json::Node;
-use crate::import::program::{DEFAULT_NAME, Program, check};
+use crate::import::program::{DEFAULT_CLUSTER_NAME, Program, find_check_errors};
 use crate::import::{Conversion, ConvertError, Outcome, SourceFile};
 use crate::model::host;
 use crate::roles::Version;
@@ -17,7 +17,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_RESPONSE_BYTES: u64 = 64 * 1024 * 1024;
 const CHECK_URL_HINT: &str = "check that Marathon runs at this URL and has a leader";
 
-pub(super) const GROUP_SETTING_REASON: &str = "the settings of a running group stay in Marathon and are not managed";
+pub(super) const UNMANAGED_GROUP_SETTING_REASON: &str =
+    "the settings of a running group stay in Marathon and are not managed";
 
 /// Reads the apps of the running Marathon at `url` (`http://HOST:PORT`) and converts them to a program. This function
 /// sends only read requests. Deploying the generated program leaves the apps unchanged. `credentials` has the form
@@ -28,7 +29,7 @@ pub(super) const GROUP_SETTING_REASON: &str = "the settings of a running group s
 pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Conversion, ConvertError> {
     let (server, version) = Server::connect(url, credentials)?;
     let mut program = Program::default();
-    let mut role = external_marathon(server.address, version);
+    let mut role = build_external_marathon_role(server.address, version);
     if credentials.is_some() {
         role = call!(
             role,
@@ -39,41 +40,41 @@ pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Con
     let file = server.get_required("/v2/apps")?;
     let root = Node::parse(&file, &mut program)?;
     let cluster = add_apps(&find_apps(&file, &root)?, version, host, &mut program);
-    root.report(&file, &mut program);
+    root.record_outcomes(&file, &mut program);
     if let Some(file) = server.get("/v2/groups")? {
-        report_group(&Node::parse(&file, &mut program)?, &file, &mut program);
+        report_unconverted_group_settings(&Node::parse(&file, &mut program)?, &file, &mut program);
     }
     if let Some(file) = server.get("/v2/pods")? {
         for pod in &Node::parse(&file, &mut program)?.children {
             pod.mark_unconverted("pods are not supported");
-            pod.report(&file, &mut program);
+            pod.record_outcomes(&file, &mut program);
         }
     }
-    Ok(program.finish(DEFAULT_NAME, &check(cluster)))
+    Ok(program.finish(DEFAULT_CLUSTER_NAME, &find_check_errors(cluster)))
 }
 
 /// Reports the settings of a group and its subgroups as not converted. The caller fetches the groups from `/v2/groups`,
 /// because `/v2/apps` does not include group settings.
-fn report_group(group: &Node, file: &SourceFile, program: &mut Program) {
-    let id = group.take::<String>("id").unwrap_or_default();
+fn report_unconverted_group_settings(group: &Node, file: &SourceFile, program: &mut Program) {
+    let id = group.read_field::<String>("id").unwrap_or_default();
     for field in ["dependencies", "enforceRole"]
         .iter()
         .filter_map(|name| group.get(name))
     {
         if !field.is_empty() && field.to_json() != false {
             let text = format!("{} of {id} = {}", field.name, field.to_json());
-            program.record(
+            program.record_item(
                 &file.name,
                 field.line,
                 text,
-                Outcome::LeftOver(GROUP_SETTING_REASON.into()),
+                Outcome::LeftOver(UNMANAGED_GROUP_SETTING_REASON.into()),
             );
         }
     }
     group
         .list("groups")
         .iter()
-        .for_each(|group| report_group(group, file, program));
+        .for_each(|group| report_unconverted_group_settings(group, file, program));
 }
 
 struct Server<'a> {
@@ -107,7 +108,7 @@ impl<'a> Server<'a> {
                 address,
                 credentials,
             };
-            match server.version() {
+            match server.fetch_version() {
                 Ok(version) => return Ok((server, version)),
                 Err(latest) => error = latest,
             }
@@ -115,7 +116,7 @@ impl<'a> Server<'a> {
         Err(error)
     }
 
-    fn version(&self) -> Result<Version, ConvertError> {
+    fn fetch_version(&self) -> Result<Version, ConvertError> {
         let info: Json = serde_json::from_str(&self.get_required("/v2/info")?.text).unwrap_or_default();
         let version = info["version"]
             .as_str()

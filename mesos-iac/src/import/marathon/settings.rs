@@ -12,7 +12,7 @@ use crate::workloads::marathon::{
 /// Calls `$method` on `$target` for each listed JSON field that is present and parses as `$type`.
 macro_rules! optional {
     ($target:ident, $node:expr, $($field:literal => $method:ident($type:ty)),+ $(,)?) => { $(
-        if let Some(value) = $node.take::<$type>($field) {
+        if let Some(value) = $node.read_field::<$type>($field) {
             $target = call!($target, $method(value));
         }
     )+ };
@@ -29,7 +29,7 @@ pub(super) fn convert(id: &str, node: &Node, version: Version, is_from_server: b
     reader.read_command_and_container();
     reader.read_scalars();
     reader.read_ports(is_from_server);
-    reader.read_lists();
+    reader.read_lists_and_maps();
     reader.app
 }
 
@@ -42,7 +42,7 @@ struct AppReader<'a> {
 impl AppReader<'_> {
     /// Calls `change` to apply the JSON field `name` to the app. Keeps the app as it was if `change` fails or
     /// introduces a new validation problem. Returns whether the field was applied.
-    fn apply(&mut self, name: &str, change: impl FnOnce(Built<App>, &Node) -> Option<Built<App>>) -> bool {
+    fn apply_field(&mut self, name: &str, change: impl FnOnce(Built<App>, &Node) -> Option<Built<App>>) -> bool {
         let Some(field) = self.node.get(name).filter(|field| !field.is_empty()) else {
             return false;
         };
@@ -73,14 +73,14 @@ impl AppReader<'_> {
     /// Adds each item of the JSON list `name` to the app. If any item is invalid, the whole list is left out, because
     /// skipping one item would shift the indices of later items.
     fn apply_items(&mut self, name: &str, add: impl Fn(Built<App>, &Node) -> Option<Built<App>>) -> bool {
-        self.apply(name, |app, list| list.items()?.iter().try_fold(app, add))
+        self.apply_field(name, |app, list| list.items()?.iter().try_fold(app, add))
     }
 
     fn read_command_and_container(&mut self) {
         let node = self.node;
-        self.apply("cmd", |app, field| Some(call!(app, cmd(field.read::<String>()?))));
-        self.apply("args", |app, field| Some(call!(app, args(read_texts(field)?))));
-        if !self.apply("container", |app, field| {
+        self.apply_field("cmd", |app, field| Some(call!(app, cmd(field.read::<String>()?))));
+        self.apply_field("args", |app, field| Some(call!(app, args(read_string_list(field)?))));
+        if !self.apply_field("container", |app, field| {
             Some(call!(app, container(convert_container(field, node)?)))
         }) {
             for field in ["networks", "ipAddress"].iter().filter_map(|name| node.get(name)) {
@@ -97,7 +97,7 @@ impl AppReader<'_> {
     fn read_scalars(&mut self) {
         macro_rules! scalars {
             ($($name:literal => $method:ident($type:ty),)+) => { $(
-                self.apply($name, |app, field| Some(call!(app, $method(field.read::<$type>()?))));
+                self.apply_field($name, |app, field| Some(call!(app, $method(field.read::<$type>()?))));
             )+ };
         }
         scalars! {
@@ -112,18 +112,18 @@ impl AppReader<'_> {
         }
         if let Some(seconds) = self.node.get("backoffSeconds") {
             let number = seconds.text().and_then(|text| text.parse::<u32>().ok());
-            if self.apply("backoffFactor", |app, factor| {
+            if self.apply_field("backoffFactor", |app, factor| {
                 Some(call!(app, backoff(number?, factor.read::<f64>()?)))
             }) {
                 seconds.mark_converted();
             }
         }
-        self.apply("killSelection", |app, field| match field.read::<String>()?.as_str() {
+        self.apply_field("killSelection", |app, field| match field.read::<String>()?.as_str() {
             "YOUNGEST_FIRST" => Some(call!(app, kill_selection(built!(KillSelection::YoungestFirst)))),
             "OLDEST_FIRST" => Some(call!(app, kill_selection(built!(KillSelection::OldestFirst)))),
             _ => None,
         });
-        self.apply("upgradeStrategy", |mut app, field| {
+        self.apply_field("upgradeStrategy", |mut app, field| {
             optional!(app, field, "minimumHealthCapacity" => minimum_health_capacity(f64));
             optional!(app, field, "maximumOverCapacity" => maximum_over_capacity(f64));
             Some(app)
@@ -141,7 +141,9 @@ impl AppReader<'_> {
         if has_mappings && is_from_server {
             // Before version 1.5, Marathon copies the service ports of the port mappings into `portDefinitions` and
             // `ports`. Mark these copies as status fields, so that they are not imported as settings.
-            fields.iter().for_each(|field| field.mark(&Outcome::Status));
+            fields
+                .iter()
+                .for_each(|field| field.mark_with_outcome(&Outcome::Status));
         } else if !has_mappings && !fields.is_empty() && fields.iter().all(|field| field.is_empty()) {
             self.app = call!(self.app.clone(), no_ports());
         } else if self.node.list("portDefinitions").is_empty() {
@@ -152,7 +154,7 @@ impl AppReader<'_> {
             });
             self.mark_legacy_list_converted("ports", "portDefinitions", "port");
         }
-        self.apply("requirePorts", |app, field| {
+        self.apply_field("requirePorts", |app, field| {
             Some(if field.read()? {
                 call!(app, require_ports())
             } else {
@@ -174,20 +176,20 @@ impl AppReader<'_> {
         }
     }
 
-    fn read_lists(&mut self) {
+    fn read_lists_and_maps(&mut self) {
         if self.node.list("fetch").is_empty() {
             self.apply_items("uris", |app, item| Some(call!(app, fetch(item.read::<String>()?))));
         } else {
             self.apply_items("fetch", |app, item| {
-                Some(call!(app, fetch(item.take::<String>("uri")?)))
+                Some(call!(app, fetch(item.read_field::<String>("uri")?)))
             });
             self.mark_legacy_list_converted("uris", "fetch", "uri");
         }
         self.apply_items("constraints", |app, item| {
             Some(call!(app, constraint(convert_constraint(item)?)))
         });
-        self.apply("acceptedResourceRoles", |app, field| {
-            Some(call!(app, accepted_resource_roles(read_texts(field)?)))
+        self.apply_field("acceptedResourceRoles", |app, field| {
+            Some(call!(app, accepted_resource_roles(read_string_list(field)?)))
         });
         self.apply_items("healthChecks", |app, item| {
             Some(call!(app, health_check(convert_health_check(item)?)))
@@ -195,7 +197,7 @@ impl AppReader<'_> {
         self.apply_items("readinessChecks", |app, item| {
             Some(call!(app, readiness_check(convert_readiness_check(item)?)))
         });
-        self.apply("env", |app, field| {
+        self.apply_field("env", |app, field| {
             let plain = field.fields()?.iter().filter(|variable| !variable.is_secret);
             Some(
                 plain
@@ -204,13 +206,13 @@ impl AppReader<'_> {
             )
         });
         let node = self.node;
-        self.apply("labels", |app, _| {
+        self.apply_field("labels", |app, _| {
             Some(read_labels(node).fold(app, |app, (name, value)| call!(app, label(name, value))))
         });
     }
 }
 
-fn read_texts(list: &Node) -> Option<Vec<String>> {
+fn read_string_list(list: &Node) -> Option<Vec<String>> {
     list.items()?.iter().map(Node::read).collect()
 }
 
@@ -230,9 +232,9 @@ fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {
     // Without a `docker` object, read the image (`docker:///NAME`) from the container object. This is the format of
     // Deimos, which ran Docker containers before Mesos 0.20.
     let options = node.get("docker").unwrap_or(node);
-    let image = options.take::<String>("image");
+    let image = options.read_field::<String>("image");
     let image = image.as_deref().map(|image| image.trim_start_matches("docker:///"));
-    let mut container = match (node.take::<String>("type").as_deref(), image) {
+    let mut container = match (node.read_field::<String>("type").as_deref(), image) {
         (Some("DOCKER") | None, Some(image)) => built!(docker(image)),
         (Some("MESOS"), Some(image)) => call!(built!(mesos_container()), image(image)),
         (Some("MESOS") | None, None) => built!(mesos_container()),
@@ -257,7 +259,7 @@ fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {
         .iter()
         .filter(|_| network != Network::Host)
     {
-        container = call!(container, map(convert_mapping(item, &network)?));
+        container = call!(container, map(convert_port_mapping(item, &network)?));
     }
     match node
         .list("volumes")
@@ -272,16 +274,16 @@ fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {
         }
         None => node.get("volumes")?.mark_unconverted("invalid or unsupported volume"),
     }
-    if options.take("privileged") == Some(true) {
+    if options.read_field("privileged") == Some(true) {
         container = call!(container, privileged());
     }
-    if options.take("forcePullImage") == Some(true) {
+    if options.read_field("forcePullImage") == Some(true) {
         container = call!(container, force_pull());
     }
     for item in options.list("parameters") {
         container = call!(
             container,
-            parameter(item.take::<String>("key")?, item.take::<String>("value")?)
+            parameter(item.read_field::<String>("key")?, item.read_field::<String>("value")?)
         );
     }
     Some(container)
@@ -289,10 +291,10 @@ fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {
 
 fn convert_network(docker: &Node, app: &Node) -> Option<Network> {
     if let Some(first) = app.list("networks").first() {
-        let network = match first.take::<String>("mode").as_deref() {
+        let network = match first.read_field::<String>("mode").as_deref() {
             Some("host") => Network::Host,
             Some("container/bridge") => Network::Bridge,
-            Some("container") | None => Network::Named(first.take("name")?),
+            Some("container") | None => Network::Named(first.read_field("name")?),
             Some(_) => return None,
         };
         if app.list("networks").len() > 1 {
@@ -301,26 +303,26 @@ fn convert_network(docker: &Node, app: &Node) -> Option<Network> {
         }
         return Some(network);
     }
-    match docker.take::<String>("network").as_deref() {
+    match docker.read_field::<String>("network").as_deref() {
         Some("HOST") | None => Some(Network::Host),
         Some("BRIDGE") => Some(Network::Bridge),
-        Some("USER") => app.get("ipAddress")?.take("networkName").map(Network::Named),
+        Some("USER") => app.get("ipAddress")?.read_field("networkName").map(Network::Named),
         Some(_) => None,
     }
 }
 
-fn convert_mapping(node: &Node, network: &Network) -> Option<Built<PortMapping>> {
+fn convert_port_mapping(node: &Node, network: &Network) -> Option<Built<PortMapping>> {
     node.fields()?;
     let mut mapping = built!(PortMapping::new(
         node.get("containerPort").map_or(Some(0), Node::read::<u16>)?
     ));
-    match node.take::<u16>("hostPort") {
+    match node.read_field::<u16>("hostPort") {
         None if *network != Network::Bridge => mapping = call!(mapping, not_on_host()),
         None | Some(0) => {}
         Some(port) => mapping = call!(mapping, host_port(port)),
     }
     optional!(mapping, node, "servicePort" => service_port(u16), "name" => name(String));
-    match node.take::<String>("protocol").as_deref() {
+    match node.read_field::<String>("protocol").as_deref() {
         Some("tcp") | None => {}
         Some("udp") => mapping = call!(mapping, protocol(built!(Protocol::Udp))),
         Some("udp,tcp") => mapping = call!(mapping, protocol(built!(Protocol::UdpAndTcp))),
@@ -335,7 +337,7 @@ fn convert_port(node: &Node) -> Option<Built<Port>> {
     node.fields()?;
     let mut port = built!(Port::new(node.get("port").map_or(Some(0), Node::read::<u16>)?));
     optional!(port, node, "name" => name(String));
-    match node.take::<String>("protocol").as_deref() {
+    match node.read_field::<String>("protocol").as_deref() {
         Some("tcp") | None => {}
         Some("udp") => port = call!(port, udp()),
         Some(_) => node
@@ -346,12 +348,12 @@ fn convert_port(node: &Node) -> Option<Built<Port>> {
 }
 
 fn convert_volume(node: &Node) -> Option<Built<Volume>> {
-    let path: String = node.take("containerPath")?;
+    let path: String = node.read_field("containerPath")?;
     let volume = match node.get("persistent") {
-        Some(persistent) => built!(Volume::persistent(path, persistent.take::<u64>("size")?)),
-        None => built!(Volume::host(node.take::<String>("hostPath")?, path)),
+        Some(persistent) => built!(Volume::persistent(path, persistent.read_field::<u64>("size")?)),
+        None => built!(Volume::host(node.read_field::<String>("hostPath")?, path)),
     };
-    match node.take::<String>("mode").as_deref() {
+    match node.read_field::<String>("mode").as_deref() {
         Some("RW") | None => Some(volume),
         Some("RO") => Some(call!(volume, read_only())),
         Some(_) => None,
@@ -359,7 +361,7 @@ fn convert_volume(node: &Node) -> Option<Built<Volume>> {
 }
 
 fn convert_constraint(node: &Node) -> Option<Built<Constraint>> {
-    let constraint = Constraint::read(&read_texts(node)?).ok()?;
+    let constraint = Constraint::read(&read_string_list(node)?).ok()?;
     let field = constraint.field();
     Some(match (constraint.operator(), constraint.value()) {
         (Operator::Unique, _) => built!(Constraint::unique(field)),
@@ -377,8 +379,10 @@ fn convert_constraint(node: &Node) -> Option<Built<Constraint>> {
 fn convert_health_check(node: &Node) -> Option<Built<HealthCheck>> {
     node.fields()?;
     let with = |protocol: Built<HealthProtocol>| built!(HealthCheck::new(protocol));
-    let mut check = match node.take::<String>("protocol").as_deref().unwrap_or("HTTP") {
-        "COMMAND" => built!(HealthCheck::command(node.get("command")?.take::<String>("value")?)),
+    let mut check = match node.read_field::<String>("protocol").as_deref().unwrap_or("HTTP") {
+        "COMMAND" => built!(HealthCheck::command(
+            node.get("command")?.read_field::<String>("value")?
+        )),
         "TCP" => built!(HealthCheck::tcp()),
         "HTTP" => with(built!(HealthProtocol::Http)),
         "HTTPS" => with(built!(HealthProtocol::Https)),
@@ -403,8 +407,8 @@ fn convert_health_check(node: &Node) -> Option<Built<HealthCheck>> {
 
 fn convert_readiness_check(node: &Node) -> Option<Built<ReadinessCheck>> {
     let mut check = built!(ReadinessCheck::http(
-        node.take::<String>("portName")?,
-        node.take::<String>("path")?
+        node.read_field::<String>("portName")?,
+        node.read_field::<String>("path")?
     ));
     optional!(check, node, "intervalSeconds" => interval_seconds(u32), "timeoutSeconds" => time_out_seconds(u32));
     Some(check)

@@ -2,7 +2,7 @@
 
 use crate::import::code::{Built, call};
 use crate::import::json::{Node, child_pointer};
-use crate::import::passwords::HIDDEN;
+use crate::import::passwords::PASSWORD_PLACEHOLDER;
 use crate::import::program::Program;
 use crate::roles::Version;
 use crate::workloads::marathon::{App, is_within};
@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 
 /// Valid Marathon fields for which `App` has no builder method, as paths without list indices. In a handwritten file,
 /// any other unsupported field is probably a mistake.
-const KNOWN_FIELDS: [&str; 33] = [
+const FIELDS_WITHOUT_BUILDER_METHOD: [&str; 33] = [
     "/backoffFactor",
     "/backoffSeconds",
     "/check",
@@ -47,7 +47,7 @@ const KNOWN_FIELDS: [&str; 33] = [
 ];
 
 /// Paths and default values of Marathon fields. The generated program omits a field that has its default value.
-const DEFAULTS: [(&str, &str); 6] = [
+const FIELD_DEFAULTS: [(&str, &str); 6] = [
     ("/fetch/cache", "false"),
     ("/fetch/executable", "false"),
     ("/healthChecks/ignoreHttp1xx", "false"),
@@ -68,12 +68,12 @@ pub(super) struct ImportedApp<'a> {
 
 impl ImportedApp<'_> {
     /// Adds the secrets and the fields that have no builder method, and returns the finished app.
-    pub(super) fn complete(mut self, program: &mut Program) -> Built<App> {
+    pub(super) fn add_secrets_and_remaining_fields(mut self, program: &mut Program) -> Built<App> {
         let node = self.node;
         let variables = node.get("env").and_then(Node::fields).unwrap_or_default();
         for variable in variables.iter().filter(|variable| variable.is_secret) {
             let name = format!("{} {}", self.app.value.id(), variable.name);
-            let secret = program.add_secret(&name, &self.describe_secret_origin(self.pointer(variable)));
+            let secret = program.add_secret(&name, &self.describe_secret_origin(self.relative_pointer(variable)));
             self.app = call!(self.app, env_secret(variable.name.as_str(), secret));
             variable.mark_converted();
         }
@@ -82,7 +82,7 @@ impl ImportedApp<'_> {
             .for_each(|field| self.add_unconverted_fields(field));
         let (rendered, original) = (self.app.value.to_json(self.version), node.to_json());
         for (pointer, value) in collect_strings(&rendered, "") {
-            if value == HIDDEN {
+            if value == PASSWORD_PLACEHOLDER {
                 let secret = program.add_secret(
                     &format!("{} {pointer}", self.app.value.id()),
                     &self.describe_secret_origin(&pointer),
@@ -106,14 +106,14 @@ impl ImportedApp<'_> {
     }
 
     /// Returns the JSON pointer of `node` relative to the app.
-    fn pointer<'n>(&self, node: &'n Node) -> &'n str {
+    fn relative_pointer<'n>(&self, node: &'n Node) -> &'n str {
         &node.pointer[self.node.pointer.len()..]
     }
 
-    /// Returns the JSON pointer of `node` without list indices and environment variable names. `KNOWN_FIELDS` and
-    /// `DEFAULTS` list their paths in this form.
+    /// Returns the JSON pointer of `node` without list indices and environment variable names.
+    /// `FIELDS_WITHOUT_BUILDER_METHOD` and `FIELD_DEFAULTS` list their paths in this form.
     fn path_without_indices(&self, node: &Node) -> String {
-        let mut names: Vec<&str> = self.pointer(node).split('/').collect();
+        let mut names: Vec<&str> = self.relative_pointer(node).split('/').collect();
         if let ["", "env", _, ..] = names[..] {
             names.remove(2);
         }
@@ -124,24 +124,29 @@ impl ImportedApp<'_> {
     fn add_unconverted_fields(&mut self, node: &Node) {
         // Add the entries of `env` and `labels` one by one. Setting the whole map would override the entries that
         // `.env(…)` and `.label(…)` have added.
-        let is_map = matches!(self.pointer(node), "/env" | "/labels") && node.fields().is_some();
+        let is_map = matches!(self.relative_pointer(node), "/env" | "/labels") && node.fields().is_some();
         if node.is_partly_handled() || is_map && !node.leaves().iter().any(|leaf| leaf.is_empty()) {
             return node
                 .children
                 .iter()
                 .for_each(|child| self.add_unconverted_fields(child));
         }
-        if node.is_empty() || DEFAULTS.contains(&(&self.path_without_indices(node), &node.text().unwrap_or_default())) {
+        if node.is_empty()
+            || FIELD_DEFAULTS.contains(&(&self.path_without_indices(node), &node.text().unwrap_or_default()))
+        {
             return node.mark_converted();
         }
         let is_known = |leaf: &&Node| {
-            KNOWN_FIELDS
+            FIELDS_WITHOUT_BUILDER_METHOD
                 .iter()
                 .any(|known| is_within(&self.path_without_indices(leaf), known))
         };
         if self.is_from_server || node.leaves().iter().any(is_known) {
             let json = node.to_json().to_string();
-            let changed = call!(self.app.clone(), unchecked_json(self.pointer(node), json.as_str()));
+            let changed = call!(
+                self.app.clone(),
+                unchecked_json(self.relative_pointer(node), json.as_str())
+            );
             if changed.value.problems(self.version).is_empty() {
                 self.app = changed;
                 node.mark_converted();

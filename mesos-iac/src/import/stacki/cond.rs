@@ -1,7 +1,7 @@
 //! Evaluates Stacki's `cond` expressions, either directly or as a [`Condition`] in a cluster definition.
 
 use super::python::Interpreter;
-use super::syntax::{self, Parsed};
+use super::syntax::{self, ParsedExpr};
 use super::xml::{Piece, split_entities};
 use crate::model::{AttributeValue, Condition, Error, HostView, Key, attribute_json};
 use serde_json::Value as Json;
@@ -78,7 +78,7 @@ pub struct Cond {
     pub(super) release: Release,
     /// The expression, parsed with a dummy value in place of each XML entity. `None` if the condition has a syntax
     /// error.
-    pub(super) parsed: Option<Parsed>,
+    pub(super) parsed: Option<ParsedExpr>,
 }
 
 impl Cond {
@@ -188,32 +188,34 @@ impl CondBuilder {
     }
 
     fn holds(&self, host: &HostView<'_>) -> Result<bool, Error> {
-        let cond = Cond::parse(&self.text, self.release).map_err(|error| self.error(error))?;
+        let cond = Cond::parse(&self.text, self.release).map_err(|error| self.evaluation_error(error))?;
         let mut values = BTreeMap::new();
         for name in cond.attributes() {
-            values.extend(self.read(&name, host)?.map(|value| (name, value)));
+            values.extend(self.read_attribute(&name, host)?.map(|value| (name, value)));
         }
         cond.evaluate(|name| values.get(name).cloned())
-            .map_err(|error| self.error(error))
+            .map_err(|error| self.evaluation_error(error))
     }
 
-    fn read(&self, name: &str, host: &HostView<'_>) -> Result<Option<CondValue>, Error> {
+    fn read_attribute(&self, name: &str, host: &HostView<'_>) -> Result<Option<CondValue>, Error> {
         let text = |json: &Json| json.as_str().map_or_else(|| json.to_string(), ToOwned::to_owned);
         Ok(match (self.readers.get(name), name) {
             (Some(read), _) => match read(host)? {
                 Json::Array(items) => Some(CondValue::List(items.iter().map(text).collect())),
-                Json::Object(_) => return Err(self.error(format!("`{name}` is a secret or a struct"))),
+                Json::Object(_) => return Err(self.evaluation_error(format!("`{name}` is a secret or a struct"))),
                 json if json.is_null() || json == "" => None,
                 json => Some(CondValue::Text(text(&json))),
             },
             (None, "hostname") => Some(host.name().as_str().into()),
             (None, "hostaddr") => Some(host.addr()?.into()),
             (None, "appliance") => host.appliance().map(Into::into),
-            (None, _) => return Err(self.error(format!("unknown attribute `{name}`; pass its key to `.with(…)`"))),
+            (None, _) => {
+                return Err(self.evaluation_error(format!("unknown attribute `{name}`; pass its key to `.with(…)`")));
+            }
         })
     }
 
-    fn error(&self, reason: impl std::fmt::Display) -> Error {
+    fn evaluation_error(&self, reason: impl std::fmt::Display) -> Error {
         Error::message(format!("cannot evaluate `{}`: {reason}", self.text))
     }
 }

@@ -2,13 +2,13 @@
 
 use super::cond::{Cond, CondValue, Release};
 use super::python::parse_bool;
-use super::resource::{Declaration, Spec, is_boolean};
-use super::xml::entities;
+use super::resource::{Declaration, Spec, uses_only_boolean_operators};
+use super::xml::entity_names;
 use super::{AttributeTable, HostTable};
-use crate::import::code::{Built, Chain, built, call, identifier, unique};
-use crate::import::passwords::{HIDDEN, is_secret, is_secret_name};
+use crate::import::code::{Built, Chain, built, call, make_unique_name, to_identifier};
+use crate::import::passwords::{PASSWORD_PLACEHOLDER, is_secret, is_secret_name};
 use crate::import::program::Program;
-use crate::import::site::{Site, Type, is_available, list_code, with_values};
+use crate::import::site::{Site, Type, append_set_calls, is_name_available, list_code};
 use crate::import::{Outcome, Variable};
 use crate::model::{Hosts, Os, host};
 use crate::words::HostName;
@@ -22,10 +22,10 @@ pub(super) const LIST_ATTRIBUTES: [&str; 2] = ["carts", "pallets"];
 const ATTRIBUTE_COLUMNS: [&str; 4] = ["rack", "rank", "box", "groups"];
 
 /// Names of the appliances (host types) that Stacki and Rocks predefine. The first name is the default.
-const APPLIANCES: [&str; 3] = ["backend", "frontend", "compute"];
+const PREDEFINED_APPLIANCES: [&str; 3] = ["backend", "frontend", "compute"];
 
 /// Returns the template variable for a built-in Stacki attribute such as `hostname`, or `None` for any other attribute.
-pub(super) fn host_property(name: &str) -> Option<&'static str> {
+pub(super) fn host_template_variable(name: &str) -> Option<&'static str> {
     match name {
         "hostname" => Some("host.name"),
         "hostaddr" => Some("host.address"),
@@ -86,7 +86,7 @@ impl Database {
 
     fn add_host(&mut self, name: &str, address: Option<&str>, appliance: Option<&str>, program: &mut Program) {
         let address = address.map_or_else(|| program.next_placeholder_address(), Into::into);
-        let appliance = appliance.unwrap_or(APPLIANCES[0]).to_owned();
+        let appliance = appliance.unwrap_or(PREDEFINED_APPLIANCES[0]).to_owned();
         self.appliances.insert(appliance.clone());
         self.hosts.push(StackiHost {
             name: name.to_owned(),
@@ -98,7 +98,7 @@ impl Database {
     pub(super) fn add_hosts(&mut self, table: &HostTable, program: &mut Program) {
         for entry in table.hosts() {
             self.add_host(&entry.name, entry.address(), entry.appliance(), program);
-            program.record_at(&entry.at, format!("host {}", entry.name), Outcome::Carried);
+            program.record_item_at(&entry.at, format!("host {}", entry.name), Outcome::Carried);
             let target = Target::Host(entry.name.clone());
             for cell in &entry.variables {
                 match cell.name.as_str() {
@@ -129,20 +129,21 @@ impl Database {
                 ("global", None) => Ok(Target::Global),
                 ("global", Some(name)) => {
                     let reason = "the tables do not list the hosts of an environment".to_owned();
-                    program.record_at(
+                    program.record_item_at(
                         &row.at,
                         format!("environment = {name}"),
                         Outcome::LeftOver(reason.clone()),
                     );
                     Err(reason)
                 }
-                (name, _) if APPLIANCES.contains(&name) || self.appliances.contains(name) => {
+                (name, _) if PREDEFINED_APPLIANCES.contains(&name) || self.appliances.contains(name) => {
                     self.appliances.insert(name.to_owned());
                     Ok(Target::Appliance(name.to_owned()))
                 }
                 _ if self.hosts.iter().any(|known| known.name == host) => Ok(Target::Host(host)),
                 _ if !has_host_table && HostName::new(&host).is_ok() => {
-                    program.todo("the targets of the attributes are assumed to be hosts: import the host table too");
+                    program
+                        .add_todo("the targets of the attributes are assumed to be hosts: import the host table too");
                     self.add_host(&host, None, None, program);
                     Ok(Target::Host(host))
                 }
@@ -160,7 +161,7 @@ impl Database {
         let text = cell.value.text().unwrap_or_default();
         let outcome = match target {
             Err(reason) => Outcome::LeftOver(reason),
-            Ok(_) if host_property(name).is_some() || !is_available(name) => {
+            Ok(_) if host_template_variable(name).is_some() || !is_name_available(name) => {
                 Outcome::LeftOver("the name of the attribute is reserved".into())
             }
             Ok(target) => {
@@ -174,7 +175,7 @@ impl Database {
 
     /// Declares a secret attribute that replaces a password found in a node file. Returns the name of the attribute.
     pub(super) fn add_secret(&mut self, path: &str, description: String) -> String {
-        let name = unique(&identifier(&format!("{path} secret"), "_"), |name| {
+        let name = make_unique_name(&to_identifier(&format!("{path} secret"), "_"), |name| {
             self.values.contains_key(name)
         });
         self.set(&name, Target::Global, "", Some(description));
@@ -182,9 +183,9 @@ impl Database {
     }
 
     /// Chooses the type of each attribute, and supplies the hosts and values that the tables lack.
-    pub(super) fn complete(&mut self, declarations: &[&mut Declaration], program: &mut Program) {
+    pub(super) fn infer_types_and_fill_gaps(&mut self, declarations: &[&mut Declaration], program: &mut Program) {
         if self.hosts.is_empty() {
-            program.todo("replace the host `backend-0-0`, or import the host table too");
+            program.add_todo("replace the host `backend-0-0`, or import the host table too");
             self.add_host("backend-0-0", None, None, program);
         }
         let mut usages: BTreeMap<String, AttributeUsage> = self
@@ -199,31 +200,34 @@ impl Database {
                     let usage = usages.entry(name).or_default();
                     usage.fallback = usage.fallback.or(fallback);
                     usage.in_condition = true;
-                    usage.is_compared |= !is_boolean(cond);
+                    usage.is_compared |= !uses_only_boolean_operators(cond);
                 }
             }
             if let Spec::File(file) = &declaration.spec {
-                for name in entities(file.content.as_deref().unwrap_or_default()) {
+                for name in entity_names(file.content.as_deref().unwrap_or_default()) {
                     usages.entry(name).or_default().in_file = true;
                 }
             }
         }
-        for (name, usage) in usages.into_iter().filter(|(name, _)| host_property(name).is_none()) {
-            if let Some(text) = usage.fallback.filter(|_| !self.has_global(&name)) {
-                self.assume_text(&name, text, program);
+        for (name, usage) in usages
+            .into_iter()
+            .filter(|(name, _)| host_template_variable(name).is_none())
+        {
+            if let Some(text) = usage.fallback.filter(|_| !self.has_global_value(&name)) {
+                self.set_assumed_value(&name, text, program);
             } else if !self.values.contains_key(&name) {
-                self.assume_value(&name, usage, program);
+                self.supply_missing_value(&name, usage, program);
             }
             let of_type = self.choose_type(&name, usage);
             self.site.declare(&name, of_type);
-            let has_default = of_type == Type::Flag || self.has_global(&name);
+            let has_default = of_type == Type::Flag || self.has_global_value(&name);
             if !has_default && (usage.in_file || usage.in_condition) {
                 self.set(&name, Target::Global, "", None);
             }
         }
     }
 
-    fn has_global(&self, name: &str) -> bool {
+    fn has_global_value(&self, name: &str) -> bool {
         self.values
             .get(name)
             .is_some_and(|values| values.contains_key(&Target::Global))
@@ -248,7 +252,7 @@ impl Database {
 
     /// Supplies a value for an attribute that no table sets. The value is a default, a secret or a placeholder. If a
     /// condition uses the attribute, adds a TODO for the user instead of a placeholder.
-    fn assume_value(&mut self, name: &str, usage: AttributeUsage, program: &mut Program) {
+    fn supply_missing_value(&mut self, name: &str, usage: AttributeUsage, program: &mut Program) {
         let is_address = ["_ip", ".ip", "addr", "address"]
             .iter()
             .any(|end| name.to_lowercase().ends_with(end));
@@ -260,16 +264,16 @@ impl Database {
             }
             // Leave the attribute undefined, because a placeholder value would change the result of the condition.
             _ if usage.in_condition => {
-                return program.todo(format!("set the attribute {name}, which is undefined on all hosts"));
+                return program.add_todo(format!("set the attribute {name}, which is undefined on all hosts"));
             }
             _ if is_address => "192.0.2.1",
             _ => "placeholder",
         };
-        self.assume_text(name, text, program);
+        self.set_assumed_value(name, text, program);
     }
 
-    fn assume_text(&mut self, name: &str, text: &str, program: &mut Program) {
-        program.todo(format!("set the attribute {name}, for which {text:?} is assumed"));
+    fn set_assumed_value(&mut self, name: &str, text: &str, program: &mut Program) {
+        program.add_todo(format!("set the attribute {name}, for which {text:?} is assumed"));
         self.set(name, Target::Global, text, None);
     }
 
@@ -282,7 +286,7 @@ impl Database {
             Type::List
         } else if !usage.in_file && !usage.is_compared && values().all(|(_, value)| parse_bool(&value.text).is_some()) {
             Type::Flag
-        } else if self.has_global(name) && values().all(|(_, value)| is_address(&value.text)) {
+        } else if self.has_global_value(name) && values().all(|(_, value)| is_address(&value.text)) {
             Type::Address
         } else {
             Type::Text
@@ -290,7 +294,7 @@ impl Database {
     }
 
     /// Returns the value of the attribute `name` on `host`, or an empty string if the attribute is undefined.
-    pub(super) fn text<'a>(&'a self, host: &'a StackiHost, name: &str) -> &'a str {
+    pub(super) fn attribute_text<'a>(&'a self, host: &'a StackiHost, name: &str) -> &'a str {
         match name {
             "hostname" => &host.name,
             "hostaddr" => &host.address,
@@ -310,7 +314,7 @@ impl Database {
     }
 
     pub(super) fn cond_value(&self, host: &StackiHost, name: &str) -> Option<CondValue> {
-        match self.text(host, name) {
+        match self.attribute_text(host, name) {
             text if LIST_ATTRIBUTES.contains(&name) => {
                 Some(CondValue::List(text.split_whitespace().map(Into::into).collect()))
             }
@@ -321,8 +325,8 @@ impl Database {
 
     /// Builds the declaration of a host with its name, address and operating system. The caller adds the appliance and
     /// the attributes.
-    pub(super) fn declare(&self, entry: &StackiHost) -> Built<Hosts> {
-        let os = match self.text(entry, "os") {
+    pub(super) fn build_host_declaration(&self, entry: &StackiHost) -> Built<Hosts> {
+        let os = match self.attribute_text(entry, "os") {
             os @ ("sles" | "ubuntu" | "debian") => os,
             _ => "centos",
         };
@@ -352,28 +356,28 @@ impl Database {
             _ => format!("{:?}", value.text),
         };
         values
-            .map(|(name, value)| [self.site.key(name), code(name, value)])
+            .map(|(name, value)| [self.site.key_code(name), code(name, value)])
             .collect()
     }
 
     pub(super) fn add_to_program(&self, program: &mut Program) {
-        program.todo("review the operating system in `.os(…)`");
+        program.add_todo("review the operating system in `.os(…)`");
         for arguments in self.generate_set_arguments(&Target::Global, program) {
-            program.call("set", arguments.join(", "));
+            program.add_cluster_call("set", arguments.join(", "));
         }
         for name in &self.appliances {
             let settings = self.generate_set_arguments(&Target::Appliance(name.clone()), program);
-            program.call(
+            program.add_cluster_call(
                 "appliance",
-                with_values(Chain::new(format!("appliance({name:?})")), settings),
+                append_set_calls(Chain::new(format!("appliance({name:?})")), settings),
             );
         }
         for host in &self.hosts {
             let settings = self.generate_set_arguments(&Target::Host(host.name.clone()), program);
-            program.call(
+            program.add_cluster_call(
                 "hosts",
-                with_values(
-                    call!(self.declare(host), appliance(host.appliance.as_str())).code,
+                append_set_calls(
+                    call!(self.build_host_declaration(host), appliance(host.appliance.as_str())).code,
                     settings,
                 ),
             );
@@ -387,6 +391,6 @@ fn record_cell(cell: &Variable, outcome: Outcome, program: &mut Program) {
         .value
         .text()
         .filter(|text| !is_secret(&cell.name, text))
-        .unwrap_or(HIDDEN);
-    program.record_at(&cell.at, format!("{} = {text}", cell.name), outcome);
+        .unwrap_or(PASSWORD_PLACEHOLDER);
+    program.record_item_at(&cell.at, format!("{} = {text}", cell.name), outcome);
 }

@@ -13,17 +13,19 @@ mod xml;
 pub use cond::{Cond, CondBuilder, CondError, CondValue, Release, cond};
 pub use mesos_iac_core::import::stacki::*;
 
-use super::code::{identifier, indent, unique};
+use super::code::{indent, make_unique_name, to_identifier};
 use super::passwords::{self, is_secret_name};
-use super::program::{DEFAULT_NAME, Program, check, find_build_error};
+use super::program::{DEFAULT_CLUSTER_NAME, Program, find_build_error, find_check_errors};
 use super::site::Type;
 use super::{Conversion, ConvertError, SourceFile};
 use crate::model::{Cluster, Os, Problems, host};
 use database::{Database, StackiHost};
 use node::NodeFile;
-use resource::{Declaration, FileSpec, Preview, Spec, is_boolean, is_secret_file, role_code};
+use resource::{
+    Declaration, FileSpec, Spec, ValidationRole, generate_role_body, is_secret_file, uses_only_boolean_operators,
+};
 use std::collections::{BTreeMap, BTreeSet};
-use xml::{Piece, entities, split_entities};
+use xml::{Piece, entity_names, split_entities};
 
 /// Converts node files, host tables and attribute tables to a program. Each node file becomes a role that is assigned
 /// to all hosts.
@@ -52,27 +54,30 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
     {
         let host = host("preview")
             .os(Os::any("centos"))
-            .role(Preview(vec![declaration.spec.clone()]));
-        declaration.problem = find_build_error(Cluster::new(DEFAULT_NAME).hosts(host))
+            .role(ValidationRole(vec![declaration.spec.clone()]));
+        declaration.problem = find_build_error(Cluster::new(DEFAULT_CLUSTER_NAME).hosts(host))
             .or_else(|| extract_passwords(declaration, &mut database).err());
     }
-    let depends_on_release = |cond: &Cond| cond.release == Release::Stacki4 && !is_boolean(cond);
+    let depends_on_release = |cond: &Cond| cond.release == Release::Stacki4 && !uses_only_boolean_operators(cond);
     if release.is_none()
         && declarations
             .iter()
             .flat_map(|declaration| &declaration.conds)
             .any(depends_on_release)
     {
-        program.todo("the conditions follow Stacki 1 to 4: for files of Rocks, import again with `--release rocks`");
+        program
+            .add_todo("the conditions follow Stacki 1 to 4: for files of Rocks, import again with `--release rocks`");
     }
     resolve_duplicates(&mut declarations);
-    database.complete(&declarations, &mut program);
+    database.infer_types_and_fill_gaps(&declarations, &mut program);
     let problems = exclude_rejected_resources(&mut declarations, &database);
 
     add_roles_to_program(&nodes, &database, &mut program);
     database.add_to_program(&mut program);
-    nodes.into_iter().for_each(|node| node.report(&mut program));
-    Ok(program.finish(DEFAULT_NAME, &problems))
+    nodes
+        .into_iter()
+        .for_each(|node| node.record_line_outcomes(&mut program));
+    Ok(program.finish(DEFAULT_CLUSTER_NAME, &problems))
 }
 
 /// Excludes `NAME.xml` and `extend-NAME.xml` from the conversion if `replace-NAME.xml` exists, because Stacki then
@@ -122,12 +127,12 @@ fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> 
     else {
         return Ok(());
     };
-    let has_secret_entity = |text: &str| entities(text).iter().any(|name| is_secret_name(name));
+    let has_secret_entity = |text: &str| entity_names(text).iter().any(|name| is_secret_name(name));
     let is_whole_file_secret = is_secret_file(path) && !has_secret_entity(content);
     let mut ranges = if is_whole_file_secret {
         Vec::from_iter(Some(0..content.trim_end().len()))
     } else {
-        passwords::find(content)
+        passwords::find_passwords(content)
     };
     ranges.retain(|range| !range.is_empty() && !has_secret_entity(&content[range.clone()]));
     if ranges.iter().any(|range| content[range.clone()].contains('&')) {
@@ -179,7 +184,7 @@ fn resolve_duplicates(declarations: &mut [&mut Declaration]) {
 /// belong to a specific resource.
 fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &Database) -> Problems {
     loop {
-        let mut cluster = Cluster::new(DEFAULT_NAME);
+        let mut cluster = Cluster::new(DEFAULT_CLUSTER_NAME);
         let mut rejected = BTreeMap::new();
         for host in &database.hosts {
             let mut specs = Vec::new();
@@ -192,9 +197,9 @@ fn exclude_rejected_resources(declarations: &mut [&mut Declaration], database: &
                     )),
                 }
             }
-            cluster = cluster.hosts(database.declare(host).value.role(Preview(specs)));
+            cluster = cluster.hosts(database.build_host_declaration(host).value.role(ValidationRole(specs)));
         }
-        let problems = check(cluster);
+        let problems = find_check_errors(cluster);
         for problem in problems.iter() {
             let reason = format!("`check` rejects the resource: {}", problem.message);
             rejected.extend(
@@ -249,7 +254,7 @@ fn resolve_resource_for_host(
     {
         let expand = |piece| match piece {
             Piece::Text(text) => text,
-            Piece::Entity(name) => database.text(host, &name).to_owned(),
+            Piece::Entity(name) => database.attribute_text(host, &name).to_owned(),
         };
         *content = split_entities(content).into_iter().map(expand).collect();
     }
@@ -270,7 +275,7 @@ fn add_roles_to_program(nodes: &[NodeFile<'_>], database: &Database, program: &m
                 .find_map(|node| Some((&node.file.name, node.find_unconverted_mention(&declaration.spec)?)))
             {
                 let (kind, key) = declaration.spec.id();
-                program.todo(format!(
+                program.add_todo(format!(
                     "review the {kind} {key}, which the leftover at {file}:{line} may change"
                 ));
             }
@@ -278,17 +283,17 @@ fn add_roles_to_program(nodes: &[NodeFile<'_>], database: &Database, program: &m
         if carried.is_empty() {
             continue;
         }
-        let name = unique(&identifier(&node.name(), "-"), |name| {
+        let name = make_unique_name(&to_identifier(&node.name(), "-"), |name| {
             type_names.contains(&type_name(name))
         });
         let role = type_name(&name);
-        let body = indent(&indent(&(role_code(&carried, &database.site) + "\nOk(())")));
+        let body = indent(&indent(&(generate_role_body(&carried, &database.site) + "\nOk(())")));
         program.declarations.extend([
             format!("#[derive(Role, Clone)]\n#[role(name = {name:?})]\nstruct {role};"),
             format!("impl Declares for {role} {{\n    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {{\n{body}\n    }}\n}}"),
         ]);
-        program.call("role", &role);
-        program.todo("all hosts get all roles: if a node file is for one appliance, move its role there");
+        program.add_cluster_call("role", &role);
+        program.add_todo("all hosts get all roles: if a node file is for one appliance, move its role there");
         type_names.insert(role);
     }
 }

@@ -5,10 +5,10 @@ use super::database::LIST_ATTRIBUTES;
 use super::python::parse_bool;
 use super::resource::{Declaration, FileSpec, Spec, is_secret_file};
 use super::shell::{ScriptState, may_enable_or_disable, parse_enable_command};
-use super::xml::{self, AMPERSAND, Content, Element, entities};
+use super::xml::{self, AMPERSAND_MARKER, Content, Element, entity_names};
 use crate::import::passwords::{self, is_secret_name};
 use crate::import::program::Program;
-use crate::import::site::is_available;
+use crate::import::site::is_name_available;
 use crate::import::{ConvertError, Outcome, SourceFile};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -64,7 +64,7 @@ impl<'a> NodeFile<'a> {
                 .collect(),
             reasons: BTreeMap::new(),
             remarks: Vec::new(),
-            secrets: passwords::find(&file.text),
+            secrets: passwords::find_passwords(&file.text),
         };
         node.find_secrets_and_comments(&document);
         node.read_children(&document, &Ok(Vec::new()));
@@ -113,7 +113,7 @@ impl<'a> NodeFile<'a> {
                 Content::Element(child) => self.find_secrets_and_comments(child),
                 Content::Comment(range) => self.remarks.push(range.clone()),
                 Content::Text(range, _) | Content::Instruction(range) => {
-                    let found = passwords::find(&self.file.text[range.clone()]).into_iter();
+                    let found = passwords::find_passwords(&self.file.text[range.clone()]).into_iter();
                     self.secrets
                         .extend(found.map(|found| range.start + found.start..range.start + found.end));
                 }
@@ -123,7 +123,7 @@ impl<'a> NodeFile<'a> {
 
     /// Returns the conditions of the element's ancestors (`outer`), followed by the element's own condition. Returns an
     /// error if the element has an XML attribute that is neither in `known` nor in `SELECTORS`.
-    fn enter_scope(&self, element: &Element, outer: &ScopeConditions, known: &[&str]) -> ScopeConditions {
+    fn collect_scope_conditions(&self, element: &Element, outer: &ScopeConditions, known: &[&str]) -> ScopeConditions {
         let mut conds = outer.clone()?;
         let is_known = |name: &str| known.contains(&name) || SELECTORS.contains(&name) || name.starts_with("xmlns");
         if let Some(name) = element.attributes.keys().find(|name| !is_known(name)) {
@@ -151,7 +151,10 @@ impl<'a> NodeFile<'a> {
     fn read_element(&mut self, element: &Element, outer: &ScopeConditions) {
         match element.name.as_str() {
             "kickstart" | "stack" => {
-                self.read_children(element, &self.enter_scope(element, outer, &["interface", "roll"]));
+                self.read_children(
+                    element,
+                    &self.collect_scope_conditions(element, outer, &["interface", "roll"]),
+                );
             }
             "package" => self.read_packages(element, outer),
             "post" | "script" | "boot" => self.read_script(element, outer),
@@ -160,7 +163,7 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    fn declare(&mut self, spec: Spec, range: Range<usize>, scope: ScopeConditions, problem: Option<String>) {
+    fn add_declaration(&mut self, spec: Spec, range: Range<usize>, scope: ScopeConditions, problem: Option<String>) {
         let place = format!("{}:{}", self.file.name, self.line_number_at(range.start));
         let problem = scope.clone().err().or(problem);
         self.declarations.push(Declaration {
@@ -177,7 +180,7 @@ impl<'a> NodeFile<'a> {
         let Some(names) = element.text().filter(|names| !names.contains('&')) else {
             return self.mark_unconverted(&element.range, "the name of the package is computed");
         };
-        let scope = self.enter_scope(element, outer, &["enable", "meta", "stage"]);
+        let scope = self.collect_scope_conditions(element, outer, &["enable", "meta", "stage"]);
         let differs = |name, default| {
             element
                 .attribute(name)
@@ -186,7 +189,7 @@ impl<'a> NodeFile<'a> {
         let is_special = differs("enable", true) || differs("meta", false) || names.contains('@');
         for name in names.split_whitespace() {
             let problem = is_special.then(|| "package groups and excluded packages are not supported".to_owned());
-            self.declare(
+            self.add_declaration(
                 Spec::Package(name.to_owned()),
                 element.range.clone(),
                 scope.clone(),
@@ -206,7 +209,7 @@ impl<'a> NodeFile<'a> {
                 .attribute("chroot")
                 .is_none_or(|value| parse_bool(value) == Some(true));
         let scope = match is_ordinary {
-            true => self.enter_scope(script, outer, &["stage", "shell", "chroot"]),
+            true => self.collect_scope_conditions(script, outer, &["stage", "shell", "chroot"]),
             false => Err("only shell scripts of the stage install-post in the installed system are converted".into()),
         };
         if let Err(reason) = &scope {
@@ -215,7 +218,7 @@ impl<'a> NodeFile<'a> {
         let mut script_state = ScriptState::default();
         for child in &script.children {
             match child {
-                Content::Element(file) if file.name == "file" => self.read_file(file, &scope, &script_state),
+                Content::Element(file) if file.name == "file" => self.read_file_element(file, &scope, &script_state),
                 Content::Element(Element { range, .. }) | Content::Instruction(range) => {
                     self.mark_unconverted(
                         range,
@@ -252,7 +255,7 @@ impl<'a> NodeFile<'a> {
             let next_line_runs_once = is_whole_line && script_state.next_line_runs_once();
             if let Some((names, is_enabled)) = parse_enable_command(raw) {
                 for name in names {
-                    self.declare(
+                    self.add_declaration(
                         Spec::Service(name.to_owned(), is_enabled),
                         line.clone(),
                         scope.clone(),
@@ -270,12 +273,12 @@ impl<'a> NodeFile<'a> {
                     ),
                 );
             }
-            script_state.read(&decoded.replace(AMPERSAND, "&"));
+            script_state.read_line(&decoded.replace(AMPERSAND_MARKER, "&"));
         }
     }
 
-    fn read_file(&mut self, element: &Element, outer: &ScopeConditions, script_state: &ScriptState) {
-        let scope = self.enter_scope(element, outer, &["name", "mode", "owner", "perms", "vars", "rcs"]);
+    fn read_file_element(&mut self, element: &Element, outer: &ScopeConditions, script_state: &ScriptState) {
+        let scope = self.collect_scope_conditions(element, outer, &["name", "mode", "owner", "perms", "vars", "rcs"]);
         let text = element.text();
         let attribute = |name| element.attribute(name).map(ToOwned::to_owned);
         let path = attribute("name").unwrap_or_default();
@@ -293,9 +296,9 @@ impl<'a> NodeFile<'a> {
             }
             Some(text) if text.lines().any(|line| line == "EOF") => Some("Stacki ends the file at the line `EOF`"),
             Some(text)
-                if !entities(text)
+                if !entity_names(text)
                     .iter()
-                    .all(|name| is_available(name) && !LIST_ATTRIBUTES.contains(&name.as_str())) =>
+                    .all(|name| is_name_available(name) && !LIST_ATTRIBUTES.contains(&name.as_str())) =>
             {
                 Some("an entity is a list or has a reserved name")
             }
@@ -315,7 +318,7 @@ impl<'a> NodeFile<'a> {
             owner: attribute("owner"),
             mode: attribute("perms"),
         };
-        self.declare(Spec::File(spec), element.range.clone(), scope, problem.map(Into::into));
+        self.add_declaration(Spec::File(spec), element.range.clone(), scope, problem.map(Into::into));
     }
 
     /// Finds the first unconverted line whose commands may change the resource `spec`, and returns its line number.
@@ -334,7 +337,7 @@ impl<'a> NodeFile<'a> {
     }
 
     /// Records in `program` whether each non-blank line of the file was converted.
-    pub(super) fn report(mut self, program: &mut Program) {
+    pub(super) fn record_line_outcomes(mut self, program: &mut Program) {
         for declaration in std::mem::take(&mut self.declarations) {
             if let Some(problem) = &declaration.problem {
                 self.mark_unconverted(&declaration.range, &append_conditions(problem, &declaration.conds));
@@ -351,7 +354,7 @@ impl<'a> NodeFile<'a> {
             if outcome == Outcome::Carried && remarks.contains(&line) {
                 program.add_remark(&self.file.name, line, text);
             }
-            program.record(&self.file.name, line, text.to_owned(), outcome);
+            program.record_item(&self.file.name, line, text.to_owned(), outcome);
         }
     }
 }
@@ -377,7 +380,7 @@ fn parse_condition(element: &Element, release: Release) -> Result<Option<Cond>, 
         })
     };
     let decoded = SELECTORS.iter().filter_map(part).collect::<Vec<_>>().join(" and ");
-    let text = decoded.replace(AMPERSAND, "&");
+    let text = decoded.replace(AMPERSAND_MARKER, "&");
     if text.is_empty() {
         return Ok(None);
     }
@@ -385,12 +388,12 @@ fn parse_condition(element: &Element, release: Release) -> Result<Option<Cond>, 
     let unusable = cond
         .attributes()
         .into_iter()
-        .find(|name| is_secret_name(name) || !is_available(name));
+        .find(|name| is_secret_name(name) || !is_name_available(name));
     match (&cond.parsed, unusable) {
         (None, _) => Err("invalid syntax, which Stacki 5 treats as false".into()),
         (Some(parsed), _) if parsed.has_call => Err("it calls a function, which Stacki does not allow".into()),
         (_, Some(name)) => Err(format!("the attribute `{name}` is a secret or has a reserved name")),
-        _ if entities(&text) != entities(&decoded) => Err("escaped text looks like an entity".into()),
+        _ if entity_names(&text) != entity_names(&decoded) => Err("escaped text looks like an entity".into()),
         _ => Ok(Some(cond)),
     }
 }

@@ -27,15 +27,15 @@ pub(super) fn parse_bool(text: &str) -> Option<bool> {
 }
 
 impl Value {
-    fn is_true(&self) -> bool {
+    fn is_truthy(&self) -> bool {
         match self {
             Self::Text(text) => !text.is_empty(),
             Self::List(items) | Self::Tuple(items) => !items.is_empty(),
-            other => other.float().is_some_and(|number| number != 0.0),
+            other => other.as_float().is_some_and(|number| number != 0.0),
         }
     }
 
-    fn int(&self) -> Option<i64> {
+    fn as_int(&self) -> Option<i64> {
         match self {
             Self::Bool(truth) => Some(i64::from(*truth)),
             Self::Int(number) => Some(*number),
@@ -47,17 +47,17 @@ impl Value {
         clippy::cast_precision_loss,
         reason = "two integers are compared without this conversion"
     )]
-    fn float(&self) -> Option<f64> {
+    fn as_float(&self) -> Option<f64> {
         match self {
             Self::Float(number) => Some(*number),
-            other => other.int().map(|number| number as f64),
+            other => other.as_int().map(|number| number as f64),
         }
     }
 
     fn compare_numbers(&self, other: &Self) -> Option<Ordering> {
-        match self.int().zip(other.int()) {
+        match self.as_int().zip(other.as_int()) {
             Some((left, right)) => Some(left.cmp(&right)),
-            None => self.float()?.partial_cmp(&other.float()?),
+            None => self.as_float()?.partial_cmp(&other.as_float()?),
         }
     }
 
@@ -115,7 +115,7 @@ impl Value {
     /// Converts a Python index to an offset from the start. A negative index counts from the end. Returns `None` if the
     /// index points before the start.
     fn resolve_index(&self, index: &Self) -> Result<Option<usize>> {
-        let index = index.int().ok_or(CondError::Exception)?;
+        let index = index.as_int().ok_or(CondError::Exception)?;
         let distance = usize::try_from(index.unsigned_abs()).unwrap_or(usize::MAX);
         let length = self.length()?;
         Ok(if index < 0 {
@@ -125,7 +125,7 @@ impl Value {
         })
     }
 
-    fn item(&self, index: &Self) -> Result<Self> {
+    fn item_at(&self, index: &Self) -> Result<Self> {
         let item = self.resolve_index(index)?.and_then(|position| match self {
             Self::Text(text) => text.chars().nth(position).map(|c| Self::Text(c.into())),
             Self::List(items) | Self::Tuple(items) => items.get(position).cloned(),
@@ -153,7 +153,7 @@ impl Value {
 fn apply_binary_operator(operator: &str, left: Value, right: Value) -> Result<Value> {
     use Value::{Bool, Float, Int, List, Text, Tuple};
     let unsupported = || CondError::unsupported(format!("`{operator}` with these values"));
-    let integers = left.int().zip(right.int());
+    let integers = left.as_int().zip(right.as_int());
     match (operator, left, right) {
         ("&", Bool(left), Bool(right)) => Ok(Bool(left && right)),
         ("|", Bool(left), Bool(right)) => Ok(Bool(left || right)),
@@ -192,7 +192,7 @@ pub(super) struct Interpreter<'a> {
 
 impl Interpreter<'_> {
     pub(super) fn holds(&self, expr: &Expr) -> Result<bool> {
-        Ok(self.evaluate(expr)?.is_true())
+        Ok(self.evaluate(expr)?.is_truthy())
     }
 
     fn evaluate(&self, expr: &Expr) -> Result<Value> {
@@ -205,15 +205,15 @@ impl Interpreter<'_> {
             Expr::Not(inner) => Ok(Value::Bool(!self.holds(inner)?)),
             Expr::And(parts) | Expr::Or(parts) => {
                 let left = self.evaluate(&parts[0])?;
-                let is_decided = left.is_true() == matches!(expr, Expr::Or(_));
+                let is_decided = left.is_truthy() == matches!(expr, Expr::Or(_));
                 if is_decided { Ok(left) } else { self.evaluate(&parts[1]) }
             }
             Expr::If(parts) => self.evaluate(if self.holds(&parts[0])? { &parts[1] } else { &parts[2] }),
-            Expr::Compare(first, chain) => self.compare_chain(first, chain).map(Value::Bool),
+            Expr::Compare(first, chain) => self.evaluate_comparison_chain(first, chain).map(Value::Bool),
             Expr::Binary(operator, parts) => {
                 apply_binary_operator(operator, self.evaluate(&parts[0])?, self.evaluate(&parts[1])?)
             }
-            Expr::Index(parts) => self.evaluate(&parts[0])?.item(&self.evaluate(&parts[1])?),
+            Expr::Index(parts) => self.evaluate(&parts[0])?.item_at(&self.evaluate(&parts[1])?),
             Expr::Slice(parts) => self
                 .evaluate(&parts[0])?
                 .slice(&self.evaluate(&parts[1])?, &self.evaluate(&parts[2])?),
@@ -244,7 +244,7 @@ impl Interpreter<'_> {
         })
     }
 
-    fn compare_chain(&self, first: &Expr, chain: &[(&str, Expr)]) -> Result<bool> {
+    fn evaluate_comparison_chain(&self, first: &Expr, chain: &[(&str, Expr)]) -> Result<bool> {
         let is_computed = |expr: &Expr| !matches!(expr, Expr::Constant(_) | Expr::Name(_));
         let has_computed = is_computed(first) || chain.iter().any(|(_, expr)| is_computed(expr));
         let mut left = self.evaluate(first)?;
@@ -283,7 +283,7 @@ impl Interpreter<'_> {
                     None => Ok(Some(left.len().cmp(&right.len()))),
                 }
             }
-            _ if left.float().is_some() && right.float().is_some() => Ok(left.compare_numbers(right)),
+            _ if left.as_float().is_some() && right.as_float().is_some() => Ok(left.compare_numbers(right)),
             _ if self.release != Release::Stacki5 => Ok(Some(left.type_rank().cmp(&right.type_rank()))),
             _ => Err(CondError::Exception),
         }

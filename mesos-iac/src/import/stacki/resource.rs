@@ -1,10 +1,10 @@
 //! Represents the resources in Stacki's node files, and generates Rust code for them.
 
 use super::cond::Cond;
-use super::database::host_property;
+use super::database::host_template_variable;
 use super::syntax::Expr;
-use super::xml::{Piece, entities, split_entities};
-use crate::import::code::{Built, Chain, built, call, call_text, comment, indent};
+use super::xml::{Piece, entity_names, split_entities};
+use crate::import::code::{Built, Chain, built, call, format_as_comment, format_call, indent};
 use crate::import::passwords::is_secret_name;
 use crate::import::site::{Site, Type};
 use crate::kinds::{FileBuilder, ServiceBuilder, file, package, service};
@@ -67,7 +67,7 @@ impl Spec {
         matches!(self, Self::Package(_))
     }
 
-    fn add(&self, cx: &mut Cx<'_>) {
+    fn add_to_context(&self, cx: &mut Cx<'_>) {
         match self {
             Self::Package(name) => {
                 cx.add(package(name));
@@ -110,15 +110,15 @@ impl Spec {
 /// code.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "imported")]
-pub(super) struct Preview(pub(super) Vec<Spec>);
+pub(super) struct ValidationRole(pub(super) Vec<Spec>);
 
-impl Declares for Preview {
+impl Declares for ValidationRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let add = |cx: &mut Cx<'_>, packages: bool| {
             self.0
                 .iter()
                 .filter(|spec| spec.is_package() == packages)
-                .for_each(|spec| spec.add(cx));
+                .for_each(|spec| spec.add_to_context(cx));
         };
         let packages = cx.stage("packages", |cx| add(cx, true));
         cx.stage("post", |cx| {
@@ -130,13 +130,18 @@ impl Declares for Preview {
 }
 
 /// Generates the body of a role's `declare` function. As in Stacki, packages are installed before all other resources.
-pub(super) fn role_code(declarations: &[&Declaration], site: &Site) -> String {
+pub(super) fn generate_role_body(declarations: &[&Declaration], site: &Site) -> String {
     let [packages, post] = [true, false].map(|packages| {
         let selected = declarations
             .iter()
             .filter(|declaration| declaration.spec.is_package() == packages);
         selected
-            .flat_map(|declaration| [comment(&declaration.place), declaration.code(site)])
+            .flat_map(|declaration| {
+                [
+                    format_as_comment(&declaration.place),
+                    declaration.generate_statement(site),
+                ]
+            })
             .collect::<Vec<_>>()
             .join("\n")
     });
@@ -169,13 +174,18 @@ pub(super) struct Declaration {
 
 impl Declaration {
     /// Returns the statement that declares the resource.
-    fn code(&self, site: &Site) -> String {
+    fn generate_statement(&self, site: &Site) -> String {
         let resource = match &self.spec {
             Spec::Package(name) => built!(package(name.as_str())).code,
             Spec::Service(name, is_enabled) => build_service(name, *is_enabled).code,
-            Spec::File(file) => file.build(|text| content_code(text, site)).code,
+            Spec::File(file) => file.build(|text| translate_file_content(text, site)).code,
         };
-        let all = |conds: &[Cond]| conds.iter().map(|cond| condition_code(cond, site)).collect::<Vec<_>>();
+        let all = |conds: &[Cond]| {
+            conds
+                .iter()
+                .map(|cond| translate_condition(cond, site))
+                .collect::<Vec<_>>()
+        };
         let mut parts = all(&self.conds);
         parts.extend(
             self.overridden_by
@@ -183,14 +193,14 @@ impl Declaration {
                 .map(|conds| format!("!{}", join_operands(all(conds), " & "))),
         );
         let call = match parts.is_empty() {
-            true => call_text("cx.add", &[resource.to_string()]),
+            true => format_call("cx.add", &[resource.to_string()]),
             false => {
                 let condition = join_operands(parts, " & ");
                 let bare = condition
                     .strip_prefix('(')
                     .and_then(|code| code.strip_suffix(')'))
                     .unwrap_or(&condition);
-                call_text("cx.add_when", &[bare.to_owned(), resource.to_string()])
+                format_call("cx.add_when", &[bare.to_owned(), resource.to_string()])
             }
         };
         call + ";"
@@ -207,49 +217,56 @@ fn join_operands(parts: Vec<String>, operator: &str) -> String {
 }
 
 /// Returns whether a condition consists only of attribute names and the operators `and`, `or` and `not`.
-pub(super) fn is_boolean(cond: &Cond) -> bool {
-    boolean_code(cond, &|_| Some(String::new())).is_some()
+pub(super) fn uses_only_boolean_operators(cond: &Cond) -> bool {
+    translate_boolean_condition(cond, &|_| Some(String::new())).is_some()
 }
 
 /// Translates a condition to Rust if it consists only of attribute names, `and`, `or` and `not`. The callback `flag`
 /// returns the Rust expression for an attribute name.
-fn boolean_code(cond: &Cond, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
-    fn code(expr: &Expr, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+fn translate_boolean_condition(cond: &Cond, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+    fn translate_expr(expr: &Expr, flag: &dyn Fn(&str) -> Option<String>) -> Option<String> {
         let both = |[left, right]: &[Expr; 2], operator| {
-            Some(join_operands(vec![code(left, flag)?, code(right, flag)?], operator))
+            Some(join_operands(
+                vec![translate_expr(left, flag)?, translate_expr(right, flag)?],
+                operator,
+            ))
         };
         match expr {
             Expr::Name(name) => flag(name),
-            Expr::Not(inner) => Some(format!("!{}", code(inner, flag)?)),
+            Expr::Not(inner) => Some(format!("!{}", translate_expr(inner, flag)?)),
             Expr::And(parts) => both(parts, " & "),
             Expr::Or(parts) => both(parts, " | "),
             _ => None,
         }
     }
-    code(
-        &cond.parsed.as_ref().filter(|_| entities(&cond.text).is_empty())?.expr,
+    translate_expr(
+        &cond
+            .parsed
+            .as_ref()
+            .filter(|_| entity_names(&cond.text).is_empty())?
+            .expr,
         flag,
     )
 }
 
-fn condition_code(cond: &Cond, site: &Site) -> String {
-    boolean_code(cond, &|name| {
-        (site.type_of(name) == Some(Type::Flag)).then(|| site.key(name))
+fn translate_condition(cond: &Cond, site: &Site) -> String {
+    translate_boolean_condition(cond, &|name| {
+        (site.type_of(name) == Some(Type::Flag)).then(|| site.key_code(name))
     })
     .unwrap_or_else(|| {
         let start = Chain::new(format!("cond({:?}, Release::{:?})", cond.text, cond.release));
         let names = cond
             .attributes()
             .into_iter()
-            .filter(|name| host_property(name).is_none());
+            .filter(|name| host_template_variable(name).is_none());
         names
-            .fold(start, |code, name| code.call("with", &[site.key(&name)]))
+            .fold(start, |code, name| code.call("with", &[site.key_code(&name)]))
             .call("build", &[])
             .to_string()
     })
 }
 
-fn content_code(text: &str, site: &Site) -> String {
+fn translate_file_content(text: &str, site: &Site) -> String {
     let pieces = split_entities(text);
     if let [Piece::Text(text)] = pieces.as_slice() {
         return format!("{text:?}");
@@ -257,7 +274,9 @@ fn content_code(text: &str, site: &Site) -> String {
     let mut source = String::new();
     for piece in &pieces {
         match piece {
-            Piece::Entity(name) => source.extend(["{{ ", host_property(name).unwrap_or(site.field(name)), " }}"]),
+            Piece::Entity(name) => {
+                source.extend(["{{ ", host_template_variable(name).unwrap_or(site.field(name)), " }}"])
+            }
             Piece::Text(text) => {
                 for (position, character) in text.char_indices() {
                     let starts_tag = character == '{'

@@ -50,7 +50,7 @@ pub(super) enum Expr {
 
 /// A parsed expression and the names of the attributes that it reads.
 #[derive(Debug, Clone)]
-pub(super) struct Parsed {
+pub(super) struct ParsedExpr {
     pub(super) expr: Expr,
     pub(super) names: Vec<String>,
     pub(super) has_call: bool,
@@ -65,7 +65,7 @@ enum Token {
 }
 
 /// Parses a condition. First applies Stacki's text substitutions, which also affect quoted strings.
-pub(super) fn parse(text: &str, release: Release) -> Result<Parsed> {
+pub(super) fn parse(text: &str, release: Release) -> Result<ParsedExpr> {
     let mut text = match release {
         _ if text.is_empty() => "1".to_owned(),
         Release::Rocks => text.to_owned(),
@@ -86,7 +86,7 @@ pub(super) fn parse(text: &str, release: Release) -> Result<Parsed> {
     };
     let expr = parser.parse_tuple()?;
     match parser.tokens.is_empty() {
-        true => Ok(Parsed {
+        true => Ok(ParsedExpr {
             expr,
             names: parser.names,
             has_call: parser.has_call,

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 const MAX_DEPTH: usize = 64;
-const HINT: &str = "correct the file; write `&amp;` for `&` and `&lt;` for `<`";
+const INVALID_XML_HINT: &str = "correct the file; write `&amp;` for `&` and `&lt;` for `<`";
 
 /// Marker that replaces a literal ampersand in decoded text, so that every remaining `&` starts an entity. The marker
 /// is NUL, which cannot occur in XML.
-pub(super) const AMPERSAND: &str = "\0";
+pub(super) const AMPERSAND_MARKER: &str = "\0";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Piece {
@@ -37,7 +37,7 @@ fn is_entity_name(name: &str) -> bool {
 
 /// Splits decoded text into literal pieces and entity references such as `&hostname;`.
 pub(super) fn split_entities(text: &str) -> Vec<Piece> {
-    let literal = |text: &str| Piece::Text(text.replace(AMPERSAND, "&"));
+    let literal = |text: &str| Piece::Text(text.replace(AMPERSAND_MARKER, "&"));
     let mut parts = text.split('&');
     let mut pieces = Vec::from_iter(parts.next().map(literal));
     for part in parts {
@@ -50,7 +50,7 @@ pub(super) fn split_entities(text: &str) -> Vec<Piece> {
 }
 
 /// Returns the names of the entities in decoded text.
-pub(super) fn entities(text: &str) -> Vec<String> {
+pub(super) fn entity_names(text: &str) -> Vec<String> {
     split_entities(text).iter().filter_map(Piece::entity).cloned().collect()
 }
 
@@ -62,7 +62,7 @@ fn decode(raw: &str) -> Result<String, String> {
         let (name, rest) = part.split_once(';').ok_or("`&` without `;`")?;
         let entity = format!("&{name};");
         match quick_xml::escape::unescape(&entity) {
-            Ok(character) => text.push_str(&character.replace('&', AMPERSAND)),
+            Ok(character) => text.push_str(&character.replace('&', AMPERSAND_MARKER)),
             Err(_) if is_entity_name(name) => text.push_str(&entity),
             Err(_) => return Err("invalid name of an entity".into()),
         }
@@ -92,7 +92,7 @@ pub(super) enum Content {
 }
 
 impl Element {
-    fn start(tag: &BytesStart<'_>, range: Range<usize>) -> Result<Self, String> {
+    fn from_start_tag(tag: &BytesStart<'_>, range: Range<usize>) -> Result<Self, String> {
         let local = |name: &str| name.trim_start_matches("stack:").to_owned();
         let mut attributes = BTreeMap::new();
         for attribute in tag.attributes() {
@@ -129,7 +129,7 @@ impl Element {
         parts.collect()
     }
 
-    fn push(&mut self, content: Content) {
+    fn push_child(&mut self, content: Content) {
         match (self.children.last_mut(), content) {
             (Some(Content::Text(range, text)), Content::Text(next, more)) if range.end == next.start => {
                 range.end = next.end;
@@ -144,9 +144,9 @@ impl Element {
 pub(super) fn parse(file: &SourceFile) -> Result<Element, ConvertError> {
     let error = |position: usize, reason: String| {
         let line = file.text.bytes().take(position).filter(|byte| *byte == b'\n').count() + 1;
-        file.error(line, format!("invalid XML: {reason}"), HINT)
+        file.error(line, format!("invalid XML: {reason}"), INVALID_XML_HINT)
     };
-    if let Some(position) = file.text.find(AMPERSAND) {
+    if let Some(position) = file.text.find(AMPERSAND_MARKER) {
         return Err(error(position, "unexpected NUL byte".into()));
     }
     let position = |offset: u64| usize::try_from(offset).unwrap_or(usize::MAX);
@@ -166,7 +166,7 @@ pub(super) fn parse(file: &SourceFile) -> Result<Element, ConvertError> {
             Event::Start(tag) => {
                 parents.push(std::mem::replace(
                     &mut current,
-                    Element::start(&tag, range).map_err(invalid)?,
+                    Element::from_start_tag(&tag, range).map_err(invalid)?,
                 ));
                 continue;
             }
@@ -174,13 +174,13 @@ pub(super) fn parse(file: &SourceFile) -> Result<Element, ConvertError> {
                 (current.inner.end, current.range.end) = (range.start, range.end);
                 Content::Element(std::mem::replace(&mut current, parents.pop().unwrap_or_default()))
             }
-            Event::Empty(tag) => Content::Element(Element::start(&tag, range).map_err(invalid)?),
+            Event::Empty(tag) => Content::Element(Element::from_start_tag(&tag, range).map_err(invalid)?),
             Event::Text(_) | Event::GeneralRef(_) => {
                 Content::Text(range.clone(), decode(&file.text[range]).map_err(invalid)?)
             }
             Event::CData(text) => Content::Text(
                 start + "<![CDATA[".len()..range.end - "]]>".len(),
-                text.replace('&', AMPERSAND),
+                text.replace('&', AMPERSAND_MARKER),
             ),
             Event::Comment(_) => Content::Comment(range),
             Event::PI(_) | Event::DocType(_) => Content::Instruction(range),
@@ -193,6 +193,6 @@ pub(super) fn parse(file: &SourceFile) -> Result<Element, ConvertError> {
                 ));
             }
         };
-        current.push(content);
+        current.push_child(content);
     }
 }

@@ -80,13 +80,15 @@ impl Attributes {
     /// scripts would not find that key's file.
     pub fn files(&self) -> Result<Vec<(String, String)>, GrammarError> {
         self.check()?;
-        self.iter().map(|(key, value)| to_file(key, value)).collect()
+        self.iter()
+            .map(|(key, value)| to_file_name_and_content(key, value))
+            .collect()
     }
 }
 
 /// Returns the name and content of the file for one attribute or resource. The init scripts of the Mesos packages join
 /// name and content with `:`.
-pub(super) fn to_file(key: &str, value: &Value) -> Result<(String, String), GrammarError> {
+pub(super) fn to_file_name_and_content(key: &str, value: &Value) -> Result<(String, String), GrammarError> {
     if key.contains('/') || key.starts_with('.') {
         return Err(GrammarError::new(format!(
             "invalid file name `{key}`: the Mesos packages only read files without `/` and without a leading `.` in \

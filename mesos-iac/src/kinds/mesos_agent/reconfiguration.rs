@@ -172,7 +172,7 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
     }
 
     let (old, new) = (sum_resources_by_pool(old), sum_resources_by_pool(new));
-    let keys: BTreeSet<&Pool> = old.keys().chain(new.keys()).collect();
+    let keys: BTreeSet<&PoolKey> = old.keys().chain(new.keys()).collect();
     for key in keys {
         let (old_value, new_value) = (old.get(key), new.get(key));
         let is_configured = |pools: &Pools| pools.keys().any(|pool| pool.name == key.name);
@@ -212,15 +212,15 @@ fn is_addition(old: Option<&Value>, new: Option<&Value>) -> bool {
 
 /// Key that identifies a pool of resources. Mesos adds up resources with the same name, role and disk source.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Pool {
+struct PoolKey {
     name: String,
     role: RoleName,
     source: Option<DiskSource>,
 }
 
-type Pools = BTreeMap<Pool, Value>;
+type Pools = BTreeMap<PoolKey, Value>;
 
-impl fmt::Display for Pool {
+impl fmt::Display for PoolKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}({})", self.name, self.role)?;
         match &self.source {
@@ -238,13 +238,13 @@ fn sum_resources_by_pool(agent: &AgentDescription) -> Pools {
     for resource in agent.resources.iter() {
         let Some(value) = resource.value() else { continue };
         let role = resource.reserved_for().or(agent.default_role.as_ref());
-        let pool = Pool {
+        let pool = PoolKey {
             name: resource.name().to_owned(),
             role: role.cloned().unwrap_or_else(RoleName::any),
             source: resource.disk_source().cloned(),
         };
         let sum = match (pools.get(&pool), value) {
-            (Some(Value::Scalar(a)), Value::Scalar(b)) => Value::Scalar(a.plus(*b)),
+            (Some(Value::Scalar(a)), Value::Scalar(b)) => Value::Scalar(a.saturating_add(*b)),
             (Some(Value::Ranges(a)), Value::Ranges(b)) => Value::Ranges(union(a, b)),
             (Some(Value::Set(a)), Value::Set(b)) => Value::Set(a | b),
             (_, value) => value.clone(),
@@ -271,7 +271,7 @@ mod tests {
 
     /// Compares two agents under the additive reconfiguration policy. Returns the message and verdict of each change.
     /// The explanation in parentheses is cut from each message.
-    fn changes(old: &AgentDescription, new: &AgentDescription) -> Vec<(String, Verdict)> {
+    fn summarize_changes(old: &AgentDescription, new: &AgentDescription) -> Vec<(String, Verdict)> {
         let changes = reconfiguration(old, new, true);
         let without_additions = reconfiguration(old, new, false);
         assert_eq!(changes.len(), without_additions.len());
@@ -300,7 +300,7 @@ mod tests {
             ("p:[1-5]", "p:[1-9]", kept),
             ("p:[1-5]", "p:[2-9]", lost),
         ] {
-            let changes = changes(&agent(old, ""), &agent(new, ""));
+            let changes = summarize_changes(&agent(old, ""), &agent(new, ""));
             assert_eq!(changes.len(), 1, "{changes:?}");
             assert_eq!(changes[0].1, verdict, "{changes:?}");
         }
@@ -315,7 +315,7 @@ mod tests {
             ("", "ports:[1-2]", Verdict::Unknown),
             ("", "bugs:{a}", kept),
         ] {
-            let changes = changes(&agent("", old), &agent("", new));
+            let changes = summarize_changes(&agent("", old), &agent("", new));
             assert!(
                 changes.iter().all(|(_, change)| *change == verdict),
                 "{old} → {new}: {changes:?}"
@@ -325,13 +325,13 @@ mod tests {
     }
 
     #[test]
-    fn a_new_default_role_removes_the_old_resources() {
+    fn new_default_role_moves_unreserved_resources() {
         let old = agent("", "cpus:2");
         let new = AgentDescription {
             default_role: Some("prod".parse().unwrap()),
             ..old.clone()
         };
-        let changes = changes(&old, &new);
+        let changes = summarize_changes(&old, &new);
         // The resources that the agent detects automatically (memory, disk and ports) also move to the new default
         // role.
         assert_eq!(changes[0].0, "role of detected resources: prod added");
@@ -351,10 +351,13 @@ mod tests {
             domain: Some("{}".into()),
             ..old.clone()
         };
-        let verdicts: Vec<_> = changes(&old, &new).into_iter().map(|(_, verdict)| verdict).collect();
+        let verdicts: Vec<_> = summarize_changes(&old, &new)
+            .into_iter()
+            .map(|(_, verdict)| verdict)
+            .collect();
         assert_eq!(verdicts, [Verdict::NewAgentId, Verdict::NewAgentId, Verdict::Kept]);
         assert_eq!(
-            changes(
+            summarize_changes(
                 &new,
                 &AgentDescription {
                     domain: None,

@@ -189,7 +189,7 @@ impl AgentResource {
         }
     }
 
-    fn json(&self, value: &Value) -> Json {
+    fn to_json(&self, value: &Value) -> Json {
         let mut item = json!({"name": self.name});
         match value {
             Value::Scalar(number) => {
@@ -392,7 +392,7 @@ impl Resources {
             Some(_) => Err(GrammarError::new(
                 "a disk with a source requires JSON: write a single file `resources` instead of the directory",
             )),
-            None => attributes::to_file(&resource.key(), resource.check()?),
+            None => attributes::to_file_name_and_content(&resource.key(), resource.check()?),
         };
         self.0.iter().map(file).collect()
     }
@@ -415,7 +415,7 @@ impl fmt::Display for Resources {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let valid = || self.0.iter().filter_map(|resource| Some((resource, resource.value()?)));
         if self.0.iter().any(|resource| resource.source.is_some()) {
-            let items: Vec<Json> = valid().map(|(resource, value)| resource.json(value)).collect();
+            let items: Vec<Json> = valid().map(|(resource, value)| resource.to_json(value)).collect();
             return Json::Array(items).fmt(f);
         }
         let items: Vec<String> = valid()

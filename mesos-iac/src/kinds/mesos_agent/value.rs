@@ -42,7 +42,7 @@ impl Scalar {
         self.0.is_multiple_of(1000)
     }
 
-    pub(super) const fn plus(self, other: Self) -> Self {
+    pub(super) const fn saturating_add(self, other: Self) -> Self {
         Self(self.0.saturating_add(other.0))
     }
 }

@@ -1,5 +1,5 @@
 use crate::roles::Source;
-use crate::roles::framework::{Placement, placement_methods};
+use crate::roles::framework::{InstallSettings, placement_methods};
 use crate::roles::mesos::Init;
 
 /// Installation layout of Chronos: where it is installed and how it is started.
@@ -17,7 +17,7 @@ use crate::roles::mesos::Init;
 #[derive(Debug, Clone, PartialEq)]
 #[must_use = "a layout has no effect until it is passed to a role"]
 pub struct ChronosLayout {
-    pub(super) placement: Placement,
+    pub(super) placement: InstallSettings,
     program: Option<String>,
 }
 
@@ -32,7 +32,7 @@ impl ChronosLayout {
     /// from `/etc/chronos/conf`, one file per flag.
     pub fn mesosphere() -> Self {
         Self {
-            placement: Placement::from_package("chronos"),
+            placement: InstallSettings::from_package("chronos"),
             program: None,
         }
     }
@@ -41,7 +41,7 @@ impl ChronosLayout {
     /// writes a systemd unit that starts `bin/chronos` with the flags as arguments.
     pub fn archive(prefix: impl Into<String>) -> Self {
         Self {
-            placement: Placement::archive(prefix.into()),
+            placement: InstallSettings::from_archive(prefix.into()),
             program: None,
         }
     }

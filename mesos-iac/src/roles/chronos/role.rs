@@ -4,10 +4,10 @@ use crate::model::{
 };
 use crate::roles::Version;
 use crate::roles::common::{
-    Changes, check_port_flag, declare_flag_directory, principal_secret_file, render_environment,
+    RestartTriggers, check_port_flag, declare_flag_directory, principal_secret_file, render_environment,
 };
 use crate::roles::flags::{CheckedFlag, Chronos as Program, Flag, FlagText, FlagValue, Flags, chronos};
-use crate::roles::framework::{Framework, HasJava, Settings};
+use crate::roles::framework::{Framework, HasJava, LaunchSettings};
 use crate::roles::mesos::Mesos;
 use crate::roles::updates::FrameworkUpdate;
 use crate::words::Secret;
@@ -99,7 +99,7 @@ impl Chronos {
         self
     }
 
-    fn build_flags(&self, cx: &mut Cx<'_>, changes: &mut Changes) -> Result<Vec<CheckedFlag>> {
+    fn build_flags(&self, cx: &mut Cx<'_>, changes: &mut RestartTriggers) -> Result<Vec<CheckedFlag>> {
         let zk = self.mesos.zk_url(cx)?;
         let hosts: Vec<String> = zk
             .servers()
@@ -147,11 +147,11 @@ impl Declares for Chronos {
             port: self.port,
         };
         framework.check()?;
-        let mut changes = Changes::default();
+        let mut changes = RestartTriggers::default();
         framework.declare_software(cx, &mut changes, |package| package.provides_path("/etc/chronos"))?;
         let flags = self.build_flags(cx, &mut changes)?;
-        let mut settings = Settings {
-            variables: render_environment(&self.mesos.environment()?),
+        let mut settings = LaunchSettings {
+            variables: render_environment(&self.mesos.tls_environment()?),
             // The start scripts of early packages ignore the environment file, so assume that this package's script
             // does too.
             are_variables_read: false,

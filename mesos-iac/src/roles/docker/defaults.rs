@@ -46,7 +46,7 @@ const OBJECT_OPTIONS: [&str; 2] = ["cluster-store-opt", "log-opt"];
 ///
 /// # Errors
 /// Some options cannot be written on a command line. The message lists each of them with the reason.
-pub(super) fn render(
+pub(super) fn render_options_file(
     OptionsFile { path, variable }: OptionsFile,
     options: &Map<String, Json>,
 ) -> Result<String, String> {
@@ -121,33 +121,33 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn render_json(options: Json) -> Result<String, String> {
-        render(DEBIAN_OPTIONS_FILE, options.as_object().unwrap())
+    fn render_debian_options(options: Json) -> Result<String, String> {
+        render_options_file(DEBIAN_OPTIONS_FILE, options.as_object().unwrap())
     }
 
     #[test]
     fn renders_each_item_of_a_list_as_an_option() {
         for (in_file, in_command) in LIST_OPTIONS {
             assert_eq!(
-                render_json(json!({ in_file: ["a=1", "b"] })).unwrap(),
+                render_debian_options(json!({ in_file: ["a=1", "b"] })).unwrap(),
                 format!("DOCKER_OPTS=\"--{in_command}=a=1 --{in_command}=b\"\n")
             );
             assert_eq!(
-                render_json(json!({ in_command: "a" })).unwrap(),
+                render_debian_options(json!({ in_command: "a" })).unwrap(),
                 format!("DOCKER_OPTS=\"--{in_command}=a\"\n")
             );
             assert_eq!(
-                render_json(json!({ in_file: "a" })).unwrap(),
+                render_debian_options(json!({ in_file: "a" })).unwrap(),
                 format!("DOCKER_OPTS=\"--{in_command}=a\"\n")
             );
         }
-        assert_eq!(render_json(json!({})).unwrap(), "DOCKER_OPTS=\"\"\n");
+        assert_eq!(render_debian_options(json!({})).unwrap(), "DOCKER_OPTS=\"\"\n");
     }
 
     #[test]
     fn renders_scalar_and_object_options() {
         assert_eq!(
-            render_json(json!({
+            render_debian_options(json!({
                 "debug": true, "log-driver": "json-file", "mtu": 1400, "log-opts": { "max-size": "10m", "max-file": 3 },
             }))
             .unwrap(),
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_options_invalid_on_a_command_line() {
+    fn rejects_options_unfit_for_a_command_line() {
         for (options, expected) in [
             (
                 json!({ "graph": "/srv/my data" }),
@@ -186,11 +186,11 @@ mod tests {
             (json!({ "a b": 1 }), "`a b`: invalid name"),
             (json!({ "-debug": 1 }), "`-debug`: invalid name"),
         ] {
-            let error = render_json(options).unwrap_err();
+            let error = render_debian_options(options).unwrap_err();
             assert!(error.contains(expected), "{error}");
             assert!(error.contains("1.12 or later"), "{error}");
         }
-        let both = render_json(json!({ "a": null, "b": " ", "good": 1 })).unwrap_err();
+        let both = render_debian_options(json!({ "a": null, "b": " ", "good": 1 })).unwrap_err();
         assert!(
             both.contains("`a`") && both.contains("`b`") && !both.contains("good"),
             "{both}"

@@ -3,7 +3,7 @@ use crate::kinds::{directory, file, service};
 use crate::model::{
     Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, Gate, MaxDown, Result, Rollout, RolloutOrder,
 };
-use crate::roles::common::Changes;
+use crate::roles::common::RestartTriggers;
 use crate::roles::{Source, Version};
 use mesos_iac_macros::Role;
 use serde_json::{Map, Value as Json, json};
@@ -81,7 +81,7 @@ impl Docker {
         )))
     }
 
-    fn options(&self) -> Map<String, Json> {
+    fn options_with_registries(&self) -> Map<String, Json> {
         let mut options = self.options.clone();
         if !self.registries.is_empty() {
             options.insert("insecure-registries".to_owned(), json!(self.registries));
@@ -108,7 +108,7 @@ impl Declares for Docker {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let mut changes = Changes::default();
+        let mut changes = RestartTriggers::default();
         self.source.hold_against(cx, "Docker", self.version);
         let is_rpm = self.source.installs_rpms(cx);
         let options_file = if is_rpm {
@@ -124,7 +124,7 @@ impl Declares for Docker {
                 package
             }
         }));
-        let mut options = self.options();
+        let mut options = self.options_with_registries();
         let is_old = self.version < Version::new(1, 12, 0);
         if is_old && !(is_rpm && options.is_empty()) {
             if is_rpm {
@@ -133,7 +133,7 @@ impl Declares for Docker {
                 // SELinux by default here too.
                 options.entry("selinux-enabled").or_insert(Json::Bool(true));
             }
-            let text = defaults::render(options_file, &options)
+            let text = defaults::render_options_file(options_file, &options)
                 .map_err(|reason| Error::message(format!("invalid options for Docker {}: {reason}", self.version)))?;
             changes.add(cx.add(file(options_file.path).content(text)));
         } else if !options.is_empty() {

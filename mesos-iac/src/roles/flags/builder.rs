@@ -175,7 +175,8 @@ impl<P: Program> Flags<P> {
         self
     }
 
-    /// Adds all flags of `others`. If `self` and `others` set the same flag, [`checked`](Self::checked) reports an error.
+    /// Adds all flags of `others`. If `self` and `others` set the same flag, [`checked`](Self::checked) reports an
+    /// error.
     pub fn merge(mut self, others: Self) -> Self {
         self.entries.extend(others.entries);
         self
@@ -206,7 +207,7 @@ impl<P: Program> Flags<P> {
     }
 
     /// Returns the value of the named flag as text. Returns `None` if the flag is not set, or is a switch or a secret.
-    pub(in crate::roles) fn text(&self, name: &str) -> Option<&str> {
+    pub(in crate::roles) fn value_as_text(&self, name: &str) -> Option<&str> {
         match self.value(name)? {
             Written::Text(text) => Some(text),
             _ => None,
@@ -215,16 +216,16 @@ impl<P: Program> Flags<P> {
 
     /// Returns the value of the named flag as file content. Unlike [`text`](Self::text), this also returns secret
     /// values.
-    pub(in crate::roles) fn content(&self, name: &str) -> Option<Content> {
+    pub(in crate::roles) fn value_as_content(&self, name: &str) -> Option<Content> {
         match self.value(name)? {
             Written::Secret(content) => Some(content.clone()),
-            _ => self.text(name).map(Content::text),
+            _ => self.value_as_text(name).map(Content::text),
         }
     }
 
     /// Returns whether the named boolean flag is explicitly set to true.
     pub(in crate::roles) fn is_on(&self, name: &str) -> bool {
-        self.value(name) == Some(&Written::Switch(true)) || matches!(self.text(name), Some("" | "true" | "1"))
+        self.value(name) == Some(&Written::Switch(true)) || matches!(self.value_as_text(name), Some("" | "true" | "1"))
     }
 
     fn value(&self, name: &str) -> Option<&Written> {

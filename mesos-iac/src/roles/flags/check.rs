@@ -146,7 +146,7 @@ fn reject_duplicates(known: &Known, entries: &[Entry], problems: &mut Problems) 
 /// Looks up a flag in the program's flag table, and determines the name that `version` uses for the flag.
 fn resolve(known: &Known, named: &FlagName, version: Version) -> Result<ResolvedFlag, Problem> {
     match named {
-        FlagName::Typed(facts) => match facts.name_in(version, known.versions) {
+        FlagName::Typed(facts) => match facts.name_in_version(version, known.versions) {
             Some((name, presence)) => Ok(resolve_known_flag(facts, name, presence)),
             None => Err(unsupported_flag_error(known, facts, facts.name, version)),
         },
@@ -186,7 +186,7 @@ fn resolve_name(known: &Known, name: &str, version: Version) -> Result<ResolvedF
     let Some(facts) = known.flags().find(|facts| facts.names().any(|known| known == name)) else {
         return Err(unknown_flag_error(known, name, version));
     };
-    let Some((current, presence)) = facts.name_in(version, known.versions) else {
+    let Some((current, presence)) = facts.name_in_version(version, known.versions) else {
         return Err(unsupported_flag_error(known, facts, name, version));
     };
     if name == current {
@@ -204,8 +204,9 @@ fn resolve_name(known: &Known, name: &str, version: Version) -> Result<ResolvedF
             format!("unknown flag `--{name}` of {product} {version}: this version cannot turn off `--{current}`");
         return Err(invalid_flag_error(message).hint("remove it"));
     }
-    let is_alias =
-        |(alias, spans): (&str, Spans)| alias == name && spans.presence(version, known.versions) != Presence::No;
+    let is_alias = |(alias, spans): (&str, Spans)| {
+        alias == name && spans.estimate_presence(version, known.versions) != Presence::No
+    };
     let message = match facts.alias.is_some_and(is_alias) {
         true => format!("`--{name}` is deprecated in {product} {version}, where its name is `--{current}`"),
         false => format!("unknown flag `--{name}` of {product} {version}, where its name is `--{current}`"),
@@ -221,7 +222,7 @@ fn unknown_flag_error(known: &Known, name: &str, version: Version) -> Problem {
     let problem = invalid_flag_error(format!("unknown flag `--{dashless}` of {} {version}", known.name));
     let names: Vec<&str> = known
         .flags()
-        .filter_map(|facts| facts.name_in(version, known.versions))
+        .filter_map(|facts| facts.name_in_version(version, known.versions))
         .map(|(name, _)| name)
         .collect();
     match find_closest_word(bare, &names) {
@@ -287,7 +288,7 @@ fn check_value(known: &Known, flag: &ResolvedFlag, written: &Written, version: V
         return Ok(convert_without_validation(written));
     };
     let written = match written {
-        Written::Text(text) => form::check(facts, known.dialect, version, text).map_err(invalid_value)?,
+        Written::Text(text) => form::parse_flag_value(facts, known.dialect, version, text).map_err(invalid_value)?,
         other => other.clone(),
     };
     match written {

@@ -59,7 +59,7 @@ pub struct Facts {
     pub(super) defaults: &'static [(&'static str, Option<&'static str>)],
     pub(super) choices: &'static [(&'static str, &'static [&'static str])],
     pub(super) members: &'static [&'static str],
-    pub(super) special_items: SpecialItems,
+    pub(super) special_items: VersionDependentItems,
     pub(super) min: Option<&'static str>,
     pub(super) max: Option<&'static str>,
     pub(super) build_option: Option<&'static str>,
@@ -69,7 +69,7 @@ pub struct Facts {
 
 /// Items of a list flag that only some versions accept. Each tuple holds the item, a range of versions, and the item's
 /// meaning in those versions.
-type SpecialItems = &'static [(&'static str, &'static str, ItemMeaning)];
+type VersionDependentItems = &'static [(&'static str, &'static str, ItemMeaning)];
 
 /// Meaning that an item of a list flag has in a range of versions. For example, `cgroups` in `--isolation` is a
 /// deprecated alias.
@@ -174,7 +174,7 @@ impl Facts {
     }
 
     /// Sets the list items whose meaning depends on the version.
-    pub(super) const fn special_items(mut self, items: SpecialItems) -> Self {
+    pub(super) const fn special_items(mut self, items: VersionDependentItems) -> Self {
         self.special_items = items;
         self
     }
@@ -316,15 +316,15 @@ impl Facts {
 
     /// Returns the flag's name in `version`, and how certain it is that this version has the flag. Returns `None` if
     /// the version lacks the flag.
-    pub(super) fn name_in(&self, version: Version, known: &[Version]) -> Option<(&'static str, Presence)> {
-        let newest = self.spans.presence(version, known);
-        let likely = match self.likely.presence(version, known) {
+    pub(super) fn name_in_version(&self, version: Version, known: &[Version]) -> Option<(&'static str, Presence)> {
+        let newest = self.spans.estimate_presence(version, known);
+        let likely = match self.likely.estimate_presence(version, known) {
             Presence::No => Presence::No,
             _ => Presence::Likely,
         };
         let former = self
             .former
-            .map_or(Presence::No, |(_, spans)| spans.presence(version, known));
+            .map_or(Presence::No, |(_, spans)| spans.estimate_presence(version, known));
         match (newest.max(likely), former, self.former) {
             (newest, former, Some((name, _))) if former > newest => Some((name, former)),
             (Presence::No, _, _) => None,
@@ -407,7 +407,7 @@ impl Spans {
     /// Estimates whether `version` has the flag that these ranges describe. The ranges were verified only for the
     /// versions in `known`. For any other version, the result is derived from the nearest older and newer known
     /// versions.
-    pub(super) fn presence(self, version: Version, known: &[Version]) -> Presence {
+    pub(super) fn estimate_presence(self, version: Version, known: &[Version]) -> Presence {
         let below = known.iter().rev().find(|known| **known <= version);
         let above = known.iter().find(|known| **known >= version);
         match (below.map(|v| self.contains(*v)), above.map(|v| self.contains(*v))) {
@@ -443,7 +443,7 @@ mod tests {
             .map(|v| v.parse().unwrap())
             .into();
         let spans = Spans::new("1.0..1.5 1.5.2..");
-        let presence = |text: &str| spans.presence(text.parse().unwrap(), &known);
+        let presence = |text: &str| spans.estimate_presence(text.parse().unwrap(), &known);
         assert_eq!(presence("0.19.0"), Presence::No);
         assert_eq!(presence("0.18.0"), Presence::No);
         assert_eq!(presence("0.28.0"), Presence::Likely);

@@ -56,7 +56,12 @@ impl From<FormError> for Error {
 }
 
 /// Validates a flag value that was given as text, and converts the text to a [`Written`] value.
-pub(super) fn check(facts: &Facts, dialect: Dialect, version: Version, text: &str) -> Result<Written, FormError> {
+pub(super) fn parse_flag_value(
+    facts: &Facts,
+    dialect: Dialect,
+    version: Version,
+    text: &str,
+) -> Result<Written, FormError> {
     if let Some(control) = text.chars().find(|c| c.is_control() && *c != '\n' && *c != '\t') {
         return Err(FormError::new(format!(
             "invalid value: it contains the control character {control:?}"

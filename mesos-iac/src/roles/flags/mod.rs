@@ -43,7 +43,7 @@ pub use value::{FlagPath, FlagValue, Form, Json, List, Milliseconds, NameAndPass
 use program::Dialect;
 
 /// Returns the versions that the flag table of program `P` is based on, in ascending order.
-pub(in crate::roles) fn releases<P: Program>() -> &'static [crate::roles::Version] {
+pub(in crate::roles) fn known_versions<P: Program>() -> &'static [crate::roles::Version] {
     P::KNOWN.versions
 }
 

@@ -99,9 +99,9 @@ impl FromStr for MesosDuration {
                 "invalid duration {text:?}: expected a number and one of ns, us, ms, secs, mins, hrs, days, weeks"
             ))
         };
-        let (number, unit) = split_unit(text);
+        let (number, unit) = split_number_and_unit(text);
         let Some((_, size)) = TIME_UNITS.iter().find(|(name, _)| *name == unit) else {
-            let (number, unit) = split_unit(text.trim());
+            let (number, unit) = split_number_and_unit(text.trim());
             let unit = unit.trim().to_ascii_lowercase();
             let corrected = TIME_UNIT_CORRECTIONS.iter().find(|(spelling, _)| *spelling == unit);
             let corrected = corrected
@@ -131,7 +131,7 @@ impl FlagValue for MesosDuration {
 }
 
 /// Splits `12.5mins` into `12.5` and `mins`.
-fn split_unit(text: &str) -> (&str, &str) {
+fn split_number_and_unit(text: &str) -> (&str, &str) {
     let digits = text
         .bytes()
         .take_while(|byte| byte.is_ascii_digit() || *byte == b'.')
@@ -230,7 +230,7 @@ impl FromStr for Bytes {
                 .find(|(name, _)| name.eq_ignore_ascii_case(unit))
                 .map(|(_, size)| *size)
         };
-        let (number, unit) = split_unit(text);
+        let (number, unit) = split_number_and_unit(text);
         if let (Some(size), true) = (unit_size(unit), number.bytes().all(|byte| byte.is_ascii_digit())) {
             let number: u64 = number.parse().map_err(|_| invalid())?;
             let bytes = number.checked_mul(size);
@@ -240,7 +240,7 @@ impl FromStr for Bytes {
         }
         // Suggest a correction for common mistakes: a fraction, a space before the unit, or a unit such as `GiB` or
         // `G`.
-        let (number, unit) = split_unit(text.trim());
+        let (number, unit) = split_number_and_unit(text.trim());
         let unit = unit.trim().to_ascii_uppercase().replace('I', "");
         let unit = if unit.ends_with('B') { unit } else { format!("{unit}B") };
         let corrected = unit_size(&unit).and_then(|size| multiply_decimal(number, size.into()));
@@ -415,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn error_states_the_maximum_duration() {
+    fn overflow_error_includes_the_maximum_duration() {
         assert!("15250weeks".parse::<MesosDuration>().is_ok());
         let error = "15251weeks".parse::<MesosDuration>().unwrap_err();
         assert_eq!(
@@ -464,7 +464,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_percentages_above_100() {
+    fn accepts_only_percentages_from_0_to_100() {
         for text in ["0%", "50%", "100%", "12.5%"] {
             assert!(check_percent(text).is_ok(), "{text}");
         }

@@ -46,7 +46,7 @@ impl<'a> Settings<'a> {
     }
 
     /// Returns the value of a flag as text. Returns `None` if the flag is a switch or a secret, or is not set.
-    fn text(&self, identity: &str) -> Option<&'a str> {
+    fn value_as_text(&self, identity: &str) -> Option<&'a str> {
         match &self.get(identity)?.value {
             FlagText::Text(text) => Some(text),
             _ => None,
@@ -55,7 +55,7 @@ impl<'a> Settings<'a> {
 
     fn text_or_default(&self, identity: &str) -> Option<&'a str> {
         match self.get(identity) {
-            Some(_) => self.text(identity),
+            Some(_) => self.value_as_text(identity),
             None => {
                 let facts = self.known.flags().find(|facts| facts.name == identity)?;
                 facts.default_in(self.version)
@@ -96,7 +96,7 @@ impl<'a> Settings<'a> {
     }
 
     /// Reports an error with `reason` and `hint` if `flag` is set.
-    fn reject(&self, flag: &str, reason: &str, hint: &str, problems: &mut Problems) {
+    fn reject_if_set(&self, flag: &str, reason: &str, hint: &str, problems: &mut Problems) {
         if let Some(flag) = self.get(flag) {
             let problem = self.problem(format!("`--{}` {reason}", flag.name));
             problems.push(problem.at("set here", flag.location.clone()).hint(hint));
@@ -119,14 +119,17 @@ pub(super) const MASTER_RULES: Rules = Rules {
         flags.reject_combination("zk", "master_detector", problems);
         flags.require_other_flag("master_contender", "master_detector", problems);
         flags.require_other_flag("master_detector", "master_contender", problems);
-        if flags.text("authorizers").is_some_and(|names| names.contains(',')) {
-            flags.reject("authorizers", "accepts only one authorizer", "keep one", problems);
+        if flags
+            .value_as_text("authorizers")
+            .is_some_and(|names| names.contains(','))
+        {
+            flags.reject_if_set("authorizers", "accepts only one authorizer", "keep one", problems);
         }
         let is_strict = flags
             .get("registry_strict")
             .is_some_and(|setting| setting.value == FlagText::Switch(true));
         if is_strict && flags.version >= Version::new(1, 0, 0) {
-            flags.reject("registry_strict", "is not supported since 1.0", "remove it", problems);
+            flags.reject_if_set("registry_strict", "is not supported since 1.0", "remove it", problems);
         }
         reject_different_sorters(flags, problems);
     },
@@ -151,7 +154,7 @@ fn reject_different_sorters(flags: &Settings<'_>, problems: &mut Problems) {
         && setting.name == "user_sorter"
         && roles != Some("drf")
     {
-        flags.reject("role_sorter", "accepts only `drf`", "write `drf`", problems);
+        flags.reject_if_set("role_sorter", "accepts only `drf`", "write `drf`", problems);
         return;
     }
     if roles == frameworks {
@@ -180,16 +183,16 @@ pub(super) const AGENT_RULES: Rules = Rules {
             let value = serde_json::from_str::<serde_json::Value>(text);
             value.is_ok_and(|value| value.get("fault_domain").is_none())
         };
-        if flags.text("domain").is_some_and(lacks_fault_domain) {
+        if flags.value_as_text("domain").is_some_and(lacks_fault_domain) {
             let hint = r#"write `{"fault_domain":{"region":{"name":…},"zone":{"name":…}}}`"#;
-            flags.reject("domain", "requires a `fault_domain`", hint, problems);
+            flags.reject_if_set("domain", "requires a `fault_domain`", hint, problems);
         }
         if flags
-            .text("domain_socket_location")
+            .value_as_text("domain_socket_location")
             .is_some_and(|path| path.len() >= 108)
         {
             let reason = "is too long: the path of a socket must be shorter than 108 bytes";
-            flags.reject("domain_socket_location", reason, "choose a shorter path", problems);
+            flags.reject_if_set("domain_socket_location", reason, "choose a shorter path", problems);
         }
         let duration = |flag| {
             flags
@@ -203,7 +206,7 @@ pub(super) const AGENT_RULES: Rules = Rules {
             let flag = if is_set { "perf_duration" } else { "perf_interval" };
             let reason = format!("makes perf samples overlap: they take {duration} and start every {interval}");
             let hint = "set `perf_duration` to at most `perf_interval`";
-            flags.reject(flag, &reason, hint, problems);
+            flags.reject_if_set(flag, &reason, hint, problems);
         }
     },
     missing: |flags, problems| {
@@ -225,16 +228,16 @@ fn reject_common_conflicts(flags: &Settings<'_>, problems: &mut Problems) {
 pub(super) const MARATHON_RULES: Rules = Rules {
     forbidden: |flags, problems| {
         let chunks = "metrics_histogram_reservoir_resetting_chunks";
-        if flags.text(chunks) == Some("1") {
-            flags.reject(chunks, "must be 0 or at least 2", "write 0 or 2", problems);
+        if flags.value_as_text(chunks) == Some("1") {
+            flags.reject_if_set(chunks, "must be 0 or at least 2", "write 0 or 2", problems);
         }
         let has_path = |text: &str| {
             text.strip_prefix("zk://")
                 .map(|rest| rest.find('/').is_some_and(|index| index + 1 < rest.len()))
         };
-        if flags.text("zk").and_then(has_path) == Some(false) {
+        if flags.value_as_text("zk").and_then(has_path) == Some(false) {
             let hint = "write `zk://host:port/marathon`";
-            flags.reject("zk", "requires a path", hint, problems);
+            flags.reject_if_set("zk", "requires a path", hint, problems);
         }
     },
     missing: |flags, problems| flags.require_flag("master", "Marathon requires the address of the masters", problems),

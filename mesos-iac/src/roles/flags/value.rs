@@ -46,7 +46,8 @@ pub enum Form {
     Choice,
     /// ZooKeeper URL, or a `file://` URL of a file that contains the ZooKeeper URL.
     Zk,
-    /// Address of the Mesos masters: a ZooKeeper URL, `host:port`, or a `file://` URL of a file that contains the address.
+    /// Address of the Mesos masters: a ZooKeeper URL, `host:port`, or a `file://` URL of a file that contains the
+    /// address.
     Master,
     /// Mesos role, [`RoleName`](crate::roles::mesos::RoleName).
     Role,
@@ -110,8 +111,8 @@ macro_rules! values_via_display {
 
 values_via_display!(String: Text, i64: Int, u32: Uint, u16: Port, f64: Double, IpAddr: Ip, Ipv4Addr: Ip, Ipv6Addr: Ip);
 
-/// Path on the host, absolute or relative to the working directory of the daemon. Flags that name a program also accept a
-/// name to look up in `PATH`.
+/// Path on the host, absolute or relative to the working directory of the daemon. Flags that name a program also accept
+/// a name to look up in `PATH`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FlagPath(String);
 
@@ -306,7 +307,7 @@ unitless_duration! {
 mod tests {
     use super::*;
 
-    fn text(value: impl FlagValue) -> String {
+    fn written_text(value: impl FlagValue) -> String {
         match value.written() {
             Written::Text(text) => text,
             other => panic!("{other:?}"),
@@ -315,12 +316,12 @@ mod tests {
 
     #[test]
     fn writes_values_in_the_format_of_their_type() {
-        assert_eq!(text(List::from(["docker", "mesos"])), "docker,mesos");
-        assert_eq!(text(UintList::from([0, 2])), "0,2");
-        assert_eq!(text(0.1), "0.1");
-        assert_eq!(text(Milliseconds::from(Duration::from_secs(10))), "10000");
-        assert_eq!(text(Seconds::from(Duration::from_secs(600))), "600");
-        assert_eq!(text(Json::from(serde_json::json!({"a": 1}))), r#"{"a":1}"#);
+        assert_eq!(written_text(List::from(["docker", "mesos"])), "docker,mesos");
+        assert_eq!(written_text(UintList::from([0, 2])), "0,2");
+        assert_eq!(written_text(0.1), "0.1");
+        assert_eq!(written_text(Milliseconds::from(Duration::from_secs(10))), "10000");
+        assert_eq!(written_text(Seconds::from(Duration::from_secs(600))), "600");
+        assert_eq!(written_text(Json::from(serde_json::json!({"a": 1}))), r#"{"a":1}"#);
         assert_eq!(true.written(), Written::Switch(true));
     }
 

@@ -20,7 +20,7 @@ pub(super) struct Marathons {
 impl Marathons {
     /// Selects the Marathons at `addresses`, or all Marathons of the cluster if the list is empty. The `credentials`
     /// argument is the fallback for Marathons that have no login of their own.
-    pub(super) fn find(cx: &Cx<'_>, addresses: &[String], credentials: Option<&Secret<String>>) -> Result<Self> {
+    pub(super) fn select(cx: &Cx<'_>, addresses: &[String], credentials: Option<&Secret<String>>) -> Result<Self> {
         let endpoints = cx.endpoints::<MarathonApi>();
         let mut addresses = match addresses.is_empty() {
             true => endpoints.iter().map(|(_, api)| api.addr).collect(),

@@ -25,7 +25,7 @@ pub(super) fn admin_socket(host: &HostView<'_>) -> &'static str {
 ///
 /// # Errors
 /// `source` is `None`, and the distribution's HAProxy is too old.
-pub(super) fn install(cx: &mut Cx<'_>, source: Option<&Source>) -> Result<Installed> {
+pub(super) fn declare_packages(cx: &mut Cx<'_>, source: Option<&Source>) -> Result<Installed> {
     match (source, cx.os()) {
         (Some(source), _) => Ok(source.declare(cx, |package| {
             package.provides_unit("haproxy").provides_path("/etc/haproxy")

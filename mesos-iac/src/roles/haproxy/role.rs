@@ -12,7 +12,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-/// Path at which the role installs the mesos-iac agent. A systemd timer runs the agent to update HAProxy's configuration.
+/// Path at which the role installs the mesos-iac agent. A systemd timer runs the agent to update HAProxy's
+/// configuration.
 const AGENT_PATH: &str = "/usr/local/lib/mesos-iac/agent";
 
 /// Configuration file of the bridge. The bridge is the command that generates HAProxy's configuration from Marathon's
@@ -32,7 +33,7 @@ pub(super) const HAPROXY_CONFIG: &str = "/etc/haproxy/haproxy.cfg";
 const UNIT_NAME: &str = "mesos-iac-haproxy-bridge";
 
 /// Oldest supported HAProxy version. Older versions lack the master-worker mode that the systemd unit requires.
-const OLDEST_VERSION: HaProxyVersion = HaProxyVersion::new(1, 8);
+const OLDEST_SUPPORTED_VERSION: HaProxyVersion = HaProxyVersion::new(1, 8);
 
 /// Port of HAProxy's health check. HAProxy binds this port only on the loopback address.
 const HEALTH_PORT: u16 = 9089;
@@ -209,10 +210,10 @@ impl HaProxy {
     }
 
     /// Checks the settings and creates the configuration of the bridge.
-    fn bridge_config(&self, marathons: &Marathons, has_old_systemd: bool) -> Result<BridgeConfig> {
-        if self.version < OLDEST_VERSION {
+    fn build_bridge_config(&self, marathons: &Marathons, has_old_systemd: bool) -> Result<BridgeConfig> {
+        if self.version < OLDEST_SUPPORTED_VERSION {
             return Err(Error::message(format!(
-                "unsupported HAProxy {}: expected {OLDEST_VERSION} or later, because older versions can't run under systemd",
+                "unsupported HAProxy {}: expected {OLDEST_SUPPORTED_VERSION} or later, because older versions can't run under systemd",
                 self.version
             )));
         }
@@ -261,7 +262,7 @@ impl HaProxy {
 /// Template variables for `haproxy.cfg`, the global configuration file that this role writes.
 #[derive(Template)]
 #[template("haproxy.cfg.j2")]
-struct Config {
+struct ConfigTemplate {
     generated: &'static str,
     socket: &'static str,
     health_port: u16,
@@ -283,9 +284,9 @@ impl Declares for HaProxy {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let marathons = Marathons::find(cx, &self.marathons, self.credentials.as_ref())?;
+        let marathons = Marathons::select(cx, &self.marathons, self.credentials.as_ref())?;
         let has_old_systemd = packaging::is_enterprise_linux_7_based(cx);
-        let bridge_config = self.bridge_config(&marathons, has_old_systemd)?;
+        let bridge_config = self.build_bridge_config(&marathons, has_old_systemd)?;
         if let Some((user, _)) = &self.stats
             && !is_valid_stats_user(user)
         {
@@ -294,10 +295,10 @@ impl Declares for HaProxy {
             )));
         }
 
-        let haproxy = packaging::install(cx, self.source.as_ref())?;
+        let haproxy = packaging::declare_packages(cx, self.source.as_ref())?;
         let prerequisites = packaging::declare_prerequisites(cx, &haproxy)?;
         let (stats_user, stats_password) = self.stats.clone().unzip();
-        let config = Config {
+        let config = ConfigTemplate {
             generated: GENERATED_DIRECTORY,
             socket: packaging::admin_socket(cx),
             health_port: HEALTH_PORT,

@@ -57,7 +57,7 @@ fn check_mesos_hosts(cx: &LintCx<'_>) {
 }
 
 fn check_metadata_deletion(cx: &LintCx<'_>, host: &LintHost<'_>, command: &HostCommand<'_>) {
-    let [program, arguments @ ..] = command.program() else {
+    let [program, arguments @ ..] = command.program_and_arguments() else {
         return;
     };
     let is_metadata = |word: &String| {
@@ -105,8 +105,8 @@ fn check_undeclared_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon)
     // assume that it has the units.
     let has_units = host.view().family() != Some(Family::Photon)
         || read_mesos(host, daemon).is_some_and(|mesos| mesos.uses_start_script);
-    if is_installed && has_units && read_mesos(host, other).is_none() && other.declared_state(host).is_none() {
-        let unit = other.units()[0];
+    if is_installed && has_units && read_mesos(host, other).is_none() && other.is_declared_running(host).is_none() {
+        let unit = other.unit_names()[0];
         let message =
             format!("the package `mesos` also starts the {other}, but only the {daemon} is declared on this host");
         cx.report(

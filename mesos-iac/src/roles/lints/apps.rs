@@ -2,7 +2,7 @@ use crate::lint::LintCx;
 use crate::lint_rule;
 use crate::roles::mesos::MesosAgentAt;
 use crate::workloads::AgentView;
-use crate::workloads::marathon::stuck_apps;
+use crate::workloads::marathon::find_stuck_apps;
 
 lints! {
     NO_PORT_FOR_UPDATE = Warning "no-port-for-update": "updates of an app never finish, because old instances occupy the app's port on every Mesos agent";
@@ -17,7 +17,7 @@ fn check_app_updates(cx: &LintCx<'_>) {
         agents.extend(from_role.map(|agent| AgentView::from_role(host.name().as_str(), agent)));
         agents.extend(host.endpoints::<AgentView>().cloned());
     }
-    for app in stuck_apps(cx.cluster(), &agents) {
+    for app in find_stuck_apps(cx.cluster(), &agents) {
         let message = format!(
             "app `{}` occupies port {} on every Mesos agent that can run it, so Marathon can't start a new instance before it \
              stops an old one",

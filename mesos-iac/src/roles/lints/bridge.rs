@@ -2,7 +2,7 @@
 
 use super::finding;
 use super::read::commands::{CommandRunner, commands};
-use crate::bridge::{BridgeConfig, HostNames, Routing, enables_port, own_host_name, parse_labels};
+use crate::bridge::{BridgeConfig, HostNames, Routing, label_value_enables_port, own_host_name, parse_labels};
 use crate::lint::{Finding, LintCx, LintHost};
 use crate::lint_rule;
 use crate::model::DeployedWorkload;
@@ -19,7 +19,7 @@ lints! {
 }
 
 lint_rule!(check_bridge_commands => [&MARATHONS_COMMENT, &CONFIG_TRUNCATED_BY_REDIRECT, &SUDO_IN_CRON]);
-lint_rule!(check_apps => [&SERVICE_PORT_TWICE, &HOST_NAME_TWICE]);
+lint_rule!(check_app_conflicts => [&SERVICE_PORT_TWICE, &HOST_NAME_TWICE]);
 
 fn check_bridge_commands(cx: &LintCx<'_>) {
     for host in cx.hosts() {
@@ -68,7 +68,7 @@ fn check_marathon_list_comments(cx: &LintCx<'_>, host: &LintHost<'_>) {
 
 /// Reports apps that HAProxy will not serve, because their service port or host name conflicts with another app's.
 /// Without this lint, users would see these conflicts only in the bridge's log on a host.
-fn check_apps(cx: &LintCx<'_>) {
+fn check_app_conflicts(cx: &LintCx<'_>) {
     let files = cx.hosts().iter().filter_map(|host| host.file(BRIDGE_CONFIG));
     let bridges = files
         .filter_map(|file| BridgeConfig::parse(&file.text).ok())
@@ -130,7 +130,7 @@ impl<'c> App<'c> {
 /// Returns whether the app's labels allow HAProxy to serve the service port at `index`.
 fn is_port_enabled(app: &Value, index: usize) -> bool {
     let label = &app["labels"][format!("HAPROXY_{index}_ENABLED")];
-    label.as_str().is_none_or(enables_port)
+    label.as_str().is_none_or(label_value_enables_port)
 }
 
 fn service_ports(app: &Value) -> Vec<Option<u16>> {

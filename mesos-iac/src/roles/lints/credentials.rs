@@ -91,7 +91,7 @@ fn explain_rejected_principal(
     master: &Mesos<'_>,
     principal: &str,
 ) -> Option<(String, &'static str)> {
-    match accepted_agents(host, master)? {
+    match read_accepted_agents(host, master)? {
         AcceptedAgents::Anonymous => Some((
             format!(
                 "the master on {} rejects the Mesos agent's principal `{principal}`, because the master has no \
@@ -136,7 +136,7 @@ fn explain_missing_credential(host: &LintHost<'_>, master: &Mesos<'_>) -> Option
 
 /// Reads a master's `--credentials` file to determine which agents the master accepts. Returns `None` if the content of
 /// the file is unknown or invalid.
-fn accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<AcceptedAgents<'c>> {
+fn read_accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<AcceptedAgents<'c>> {
     let Some(setting) = master.get("credentials") else {
         return Some(AcceptedAgents::Anonymous);
     };
@@ -145,7 +145,7 @@ fn accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<Accept
         true => {
             let json: Value = serde_json::from_str(text).ok()?;
             let entries = json.get("credentials")?.as_array()?.iter();
-            entries.map(json_principal).collect::<Option<Vec<String>>>()?
+            entries.map(principal_from_json).collect::<Option<Vec<String>>>()?
         }
         false => text.lines().filter_map(first_word).collect(),
     };
@@ -157,7 +157,7 @@ fn accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<Accept
 fn read_principal(host: &LintHost<'_>, credential: &Setting<'_>) -> Option<String> {
     let text = file_content(host, credential)?;
     match text.trim_start().starts_with('{') {
-        true => json_principal(&serde_json::from_str(text).ok()?),
+        true => principal_from_json(&serde_json::from_str(text).ok()?),
         false => first_word(text),
     }
 }
@@ -170,7 +170,7 @@ fn file_content<'a>(host: &'a LintHost<'_>, setting: &Setting<'_>) -> Option<&'a
     (!file.text.trim_start().starts_with('«')).then_some(file.text.as_str())
 }
 
-fn json_principal(entry: &Value) -> Option<String> {
+fn principal_from_json(entry: &Value) -> Option<String> {
     Some(entry.get("principal")?.as_str()?.to_owned())
 }
 

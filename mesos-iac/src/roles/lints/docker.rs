@@ -18,7 +18,7 @@ lint_rule!(check_docker => [&DOCKER_INSECURE_NETWORK, &DOCKER_OPEN_API, &DOCKER_
 fn check_docker(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         check_other_args_variable(cx, host);
-        for options in daemon_options(host) {
+        for options in read_daemon_options(host) {
             for network in options.insecure_registries.iter().filter(|name| is_network(name)) {
                 let message = format!(
                     "Docker trusts every registry in {network} without encryption (set by {})",
@@ -88,7 +88,7 @@ struct DaemonOptions<'c> {
     verifies_clients: bool,
 }
 
-fn daemon_options<'c>(host: &LintHost<'c>) -> Vec<DaemonOptions<'c>> {
+fn read_daemon_options<'c>(host: &LintHost<'c>) -> Vec<DaemonOptions<'c>> {
     let mut result = Vec::new();
     if let Some(file) = host.file("/etc/docker/daemon.json")
         && let Ok(config) = serde_json::from_str::<Value>(&file.text)
@@ -116,7 +116,7 @@ fn daemon_options<'c>(host: &LintHost<'c>) -> Vec<DaemonOptions<'c>> {
         .iter()
         .filter(|command| command.runner == CommandRunner::Init)
     {
-        if let [program, arguments @ ..] = command.program()
+        if let [program, arguments @ ..] = command.program_and_arguments()
             && matches!(shell::program_name(program), "dockerd" | "docker" | "docker-daemon")
         {
             result.push(parse_arguments(command.id, command.location.clone(), arguments));

@@ -32,8 +32,8 @@ fn check_ensembles(cx: &LintCx<'_>) {
         .flat_map(|host| configs(host).map(move |config| (host, config)))
         .collect();
     for (host, config) in &members {
-        check_servers(cx, host, config);
-        check_my_id(cx, host, config);
+        check_server_lines(cx, host, config);
+        check_myid_file(cx, host, config);
     }
     let mut members_by_address: HashMap<&str, usize> = HashMap::new();
     for (index, (host, _)) in members.iter().enumerate() {
@@ -87,7 +87,7 @@ fn check_ensembles(cx: &LintCx<'_>) {
     }
 }
 
-fn check_servers(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
+fn check_server_lines(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
     for (number, line, error) in &config.invalid_servers {
         let message = format!(
             "invalid server `{line}` in line {number} of {}: {error}",
@@ -132,7 +132,7 @@ fn check_servers(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) 
     }
 }
 
-fn check_my_id(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
+fn check_myid_file(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
     match config.my_id {
         Some(file) if !config.id().is_some_and(|id| (1..=255).contains(&id)) && !file.text.contains('«') => {
             let message = format!(

@@ -32,9 +32,10 @@ fn check_firewalls(cx: &LintCx<'_>) {
         for command in &commands {
             let is_refilled = || {
                 let mut others = commands.iter().filter(|other| is_in_same_job(command, other));
-                flushes_rules(command.program()) && others.any(|other| adds_rules(command.program(), other.program()))
+                flushes_rules(command.program_and_arguments())
+                    && others.any(|other| adds_rules(command.program_and_arguments(), other.program_and_arguments()))
             };
-            if opens_all_ports(command.program()) && !is_refilled() {
+            if opens_all_ports(command.program_and_arguments()) && !is_refilled() {
                 let message = format!("{} opens all ports of the host", command.location);
                 cx.report(finding(&FIREWALL_OFF, host, Some(command.id), message).hint(FIREWALL_HINT));
             }
@@ -66,7 +67,8 @@ fn has_firewall_resource(host: &LintHost<'_>) -> bool {
     })
 }
 
-/// Returns whether two commands are part of the same script, unit or cron job. Each line of a cron table is a separate job.
+/// Returns whether two commands are part of the same script, unit or cron job. Each line of a cron table is a separate
+/// job.
 fn is_in_same_job(command: &HostCommand<'_>, other: &HostCommand<'_>) -> bool {
     command.id == other.id && (command.runner != CommandRunner::Cron || command.location == other.location)
 }

@@ -26,12 +26,12 @@ const FLAG_DIRECTORIES: [&str; 3] = ["/etc/mesos-master", "/etc/mesos-slave", "/
 fn check_flag_files(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for directory in FLAG_DIRECTORIES {
-            check_file_names(cx, host, directory);
+            check_flag_directory(cx, host, directory);
             for subdirectory in ["attributes", "resources"] {
-                check_backups(cx, host, &format!("{directory}/{subdirectory}"));
+                check_stray_backup_files(cx, host, &format!("{directory}/{subdirectory}"));
             }
         }
-        check_file_names(cx, host, "/etc/marathon/conf");
+        check_flag_directory(cx, host, "/etc/marathon/conf");
         for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
             check_duplicate_flags(cx, host, &mesos);
             check_unread_files(cx, host, &mesos);
@@ -123,7 +123,8 @@ fn check_duplicate_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>
     }
 }
 
-/// Returns whether the file name has the suffix of a backup from an editor, a package manager or a version control system.
+/// Returns whether the file name has the suffix of a backup from an editor, a package manager or a version control
+/// system.
 fn is_backup(name: &str) -> bool {
     const SUFFIXES: [&str; 14] = [
         "~",
@@ -144,7 +145,7 @@ fn is_backup(name: &str) -> bool {
     SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
 }
 
-fn check_file_names(cx: &LintCx<'_>, host: &LintHost<'_>, directory: &str) {
+fn check_flag_directory(cx: &LintCx<'_>, host: &LintHost<'_>, directory: &str) {
     for (name, file) in host.files_in(directory).filter(|(name, _)| !name.starts_with('.')) {
         let flag = match name.strip_prefix('?') {
             Some(switch) => switch.strip_prefix("no-").unwrap_or(switch),
@@ -168,7 +169,7 @@ fn check_file_names(cx: &LintCx<'_>, host: &LintHost<'_>, directory: &str) {
     }
 }
 
-fn check_backups(cx: &LintCx<'_>, host: &LintHost<'_>, directory: &str) {
+fn check_stray_backup_files(cx: &LintCx<'_>, host: &LintHost<'_>, directory: &str) {
     for (name, file) in host.files_in(directory).filter(|(name, _)| is_backup(name)) {
         let message = format!(
             "the start script reads the backup {} as the attribute or resource `{name}`",
@@ -179,7 +180,7 @@ fn check_backups(cx: &LintCx<'_>, host: &LintHost<'_>, directory: &str) {
 }
 
 fn check_unread_files(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
-    let read_directory = mesos.directory();
+    let read_directory = mesos.flag_directory();
     for directory in mesos
         .daemon
         .script_arguments()

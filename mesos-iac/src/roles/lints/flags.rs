@@ -10,7 +10,7 @@ use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::model::Problem;
 use crate::roles::Version;
-use crate::roles::flags::{Agent, ManualFlagError, Marathon, Master, check_manual_flag, releases};
+use crate::roles::flags::{Agent, ManualFlagError, Marathon, Master, check_manual_flag, known_versions};
 use crate::roles::mesos::{TlsVariableSupport, tls_variable_support};
 use crate::words::ResourceId;
 
@@ -31,7 +31,8 @@ lint_rule!(check_flags => [
     &OBSOLETE_ROLES_FLAG, &TLS_VARIABLE, &UNKNOWN_RELEASE
 ]);
 
-/// Environment variables that begin with `MESOS_` but don't set flags. They are listed in lower case, without the prefix.
+/// Environment variables that begin with `MESOS_` but don't set flags. They are listed in lower case, without the
+/// prefix.
 const NON_FLAG_VARIABLES: [&str; 6] = [
     "native_java_library",
     "native_library",
@@ -65,7 +66,7 @@ fn check_flags(cx: &LintCx<'_>) {
                 check_flag(cx, host, setting, release, &setting.name, check_manual_flag::<Marathon>);
             }
         }
-        check_release(cx, host);
+        check_unknown_release(cx, host);
     }
 }
 
@@ -216,7 +217,7 @@ fn check_tls_variables(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, 
     }
 }
 
-fn check_release(cx: &LintCx<'_>, host: &LintHost<'_>) {
+fn check_unknown_release(cx: &LintCx<'_>, host: &LintHost<'_>) {
     for release in Daemon::BOTH
         .into_iter()
         .filter_map(|daemon| release::mesos_release(host, daemon))
@@ -240,7 +241,7 @@ fn check_release(cx: &LintCx<'_>, host: &LintHost<'_>) {
 
 /// Returns a message if `version` is not a known Mesos release. The message names the nearest known releases.
 fn describe_unknown_release(version: Version) -> Option<String> {
-    let known = releases::<Master>();
+    let known = known_versions::<Master>();
     if known.contains(&version) {
         return None;
     }
@@ -265,7 +266,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_release_message_names_nearby_releases() {
+    fn unknown_release_is_shown_with_nearest_ones() {
         let message = |text: &str| describe_unknown_release(text.parse().unwrap());
         for known in ["0.19", "0.22.1", "1.2.3", "1.11.0"] {
             assert_eq!(message(known), None, "{known}");

@@ -70,7 +70,7 @@ fn check_haproxy(cx: &LintCx<'_>) {
                 .any(|section| matches!(section.kind.as_str(), "global" | "defaults"))
             {
                 config.check_timeouts();
-                config.check_backends();
+                config.check_backend_references();
             }
         }
     }
@@ -154,12 +154,13 @@ impl ConfigChecker<'_, '_> {
     fn check_section(&self, section: &Section) {
         let location = format!("`{} {}` in {}", section.kind, section.name, self.file.path);
         let is_public = |address: &str| !matches!(address, "127.0.0.1" | "localhost" | "::1" | "[::1]");
-        let has_stats = section.has(&["stats", "enable"]) || section.has(&["stats", "uri"]);
-        let has_authentication = section.has(&["stats", "auth"])
-            || section.has(&["stats", "http-request"])
-            || section.has(&["http-request", "auth"])
-            || section.has(&["http-request", "deny"]);
-        if has_stats && !has_authentication && section.binds().any(|(_, address, _)| is_public(address)) {
+        let has_stats =
+            section.has_line_starting_with(&["stats", "enable"]) || section.has_line_starting_with(&["stats", "uri"]);
+        let has_authentication = section.has_line_starting_with(&["stats", "auth"])
+            || section.has_line_starting_with(&["stats", "http-request"])
+            || section.has_line_starting_with(&["http-request", "auth"])
+            || section.has_line_starting_with(&["http-request", "deny"]);
+        if has_stats && !has_authentication && section.bind_addresses().any(|(_, address, _)| is_public(address)) {
             self.report(
                 &HAPROXY_OPEN_STATS,
                 format!("{location} shows the statistics page to other hosts without authentication"),
@@ -185,7 +186,7 @@ impl ConfigChecker<'_, '_> {
             }
         }
         let must_listen = matches!(section.kind.as_str(), "frontend" | "listen");
-        if must_listen && section.lines_with("bind").next().is_none() {
+        if must_listen && section.lines_with_keyword("bind").next().is_none() {
             let message = format!("{location} has no `bind` line and is unreachable");
             self.report(&HAPROXY_NO_BIND, message, "add `bind :PORT`");
         }
@@ -198,7 +199,9 @@ impl ConfigChecker<'_, '_> {
         let timeouts_in = |section: &Section| -> Vec<&str> {
             REQUIRED_TIMEOUTS
                 .iter()
-                .filter(|(name, old_name)| section.has(&["timeout", name]) || section.has(&[old_name]))
+                .filter(|(name, old_name)| {
+                    section.has_line_starting_with(&["timeout", name]) || section.has_line_starting_with(&[old_name])
+                })
                 .map(|(name, _)| *name)
                 .collect()
         };
@@ -237,11 +240,12 @@ impl ConfigChecker<'_, '_> {
         }
     }
 
-    fn check_backends(&self) {
+    fn check_backend_references(&self) {
         let directory = self.file.path.rsplit_once('/').map_or("", |(directory, _)| directory);
         let files = self.host.files_in(directory);
         if files.filter(|(name, _)| name.strip_suffix(".cfg").is_some()).count() > 1 {
-            // Skip the check if the directory has several `.cfg` files, because a backend may be defined in another file.
+            // Skip the check if the directory has several `.cfg` files, because a backend may be defined in another
+            // file.
             return;
         }
         let exists = |name: &str| {
@@ -251,8 +255,8 @@ impl ConfigChecker<'_, '_> {
         };
         for section in &self.sections {
             let rules = section
-                .lines_with("use_backend")
-                .chain(section.lines_with("default_backend"));
+                .lines_with_keyword("use_backend")
+                .chain(section.lines_with_keyword("default_backend"));
             for (line, words) in rules {
                 // Skip names with `%` or `$`, because HAProxy evaluates them at run time.
                 let Some(name) = words.first().filter(|name| !name.contains(['%', '$'])) else {

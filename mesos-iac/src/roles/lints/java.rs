@@ -13,7 +13,7 @@ lints! {
     JAVA_VERSION = Warning "java-version": "Marathon or Chronos runs on a Java version that it wasn't built for";
 }
 
-lint_rule!(check_java => [&MISSING_JRE]);
+lint_rule!(check_missing_java => [&MISSING_JRE]);
 lint_rule!(check_java_versions => [&JAVA_VERSION]);
 
 /// Packages that need Java but don't install it.
@@ -26,9 +26,9 @@ const PACKAGES_NEEDING_JAVA: [&str; 5] = [
 ];
 
 /// Packages that install Java as a dependency, but whose names do not contain `jre`, `jdk` or a similar word.
-const PACKAGES_WITH_JAVA: [&str; 4] = ["zookeeperd", "zookeeper", "tomcat9", "tomcat10"];
+const PACKAGES_INSTALLING_JAVA: [&str; 4] = ["zookeeperd", "zookeeper", "tomcat9", "tomcat10"];
 
-fn check_java(cx: &LintCx<'_>) {
+fn check_missing_java(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let package = PACKAGES_NEEDING_JAVA
             .iter()
@@ -43,7 +43,7 @@ fn check_java(cx: &LintCx<'_>) {
         };
         let contains_java = |name: &str| {
             let name = name.to_lowercase();
-            PACKAGES_WITH_JAVA.contains(&name.as_str())
+            PACKAGES_INSTALLING_JAVA.contains(&name.as_str())
                 || ["jre", "jdk", "java", "temurin", "corretto", "zulu"]
                     .iter()
                     .any(|part| name.contains(part))

@@ -104,13 +104,13 @@ fn check_required_variables(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Mar
 fn check_zk_path(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) {
     let get_url = |name| {
         let setting = marathon.get(name)?;
-        Some((setting, zk_url::parse(&setting.resolve_file(host).value)?.ok()?))
+        Some((setting, zk_url::parse(&setting.resolve_file_url(host).value)?.ok()?))
     };
     let Some((setting, url)) = get_url("zk") else { return };
     let path = url.path.trim_end_matches('/');
     let mesos_url = match get_url("master") {
         Some((_, url)) => Some(url),
-        None if marathon.reads_mesos_zk() => host
+        None if marathon.reads_mesos_zk_file() => host
             .file("/etc/mesos/zk")
             .and_then(|file| zk_url::parse(&file.text)?.ok()),
         None => None,

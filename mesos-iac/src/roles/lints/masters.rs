@@ -34,7 +34,10 @@ fn check_clusters(cx: &LintCx<'_>) {
             };
             // Skip daemons without a ZooKeeper address. A master without ZooKeeper runs alone and has no peers to
             // compare with.
-            let Some(key) = mesos.zk().map(|zk| cluster_key(host, &zk.resolve_file(host).value)) else {
+            let Some(key) = mesos
+                .zk_setting()
+                .map(|zk| cluster_key(host, &zk.resolve_file_url(host).value))
+            else {
                 continue;
             };
             let group = groups.entry(key).or_default();
@@ -47,7 +50,7 @@ fn check_clusters(cx: &LintCx<'_>) {
     for group in groups.values() {
         check_master_count(cx, group);
         check_quorum(cx, group);
-        check_releases(cx, group);
+        check_agents_newer_than_masters(cx, group);
         credentials::check_agent_credentials(cx, group);
     }
 }
@@ -109,13 +112,13 @@ fn check_quorum(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
         );
         let hint = match setting.id {
             Some(_) => format!("set the quorum to {majority}"),
-            None => format!("write {majority} to {}/quorum", mesos.directory()),
+            None => format!("write {majority} to {}/quorum", mesos.flag_directory()),
         };
         cx.report(finding(&MESOS_QUORUM, host, setting.id, message).hint(hint));
     }
 }
 
-fn check_releases(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
+fn check_agents_newer_than_masters(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
     let oldest = group
         .masters
         .iter()

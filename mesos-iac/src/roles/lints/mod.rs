@@ -16,7 +16,8 @@
 //!
 //! All lints are described in `docs/lints.md` and by the `lints` command.
 
-/// Defines a `static` for each lint from its level, name and summary. The lint's help page is read from `pages/NAME.md`.
+/// Defines a `static` for each lint from its level, name and summary. The lint's help page is read from
+/// `pages/NAME.md`.
 macro_rules! lints {
     ($($ident:ident = $level:ident $name:literal: $summary:literal;)+) => {
         $(

@@ -11,7 +11,7 @@ lints! {
 lint_rule!(check_repositories => [&REPOSITORY_GONE]);
 
 /// Repositories that no longer exist, as pairs of host name and path prefix.
-const CLOSED_REPOSITORIES: [(&str, &str); 5] = [
+const DISCONTINUED_REPOSITORIES: [(&str, &str); 5] = [
     ("repos.mesosphere.io", ""),
     ("repos.mesosphere.com", ""),
     ("downloads.mesosphere.io", ""),
@@ -39,7 +39,7 @@ fn check_repositories(cx: &LintCx<'_>) {
             let line = text
                 .lines()
                 .enumerate()
-                .find(|(_, line)| contains_closed_repository(line));
+                .find(|(_, line)| contains_discontinued_repository(line));
             if let Some((index, line)) = line {
                 let message = format!(
                     "line {} of {path} has a repository that no longer exists: `{}`",
@@ -59,7 +59,7 @@ fn is_repository_list(path: &str) -> bool {
     path.starts_with("/etc/apt/sources.list") || path.starts_with("/etc/yum.repos.d/") || path == "/etc/yum.conf"
 }
 
-fn contains_closed_repository(line: &str) -> bool {
+fn contains_discontinued_repository(line: &str) -> bool {
     if line.trim_start().starts_with(['#', ';']) {
         return false;
     }
@@ -67,7 +67,7 @@ fn contains_closed_repository(line: &str) -> bool {
         .filter_map(|word| word.split_once("://"))
         .any(|(_, rest)| {
             let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
-            CLOSED_REPOSITORIES
+            DISCONTINUED_REPOSITORIES
                 .iter()
                 .any(|(closed, prefix)| host.eq_ignore_ascii_case(closed) && path.starts_with(prefix))
         })
@@ -78,21 +78,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_closed_repositories_but_not_mirrors() {
+    fn finds_discontinued_repos_but_not_mirrors() {
         for line in [
             "deb http://repos.mesosphere.io/debian wheezy main",
             "URIs: https://repos.mesosphere.com/debian/",
             "baseurl=http://repos.mesosphere.io/el/7/x86_64/",
             "deb [arch=amd64] http://ppa.launchpad.net/webupd8team/java/ubuntu trusty main",
         ] {
-            assert!(contains_closed_repository(line), "{line}");
+            assert!(contains_discontinued_repository(line), "{line}");
         }
         for line in [
             "# deb http://repos.mesosphere.io/debian wheezy main",
             "deb http://mirror.lan/repos.mesosphere.io/debian wheezy main",
             "deb http://ppa.launchpad.net/openjdk-r/ppa/ubuntu trusty main",
         ] {
-            assert!(!contains_closed_repository(line), "{line}");
+            assert!(!contains_discontinued_repository(line), "{line}");
         }
     }
 }

@@ -19,17 +19,17 @@ lints! {
     FIREWALL_BLOCKS = Warning "firewall-blocks": "a firewall drops connections that Mesos needs";
 }
 
-lint_rule!(check_schedulers => [&LOOPBACK_HOST_NAME, &FIREWALL_BLOCKS]);
+lint_rule!(check_scheduler_reachability => [&LOOPBACK_HOST_NAME, &FIREWALL_BLOCKS]);
 
 /// Range from which Linux chooses a port if a program does not request a specific one.
 const EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
 
-fn check_schedulers(cx: &LintCx<'_>) {
+fn check_scheduler_reachability(cx: &LintCx<'_>) {
     if cx.hosts().len() < 2 {
         return;
     }
     for host in cx.hosts() {
-        check_host_name(cx, host);
+        check_loopback_host_name(cx, host);
         check_firewall(cx, host);
     }
 }
@@ -58,7 +58,7 @@ fn find_variable(host: &LintHost<'_>, name: &str) -> Option<String> {
         })
 }
 
-fn check_host_name(cx: &LintCx<'_>, host: &LintHost<'_>) {
+fn check_loopback_host_name(cx: &LintCx<'_>, host: &LintHost<'_>) {
     let Some(file) = host.file("/etc/hosts") else { return };
     let own_name = host.name().as_str();
     let is_own = |name: &str| name == own_name || name.split('.').next() == own_name.split('.').next();
@@ -100,16 +100,16 @@ fn check_firewall(cx: &LintCx<'_>, host: &LintHost<'_>) {
         Firewall::read_firewalld(host, &commands),
     ];
     for firewall in firewalls.iter().flatten() {
-        check_ports(cx, host, firewall);
+        check_blocked_ports(cx, host, firewall);
     }
 }
 
-fn check_ports(cx: &LintCx<'_>, host: &LintHost<'_>, firewall: &Firewall<'_>) {
+fn check_blocked_ports(cx: &LintCx<'_>, host: &LintHost<'_>, firewall: &Firewall<'_>) {
     let mut blocked: Vec<(String, &str)> = Vec::new();
     for listener in listeners(host) {
         let is_needed = listener.description.starts_with("the Mesos")
             || listener.description.starts_with("ZooKeeper") && !listener.description.contains("AdminServer");
-        if is_needed && !firewall.opens(&listener.ports) {
+        if is_needed && !firewall.allows_ports(&listener.ports) {
             let ports = format!("port {} of {}", listener.ports.start(), listener.description);
             blocked.push((ports, "open the port for the hosts of the cluster"));
         }
@@ -117,7 +117,7 @@ fn check_ports(cx: &LintCx<'_>, host: &LintHost<'_>, firewall: &Firewall<'_>) {
     let port = find_variable(host, "LIBPROCESS_PORT").and_then(|port| port.trim().parse::<u16>().ok());
     for scheduler in scheduler_names(host) {
         let ports = port.map_or(EPHEMERAL_PORTS, |port| port..=port);
-        if !firewall.opens(&ports) {
+        if !firewall.allows_ports(&ports) {
             let name = match port {
                 Some(port) => format!("port {port}, on which {scheduler} listens for the Mesos masters"),
                 None => format!("the random port on which {scheduler} listens for the Mesos masters"),

@@ -7,7 +7,7 @@ lints! {
     UNQUOTED_VARIABLE = Error "unquoted-variable": "a start script fails, because it runs a part of a variable's value as a command";
 }
 
-lint_rule!(check_variables => [&UNQUOTED_VARIABLE]);
+lint_rule!(check_unquoted_variables => [&UNQUOTED_VARIABLE]);
 
 /// Files with variable assignments. The start scripts of packages load these files as shell code.
 const VARIABLE_FILES: [&str; 6] = [
@@ -19,7 +19,7 @@ const VARIABLE_FILES: [&str; 6] = [
     "/etc/default/chronos",
 ];
 
-fn check_variables(cx: &LintCx<'_>) {
+fn check_unquoted_variables(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let files = VARIABLE_FILES.into_iter().filter_map(|path| host.file(path));
         for file in files.filter(|file| !is_read_by_systemd(host, file)) {

@@ -18,10 +18,10 @@ fn check_units(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         for unit in units(host).iter().filter(|unit| unit.is_complete) {
             if let Some(daemon) = find_daemon(unit) {
-                if daemon == MESOS_AGENT {
+                if daemon == MESOS_AGENT_DISPLAY_NAME {
                     check_kill_mode(cx, host, unit);
                 }
-                check_restart(cx, host, unit, daemon);
+                check_restart_policy(cx, host, unit, daemon);
             }
         }
         check_init_system(cx, host);
@@ -61,7 +61,7 @@ fn check_init_system(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-const MESOS_AGENT: &str = "the Mesos agent";
+const MESOS_AGENT_DISPLAY_NAME: &str = "the Mesos agent";
 
 /// If a unit starts Mesos, Marathon, Chronos or ZooKeeper, returns the display name of that daemon. Returns `None` for
 /// any other program. These four daemons sometimes exit on purpose and rely on systemd to restart them.
@@ -70,7 +70,9 @@ fn find_daemon(unit: &Unit<'_, '_>) -> Option<&'static str> {
         let words = shell::skip_wrappers(words);
         let argument = words.get(1).map(String::as_str);
         match (shell::program_name(words.first()?), argument) {
-            ("mesos-agent" | "mesos-slave", _) | ("mesos-init-wrapper", Some("slave" | "agent")) => Some(MESOS_AGENT),
+            ("mesos-agent" | "mesos-slave", _) | ("mesos-init-wrapper", Some("slave" | "agent")) => {
+                Some(MESOS_AGENT_DISPLAY_NAME)
+            }
             ("mesos-master", _) | ("mesos-init-wrapper", Some("master")) => Some("the Mesos master"),
             ("marathon", _) => Some("Marathon"),
             ("chronos", _) => Some("Chronos"),
@@ -107,7 +109,7 @@ fn check_kill_mode(cx: &LintCx<'_>, host: &LintHost<'_>, unit: &Unit<'_, '_>) {
     }
 }
 
-fn check_restart(cx: &LintCx<'_>, host: &LintHost<'_>, unit: &Unit<'_, '_>, daemon: &str) {
+fn check_restart_policy(cx: &LintCx<'_>, host: &LintHost<'_>, unit: &Unit<'_, '_>, daemon: &str) {
     if matches!(unit.service_value("Restart"), None | Some("no")) {
         let message = format!("{} doesn't restart {daemon} when it exits", unit.name);
         cx.report(

@@ -38,35 +38,41 @@ fn check_zookeeper_addresses(cx: &LintCx<'_>) {
     let mut clients: Vec<ZooKeeperClient<'_, '_>> = Vec::new();
     for host in cx.hosts() {
         for daemon in Daemon::BOTH {
-            if let Some(setting) = read_mesos(host, daemon).and_then(|mesos| mesos.zk().cloned()) {
+            if let Some(setting) = read_mesos(host, daemon).and_then(|mesos| mesos.zk_setting().cloned()) {
                 let name = match daemon {
                     Daemon::Master => "the Mesos master",
                     Daemon::Agent => "the Mesos agent",
                 };
                 if setting.channel == FlagChannel::CommandLine && zk_url::has_password(&setting.value) {
-                    report_password(cx, host, name, "the ZooKeeper password", &setting, FILE_HINT);
+                    report_visible_password(cx, host, name, "the ZooKeeper password", &setting, PASSWORD_FILE_HINT);
                 }
-                clients.extend(read_client(cx, host, name, daemon == Daemon::Master, setting));
+                clients.extend(parse_zookeeper_client(
+                    cx,
+                    host,
+                    name,
+                    daemon == Daemon::Master,
+                    setting,
+                ));
             }
         }
         check_chronos_passwords(cx, host);
         if let Some(marathon) = read_marathon(host) {
             check_marathon_passwords(cx, host, &marathon);
             if let Some(setting) = marathon.get("master").cloned() {
-                clients.extend(read_client(cx, host, "Marathon", false, setting));
+                clients.extend(parse_zookeeper_client(cx, host, "Marathon", false, setting));
             }
         }
     }
-    check_paths(cx, &clients);
+    check_zookeeper_paths(cx, &clients);
     check_server_lists(cx, &clients);
     check_missing_ensemble_servers(cx, &clients);
-    check_localhost(cx, &clients);
+    check_missing_local_zookeeper(cx, &clients);
     check_single_zookeeper_server(cx, &clients);
 }
 
 /// Parses the ZooKeeper address in a daemon's setting, and reports the address if it is invalid. Returns `None` if the
 /// address is invalid, unknown or not a ZooKeeper URL.
-fn read_client<'a, 'c>(
+fn parse_zookeeper_client<'a, 'c>(
     cx: &LintCx<'_>,
     host: &'a LintHost<'c>,
     name: &'static str,
@@ -83,7 +89,7 @@ fn read_client<'a, 'c>(
         cx.report(finding.hint("write `zk://` on the first line"));
         return None;
     }
-    let setting = setting.resolve_file(host);
+    let setting = setting.resolve_file_url(host);
     let value = zk_url::strip_login(&setting.value);
     // Agents and Marathon also accept the plain address of one master instead of a ZooKeeper URL. Skip such a value,
     // because it involves no ZooKeeper.
@@ -112,9 +118,9 @@ fn read_client<'a, 'c>(
 
 /// Hint that explains how to keep a ZooKeeper password off the command line. The hint applies only to flags that accept
 /// a `file://` value.
-const FILE_HINT: &str = "write the address to a file with mode 0400, and set the flag to `file:///PATH`";
+const PASSWORD_FILE_HINT: &str = "write the address to a file with mode 0400, and set the flag to `file:///PATH`";
 
-fn report_password(
+fn report_visible_password(
     cx: &LintCx<'_>,
     host: &LintHost<'_>,
     daemon: &str,
@@ -138,12 +144,12 @@ fn check_marathon_passwords(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Mar
                  Marathon",
                 flag.to_uppercase()
             );
-            report_password(cx, host, "Marathon", "the ZooKeeper password", &setting, &hint);
+            report_visible_password(cx, host, "Marathon", "the ZooKeeper password", &setting, &hint);
         }
     }
     if let Some(setting) = marathon.get_from_command_line(host, "http_credentials") {
         let hint = "set `MESOSPHERE_HTTP_CREDENTIALS` in the environment of Marathon instead";
-        report_password(cx, host, "Marathon", "the password of its API", &setting, hint);
+        report_visible_password(cx, host, "Marathon", "the password of its API", &setting, hint);
     }
 }
 
@@ -153,18 +159,20 @@ fn check_chronos_passwords(cx: &LintCx<'_>, host: &LintHost<'_>) {
                      `hidepid=2` and allow the lint";
     for setting in read_chronos(host) {
         let (password, hint) = match setting.name.as_str() {
-            "master" if zk_url::has_password(&setting.value) => ("the ZooKeeper password".to_owned(), FILE_HINT),
+            "master" if zk_url::has_password(&setting.value) => {
+                ("the ZooKeeper password".to_owned(), PASSWORD_FILE_HINT)
+            }
             "zk_auth" => ("the ZooKeeper password".to_owned(), proc_hint),
             name if is_secret(name) => (format!("the secret `--{name}`"), proc_hint),
             _ => continue,
         };
-        report_password(cx, host, "Chronos", &password, &setting, hint);
+        report_visible_password(cx, host, "Chronos", &password, &setting, hint);
     }
 }
 
 /// Reports agents and Marathon instances that look for Mesos under a ZooKeeper path that no master uses. Two masters
 /// may use different paths, because several Mesos clusters can share one ZooKeeper ensemble.
-fn check_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
+fn check_zookeeper_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     let mut master_paths: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for master in clients
         .iter()
@@ -292,7 +300,7 @@ fn check_missing_ensemble_servers(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_
     }
 }
 
-fn check_localhost(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
+fn check_missing_local_zookeeper(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     for client in clients {
         // Check the ZooKeeper address only if it is known. The address is known if the definition sets it or installs
         // the Mesos package, which provides a default.

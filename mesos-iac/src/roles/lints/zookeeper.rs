@@ -46,15 +46,15 @@ fn check_zookeeper(cx: &LintCx<'_>) {
             check_required_settings(cx, host, &config);
             check_admin_server(cx, host, &config);
             check_data_directory(cx, host, &config);
-            let tick = config.number("tickTime").unwrap_or(3000);
+            let tick = config.get_number("tickTime").unwrap_or(3000);
             let port = config.client_port().unwrap_or(2181);
             for address in [Some(host.name().as_str()), host.view().addr().ok()]
                 .into_iter()
                 .flatten()
             {
                 let server_limits = SessionLimits {
-                    minimum: config.number("minSessionTimeout").unwrap_or(tick * 2),
-                    maximum: config.number("maxSessionTimeout").unwrap_or(tick * 20),
+                    minimum: config.get_number("minSessionTimeout").unwrap_or(tick * 2),
+                    maximum: config.get_number("maxSessionTimeout").unwrap_or(tick * 20),
                     host: host.name().as_str(),
                 };
                 limits.insert(format!("{address}:{port}"), server_limits);
@@ -78,7 +78,7 @@ fn check_session_timeouts(cx: &LintCx<'_>, host: &LintHost<'_>, limits: &LimitsB
                 timeout.and_then(|timeout| u64::try_from(timeout.get().as_millis()).ok())
             }
         };
-        let zk = mesos.zk().map(|zk| zk.resolve_file(host));
+        let zk = mesos.zk_setting().map(|zk| zk.resolve_file_url(host));
         let daemon = format!("the Mesos {}", mesos.daemon);
         check_session_timeout(cx, host, &daemon, zk, setting, timeout, limits);
     }
@@ -122,14 +122,20 @@ fn check_session_timeout(
 }
 
 fn check_autopurge(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>) {
-    if config.number("autopurge.purgeInterval").is_none_or(|hours| hours == 0) {
+    if config
+        .get_number("autopurge.purgeInterval")
+        .is_none_or(|hours| hours == 0)
+    {
         let message = format!("{} doesn't enable the deletion of old snapshots", config.file.path);
         cx.report(
             finding(&AUTOPURGE_OFF, host, Some(config.file.id), message)
                 .hint("set `autopurge.purgeInterval=24` and `autopurge.snapRetainCount=3`"),
         );
     }
-    if let Some(count) = config.number("autopurge.snapRetainCount").filter(|count| *count < 3) {
+    if let Some(count) = config
+        .get_number("autopurge.snapRetainCount")
+        .filter(|count| *count < 3)
+    {
         let message = format!(
             "{} sets `autopurge.snapRetainCount={count}`, but ZooKeeper keeps at least 3 snapshots",
             config.file.path

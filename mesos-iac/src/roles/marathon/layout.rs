@@ -1,4 +1,4 @@
-use crate::roles::framework::{Placement, placement_methods};
+use crate::roles::framework::{InstallSettings, placement_methods};
 use crate::roles::mesos::Init;
 use crate::roles::{Source, Version};
 
@@ -9,7 +9,7 @@ use crate::roles::{Source, Version};
 #[derive(Debug, Clone, PartialEq)]
 #[must_use = "a layout has no effect until it is passed to a role"]
 pub struct MarathonLayout {
-    pub(super) placement: Placement,
+    pub(super) placement: InstallSettings,
 }
 
 /// Files from which Marathon reads its flags.
@@ -25,7 +25,7 @@ impl MarathonLayout {
     /// Creates the layout of Mesosphere's packages, which contain the systemd unit.
     pub fn mesosphere() -> Self {
         Self {
-            placement: Placement::from_package("marathon"),
+            placement: InstallSettings::from_package("marathon"),
         }
     }
 
@@ -33,7 +33,7 @@ impl MarathonLayout {
     /// unit, and passes the flags as environment variables.
     pub fn archive(prefix: impl Into<String>) -> Self {
         Self {
-            placement: Placement::archive(prefix.into()),
+            placement: InstallSettings::from_archive(prefix.into()),
         }
     }
 

@@ -3,11 +3,11 @@ use super::{MarathonApi, MarathonLayout};
 use crate::model::{Cx, Declares, ExposeCx, Gate, MaxDown, Result, RollingUpdate, Rollout, RolloutOrder};
 use crate::roles::Version;
 use crate::roles::common::{
-    Changes, check_flags, check_port_flag, declare_flag_directory, principal_secret_file, render_environment,
+    RestartTriggers, check_flags, check_port_flag, declare_flag_directory, principal_secret_file, render_environment,
     render_flag_variables,
 };
 use crate::roles::flags::{CheckedFlag, Flag, FlagValue, Flags, Marathon as Program, marathon};
-use crate::roles::framework::{Framework, HasJava, Settings};
+use crate::roles::framework::{Framework, HasJava, LaunchSettings};
 use crate::roles::mesos::{Mesos, invalid_value};
 use crate::roles::updates::FrameworkUpdate;
 use crate::words::Secret;
@@ -109,7 +109,7 @@ impl Marathon {
 
     /// Returns whether Marathon runs as the unprivileged user [`SERVICE_USER`]. Packages of version 1.5 or later use
     /// this account.
-    fn has_service_user(&self) -> bool {
+    fn runs_as_service_user(&self) -> bool {
         self.layout.flag_storage(self.version) == FlagStorage::Environment && !self.layout.placement.generates_unit()
     }
 
@@ -124,14 +124,14 @@ impl Marathon {
         }
     }
 
-    fn login_flag(&self) -> Flags<Program> {
+    fn http_credentials_flag(&self) -> Flags<Program> {
         match &self.credentials {
             Some(credentials) => Flags::new().set(marathon::HTTP_CREDENTIALS, credentials.clone()),
             None => Flags::new(),
         }
     }
 
-    fn build_flags(&self, cx: &mut Cx<'_>, changes: &mut Changes) -> Result<Vec<CheckedFlag>> {
+    fn build_flags(&self, cx: &mut Cx<'_>, changes: &mut RestartTriggers) -> Result<Vec<CheckedFlag>> {
         let zk = self.mesos.zk_url(cx)?;
         let state = zk.with_path(&self.path).map_err(invalid_value)?;
         let mut defaults = Flags::<Program>::new()
@@ -139,14 +139,18 @@ impl Marathon {
             .set(marathon::ZK, state)
             .set(marathon::HOSTNAME, cx.addr()?)
             .set(marathon::HTTP_PORT, self.port);
-        if self.has_service_user() {
+        if self.runs_as_service_user() {
             // Run tasks as root. By default they would run as the user `marathon`, which the Mesos agents do not have.
             defaults = defaults.set(marathon::MESOS_USER, "root");
         }
-        defaults = defaults.merge(self.login_flag());
+        defaults = defaults.merge(self.http_credentials_flag());
         if let Some((name, secret)) = &self.principal {
             let path = "/etc/marathon/mesos-secret";
-            let owner = if self.has_service_user() { SERVICE_USER } else { "root" };
+            let owner = if self.runs_as_service_user() {
+                SERVICE_USER
+            } else {
+                "root"
+            };
             changes.add(cx.add(principal_secret_file(path, secret).owner(owner)));
             defaults = defaults
                 .set(marathon::MESOS_AUTHENTICATION_PRINCIPAL, name.as_str())
@@ -176,27 +180,27 @@ impl Declares for Marathon {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let framework = self.framework();
         framework.check()?;
-        let mut changes = Changes::default();
-        framework.declare_software(cx, &mut changes, |package| match self.has_service_user() {
+        let mut changes = RestartTriggers::default();
+        framework.declare_software(cx, &mut changes, |package| match self.runs_as_service_user() {
             true => package.provides_user(SERVICE_USER),
             false => package,
         })?;
         let flags = self.build_flags(cx, &mut changes)?;
-        let environment = render_environment(&self.mesos.environment()?);
+        let environment = render_environment(&self.mesos.tls_environment()?);
         let settings = match self.layout.flag_storage(self.version) {
             FlagStorage::Directory => {
                 declare_flag_directory(cx, "/etc/marathon/conf", &flags, &[], &mut changes)?;
-                Settings {
+                LaunchSettings {
                     variables: environment,
                     // The start script reads the environment file only in Marathon 0.8.2 and later.
                     are_variables_read: self.version >= Version::new(0, 8, 2),
-                    ..Settings::default()
+                    ..LaunchSettings::default()
                 }
             }
-            FlagStorage::Environment => Settings {
+            FlagStorage::Environment => LaunchSettings {
                 variables: render_flag_variables(&flags)?.and(environment),
                 are_variables_read: true,
-                ..Settings::default()
+                ..LaunchSettings::default()
             },
         };
         framework.declare_service(cx, settings, changes)
@@ -206,7 +210,7 @@ impl Declares for Marathon {
         let update = FrameworkUpdate {
             name: "marathon",
             mesos: &self.mesos,
-            flags: &self.flags.clone().with_defaults(self.login_flag()),
+            flags: &self.flags.clone().with_defaults(self.http_credentials_flag()),
             port: self.port,
             state_path: &self.path,
             leader_path: "/v2/leader",

@@ -55,7 +55,7 @@ pub enum AclAction {
 
 impl AclAction {
     /// Returns the name of the action, and the name of the field that lists its objects.
-    fn names(&self, version: Version) -> (&str, &str) {
+    fn action_and_field_names(&self, version: Version) -> (&str, &str) {
         match self {
             Self::RegisterFrameworks => ("register_frameworks", "roles"),
             Self::RunTasks => ("run_tasks", "users"),
@@ -90,7 +90,7 @@ impl Entities {
         Self::Some(Vec::new())
     }
 
-    fn json(&self) -> Json {
+    fn to_json(&self) -> Json {
         match self {
             Self::Any => json!({"type": "ANY"}),
             Self::Some(names) if names.is_empty() => json!({"type": "NONE"}),
@@ -142,10 +142,10 @@ impl Acls {
         let mut acls = Map::new();
         acls.insert("permissive".to_owned(), json!(self.permissive));
         for rule in &self.rules {
-            let (action, objects) = rule.action.names(version);
+            let (action, objects) = rule.action.action_and_field_names(version);
             let entry = acls.entry(action).or_insert_with(|| json!([]));
             if let Json::Array(rules) = entry {
-                rules.push(json!({"principals": rule.principals.json(), objects: rule.objects.json()}));
+                rules.push(json!({"principals": rule.principals.to_json(), objects: rule.objects.to_json()}));
             }
         }
         Json::Object(acls)

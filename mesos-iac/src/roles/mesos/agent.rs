@@ -24,7 +24,7 @@ use std::time::Duration;
 
 const FIRST_VERSION_WITH_MAINTENANCE: Version = Version::new(0, 25, 0);
 const FIRST_VERSION_WITH_DRAIN_CALL: Version = Version::new(1, 9, 0);
-const LONGEST_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
+const MAX_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
 
 /// Role that runs a Mesos agent. Before Mesos 1.0, agents were called slaves. [`Mesos::agent`] creates the role.
 ///
@@ -230,8 +230,8 @@ impl MesosAgent {
 
     fn check_drain_settings(&self) -> Result<()> {
         let period = HumanDuration(self.grace_period);
-        if period > LONGEST_GRACE_PERIOD {
-            let message = format!("invalid drain grace period {period}: expected at most {LONGEST_GRACE_PERIOD}");
+        if period > MAX_GRACE_PERIOD {
+            let message = format!("invalid drain grace period {period}: expected at most {MAX_GRACE_PERIOD}");
             return Err(invalid_value(message).into());
         }
         if self.master_port == Some(0) {
@@ -244,12 +244,12 @@ impl MesosAgent {
     /// Draining the agent requires both APIs.
     fn undrained_agent_finding(&self, cx: &Cx<'_>) -> Option<Finding> {
         match self.mesos.master_api_obstacle(cx) {
-            Some(obstacle) => Some(obstacle.finding("a master")),
-            None => Some(self.mesos.local_api_obstacle(&self.flags)?.finding("the agent")),
+            Some(obstacle) => Some(obstacle.to_finding("a master")),
+            None => Some(self.mesos.local_api_obstacle(&self.flags)?.to_finding("the agent")),
         }
     }
 
-    fn add_drain(&self, mut update: RollingUpdate, agent: &DaemonApi, cx: &Cx<'_>) -> RollingUpdate {
+    fn add_drain_steps(&self, mut update: RollingUpdate, agent: &DaemonApi, cx: &Cx<'_>) -> RollingUpdate {
         let masters = self.mesos.masters(cx);
         let declared_port = masters.first().map_or(DEFAULT_MASTER_PORT, |master| master.port);
         let drain = |phase| MesosDrain {
@@ -257,7 +257,7 @@ impl MesosAgent {
             agent: agent.clone(),
             masters: masters
                 .iter()
-                .map(|master| self.mesos.api(&master.address, master.port))
+                .map(|master| self.mesos.api_at(&master.address, master.port))
                 .collect(),
             master_port: self.master_port.unwrap_or(declared_port),
             has_drain_call: self.mesos.version >= FIRST_VERSION_WITH_DRAIN_CALL,
@@ -287,7 +287,7 @@ impl MesosAgent {
 
     /// Reports the lint `docker-version` if the agent uses Docker but the host's Docker version is incompatible with
     /// Mesos.
-    fn check_docker(&self, cx: &mut Cx<'_>, flags: &[CheckedFlag]) {
+    fn check_docker_version(&self, cx: &mut Cx<'_>, flags: &[CheckedFlag]) {
         let uses_docker = |flag: &CheckedFlag| {
             let names = |text: &str| text.split(',').any(|name| name.trim() == "docker");
             flag.name() == "containerizers" && matches!(flag.value(), FlagText::Text(text) if names(text))
@@ -379,7 +379,7 @@ impl Declares for MesosAgent {
             defaults = defaults.set(agent::RESOURCES, self.resources.clone());
         }
         let flags = check_flags(&self.flags.clone().with_defaults(defaults), mesos.version)?;
-        self.check_docker(cx, &flags);
+        self.check_docker_version(cx, &flags);
         if self.drains
             && mesos.version >= FIRST_VERSION_WITH_MAINTENANCE
             && let Some(finding) = self.undrained_agent_finding(cx)
@@ -421,7 +421,7 @@ impl Declares for MesosAgent {
             attributes: has_flag_directory.then_some(&attributes),
             resources: resources_in_directory.then_some(&self.resources),
             port: self.port,
-            environment: mesos.environment()?,
+            environment: mesos.tls_environment()?,
             unit: self.unit.clone(),
             address_program,
             gate,
@@ -444,11 +444,11 @@ impl Declares for MesosAgent {
         let mut update = DaemonChecks::mesos_agent()
             .use_api_if(self.mesos.local_api_obstacle(&self.flags).is_none())
             .into_update(&api, self.max_unavailable)
-            .group(self.mesos.update_group())
+            .group(self.mesos.update_group_name())
             .after::<ZooKeeper>()
             .after::<MesosMaster>();
         if self.mesos.version >= FIRST_VERSION_WITH_MAINTENANCE {
-            update = self.add_drain(update, &api, cx);
+            update = self.add_drain_steps(update, &api, cx);
         }
         Ok(Some(update))
     }

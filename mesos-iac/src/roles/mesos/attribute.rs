@@ -9,11 +9,11 @@ use std::sync::Arc;
 #[derive(Clone)]
 pub struct HostAttribute {
     name: String,
-    source: Source,
+    source: ValueSource,
 }
 
 #[derive(Clone)]
-enum Source {
+enum ValueSource {
     Value(Value),
     /// The value comes from a mesos-iac attribute of the host. The fields are that attribute's name and a function that
     /// reads it.
@@ -34,7 +34,7 @@ pub trait IntoAttribute {
 
 impl<V: Into<Value>> IntoAttribute for V {
     fn into_attribute(self, name: String) -> HostAttribute {
-        let source = Source::Value(self.into());
+        let source = ValueSource::Value(self.into());
         HostAttribute { name, source }
     }
 }
@@ -44,7 +44,7 @@ impl<T: AttributeValue> IntoAttribute for Key<T> {
         let read = move |host: &HostView<'_>| {
             json_to_attribute_value(self.name(), &serde_json::to_value(host.get(self)?).unwrap_or_default())
         };
-        let source = Source::Key(self.name(), Arc::new(read));
+        let source = ValueSource::Key(self.name(), Arc::new(read));
         HostAttribute { name, source }
     }
 }
@@ -71,8 +71,8 @@ impl HostAttribute {
 
     pub(super) fn value(&self, host: &HostView<'_>) -> Result<Value> {
         match &self.source {
-            Source::Value(value) => Ok(value.clone()),
-            Source::Key(_, read) => read(host),
+            ValueSource::Value(value) => Ok(value.clone()),
+            ValueSource::Key(_, read) => read(host),
         }
     }
 }
@@ -81,9 +81,9 @@ impl PartialEq for HostAttribute {
     fn eq(&self, other: &Self) -> bool {
         self.name == other.name
             && match (&self.source, &other.source) {
-                (Source::Value(one), Source::Value(two)) => one == two,
+                (ValueSource::Value(one), ValueSource::Value(two)) => one == two,
                 // Compare only the names of the two keys, because keys with the same name read the same attribute.
-                (Source::Key(one, _), Source::Key(two, _)) => one == two,
+                (ValueSource::Key(one, _), ValueSource::Key(two, _)) => one == two,
                 _ => false,
             }
     }
@@ -92,8 +92,8 @@ impl PartialEq for HostAttribute {
 impl fmt::Debug for HostAttribute {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.source {
-            Source::Value(value) => write!(f, "{}:{value}", self.name),
-            Source::Key(key, _) => write!(f, "{}:{{{key}}}", self.name),
+            ValueSource::Value(value) => write!(f, "{}:{value}", self.name),
+            ValueSource::Key(key, _) => write!(f, "{}:{{{key}}}", self.name),
         }
     }
 }

@@ -217,7 +217,7 @@ impl Mesos {
 
     /// Returns the name of this Mesos cluster's rolling-update group. A rolling update counts the unavailable hosts of
     /// each group separately.
-    pub(in crate::roles) fn update_group(&self) -> String {
+    pub(in crate::roles) fn update_group_name(&self) -> String {
         match &self.zookeeper {
             ZooKeeperLocation::Ensemble(name) => format!("{}{}", name.escape_debug(), self.path),
             ZooKeeperLocation::Url(url) => format!("{url} {}", self.path),
@@ -231,14 +231,14 @@ impl Mesos {
         masters.filter(|master| master.election == election).collect()
     }
 
-    pub(super) fn api(&self, host: &str, port: u16) -> DaemonApi {
-        DaemonApi::at(host, port, self.http_login.as_ref().map(Credential::http_login))
+    pub(super) fn api_at(&self, host: &str, port: u16) -> DaemonApi {
+        DaemonApi::for_host(host, port, self.http_login.as_ref().map(Credential::http_login))
     }
 
     /// Returns the address and login for the HTTP API of the Mesos daemon on the current host.
     pub(super) fn local_api<P: Program>(&self, cx: &Cx<'_>, flags: &Flags<P>, port: u16) -> Result<DaemonApi> {
-        let mut api = self.api(flags.text("ip").unwrap_or(cx.addr()?), port);
-        if let Some(script) = flags.text("ip_discovery_command") {
+        let mut api = self.api_at(flags.value_as_text("ip").unwrap_or(cx.addr()?), port);
+        if let Some(script) = flags.value_as_text("ip_discovery_command") {
             api.addresses = vec![DaemonAddress::PrintedBy(script.to_owned())];
         }
         Ok(api)
@@ -254,7 +254,8 @@ impl Mesos {
         self.find_api_obstacle(self.accepts_only_tls(), flags.is_on("authenticate_http_readonly"))
     }
 
-    /// Returns the reason why a master of this cluster would reject drain requests, or `None` if all masters accept them.
+    /// Returns the reason why a master of this cluster would reject drain requests, or `None` if all masters accept
+    /// them.
     pub(super) fn master_api_obstacle(&self, cx: &Cx<'_>) -> Option<ApiObstacle> {
         let mut masters = self.masters(cx).into_iter();
         masters.find_map(|master| self.find_api_obstacle(master.accepts_only_tls, master.requires_login))
@@ -269,7 +270,7 @@ impl Mesos {
 
     /// Returns the TLS environment variables for programs that use the Mesos library. The list is empty if TLS is
     /// disabled.
-    pub(in crate::roles) fn environment(&self) -> Result<Vec<EnvironmentLine>> {
+    pub(in crate::roles) fn tls_environment(&self) -> Result<Vec<EnvironmentLine>> {
         match &self.tls {
             Some(tls) => Ok(tls.environment(self.version).map_err(invalid_value)?),
             None => Ok(Vec::new()),

@@ -7,7 +7,7 @@ use crate::kinds::{UnitFileBuilder, directory, file, service, unit_file};
 use crate::model::{Content, Cx, Declare as _, Dependency, Error, Problems, Result};
 use crate::roles::Version;
 use crate::roles::common::{
-    Changes, check_plain_path, check_port_flag, declare_flag_directory, declare_manual_upstart_job,
+    RestartTriggers, check_plain_path, check_port_flag, declare_flag_directory, declare_manual_upstart_job,
     declare_upstart_job, render_environment, render_flag_variables,
 };
 use crate::roles::flags::{CheckedFlag, EnvironmentLine, FlagText};
@@ -61,20 +61,20 @@ impl DaemonSetup<'_> {
     /// Declares the daemon's packages, files, unit and service.
     pub(super) fn declare(self, cx: &mut Cx<'_>) -> Result<()> {
         let Mesos { layout, version, .. } = self.mesos;
-        self.check()?;
+        self.check_settings()?;
         if layout.init == Init::SysV && layout.source.installs_rpms(cx) {
             return Err(Error::message(format!(
                 "invalid init system of {}: the System V script needs Debian's `start-stop-daemon`; use `Init::Systemd` \
                  on rpm hosts",
-                self.name()
+                self.config_name()
             )));
         }
-        let mut changes = Changes::default();
+        let mut changes = RestartTriggers::default();
         layout.source.hold_against(cx, "Mesos", *version);
         changes.add(layout.source.declare(cx, |mut package| {
             for daemon in [Daemon::Master, Daemon::Agent] {
-                if layout.has_units() {
-                    package = package.provides_unit(layout.service(daemon, *version));
+                if layout.package_provides_units() {
+                    package = package.provides_unit(layout.service_name(daemon, *version));
                 }
                 let files = layout.config_name(daemon, *version);
                 package = package
@@ -92,20 +92,20 @@ impl DaemonSetup<'_> {
     }
 
     /// Validates the daemon's init system, port, paths and `ulimit` options.
-    fn check(&self) -> Result<()> {
+    fn check_settings(&self) -> Result<()> {
         let layout = &self.mesos.layout;
         let generates_unit = matches!(layout.flags, FlagStorage::EnvironmentFile | FlagStorage::CommandLine);
         if generates_unit && layout.init != Init::Systemd {
             return Err(Error::message(format!(
                 "invalid init system of {}: this layout requires systemd; for Upstart or System V, use \
                  `MesosLayout::mesosphere()` or another layout whose packages contain `mesos-init-wrapper`",
-                self.name()
+                self.config_name()
             )));
         }
         if self.port == 0 {
             return Err(Error::message(format!(
                 "invalid port 0 of {}: expected 1-65535, because other hosts need a fixed port",
-                self.name()
+                self.config_name()
             )));
         }
         check_plain_path("log directory", self.log_directory())?;
@@ -115,7 +115,7 @@ impl DaemonSetup<'_> {
             return Err(Error::message(format!(
                 "invalid limit of 0 open files for {}: the daemon could not even open its log; remove \
                  `.open_files(0)`, or allow several thousand files",
-                self.name()
+                self.config_name()
             )));
         }
         if !self.mesos.ulimit.chars().all(is_option) {
@@ -133,12 +133,12 @@ impl DaemonSetup<'_> {
     }
 
     /// Returns the name that the daemon has in configuration paths, such as `mesos-slave`.
-    fn name(&self) -> &'static str {
+    fn config_name(&self) -> &'static str {
         self.mesos.layout.config_name(self.daemon, self.mesos.version)
     }
 
     /// Returns the name of the flag that contains the ZooKeeper URL. Mesos packages read this URL from `/etc/mesos/zk`.
-    const fn zk_flag(&self) -> &'static str {
+    const fn zk_flag_name(&self) -> &'static str {
         match self.daemon {
             Daemon::Master => "zk",
             Daemon::Agent => "master",
@@ -146,7 +146,7 @@ impl DaemonSetup<'_> {
     }
 
     /// Declares the environment variables that `mesos-init-wrapper` converts to flags.
-    fn declare_wrapper_variables(&self, cx: &mut Cx<'_>, changes: &mut Changes) {
+    fn declare_wrapper_variables(&self, cx: &mut Cx<'_>, changes: &mut RestartTriggers) {
         let variable = match self.daemon {
             Daemon::Master => "ZK",
             Daemon::Agent => "MASTER",
@@ -165,12 +165,12 @@ impl DaemonSetup<'_> {
         if let Some(program) = self.address_program {
             content = content.and(Content::text(format!("IP=`{program}`\n")));
         }
-        changes.add(cx.add(file(format!("/etc/default/{}", self.name())).content(content)));
+        changes.add(cx.add(file(format!("/etc/default/{}", self.config_name())).content(content)));
     }
 
     /// Returns whether the ZooKeeper URL contains a password.
     fn zk_url_has_password(&self) -> bool {
-        self.flag(self.zk_flag())
+        self.flag(self.zk_flag_name())
             .is_some_and(|flag| matches!(flag.value(), FlagText::Secret(_)))
     }
 
@@ -183,16 +183,16 @@ impl DaemonSetup<'_> {
     }
 
     /// Declares `/etc/default/mesos`, the file with the variables that the master and the agent share.
-    fn declare_common_variables(&self, cx: &mut Cx<'_>, changes: &mut Changes) {
+    fn declare_common_variables(&self, cx: &mut Cx<'_>, changes: &mut RestartTriggers) {
         let text = format!("LOGS={}\nULIMIT=\"{}\"\n", self.log_directory(), self.mesos.ulimit);
         changes.add(cx.add(file("/etc/default/mesos").content(text)));
     }
 
-    fn declare_flag_files(self, cx: &mut Cx<'_>, mut changes: Changes) -> Result<()> {
-        let directory_path = format!("/etc/{}", self.name());
+    fn declare_flag_files(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
+        let directory_path = format!("/etc/{}", self.config_name());
         self.declare_common_variables(cx, &mut changes);
         self.declare_wrapper_variables(cx, &mut changes);
-        let zk = self.zk_flag();
+        let zk = self.zk_flag_name();
         // `mesos-init-wrapper` sets some flags from variables. Do not also write files for those flags, because the
         // daemons reject a flag that is passed twice.
         let is_variable = |flag: &&CheckedFlag| match flag.name() {
@@ -238,19 +238,19 @@ impl DaemonSetup<'_> {
         Ok(())
     }
 
-    fn declare_etc_default_files(self, cx: &mut Cx<'_>, mut changes: Changes) -> Result<()> {
+    fn declare_etc_default_files(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
         let mut content = self.render_variables()?;
         if let Some(program) = self.address_program {
             content = content.and(Content::text(format!("MESOS_IP=`{program}`\n")));
         }
         self.declare_common_variables(cx, &mut changes);
-        let path = format!("/etc/default/{}", self.name());
+        let path = format!("/etc/default/{}", self.config_name());
         changes.add(cx.add(file(path).content(content).after(self.gate.clone())));
         // Keep the flag directory empty. `mesos-init-wrapper` would convert any flag files to arguments, which override
         // the variables.
         changes.add(
             cx.add(
-                directory(format!("/etc/{}", self.name()))
+                directory(format!("/etc/{}", self.config_name()))
                     .exclusive()
                     .after(self.gate.clone()),
             ),
@@ -259,16 +259,16 @@ impl DaemonSetup<'_> {
         Ok(())
     }
 
-    fn declare_environment_file(self, cx: &mut Cx<'_>, mut changes: Changes) -> Result<()> {
+    fn declare_environment_file(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
         let content = self.render_variables()?;
-        let path = format!("/etc/default/{}", self.name());
+        let path = format!("/etc/default/{}", self.config_name());
         changes.add(cx.add(file(&path).content(content).after(self.gate.clone())));
         let unit = self.generate_unit(&[], Some(&path));
         self.declare_service(cx, changes, Some(unit));
         Ok(())
     }
 
-    fn declare_command_line(self, cx: &mut Cx<'_>, mut changes: Changes) -> Result<()> {
+    fn declare_command_line(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
         let mut problems = Problems::new();
         let mut arguments = Vec::new();
         for flag in &self.flags {
@@ -278,7 +278,7 @@ impl DaemonSetup<'_> {
             }
         }
         problems.into_result(())?;
-        let path = format!("/etc/default/{}", self.name());
+        let path = format!("/etc/default/{}", self.config_name());
         let has_variables = !self.environment.is_empty();
         if has_variables {
             let content = render_environment(&self.environment);
@@ -299,7 +299,7 @@ impl DaemonSetup<'_> {
         let Mesos { layout, version, .. } = self.mesos;
         let binary = layout.executable_path(self.daemon, *version);
         let open_files = self.mesos.ulimit.trim_start_matches("-n ");
-        let mut unit = unit_file(layout.service(self.daemon, *version))
+        let mut unit = unit_file(layout.service_name(self.daemon, *version))
             .unit("Description", self.daemon.description())
             .unit("Wants", "network-online.target")
             .unit("After", "network-online.target");
@@ -307,7 +307,7 @@ impl DaemonSetup<'_> {
             unit = unit.service("EnvironmentFile", path);
         }
         if let Some(program) = self.address_program {
-            let address_file = format!("/run/{}.address", layout.service(self.daemon, *version));
+            let address_file = format!("/run/{}.address", layout.service_name(self.daemon, *version));
             // `ExecStartPre` writes the address to an environment file, which systemd reads just before it starts the
             // daemon.
             unit = unit
@@ -356,9 +356,9 @@ impl DaemonSetup<'_> {
 
     /// Declares the daemon's service, and any unit, drop-in, Upstart job or init script that the service needs. The
     /// service restarts if a resource in `changes` changes.
-    fn declare_service(self, cx: &mut Cx<'_>, mut changes: Changes, unit: Option<UnitFileBuilder>) {
+    fn declare_service(self, cx: &mut Cx<'_>, mut changes: RestartTriggers, unit: Option<UnitFileBuilder>) {
         let Mesos { layout, version, .. } = self.mesos;
-        let name = layout.service(self.daemon, *version);
+        let name = layout.service_name(self.daemon, *version);
         if let Some(unit) = unit.or_else(|| self.prepare_drop_in(cx, name)) {
             changes.add(cx.add(unit.after(self.gate.clone())));
         }
@@ -390,8 +390,8 @@ impl DaemonSetup<'_> {
 /// Stops and disables a daemon that this host must not run. This is necessary because the package installs both the
 /// master and the agent.
 pub(super) fn disable(cx: &mut Cx<'_>, mesos: &Mesos, daemon: Daemon) {
-    let name = mesos.layout.service(daemon, mesos.version);
-    if !mesos.layout.has_units() {
+    let name = mesos.layout.service_name(daemon, mesos.version);
+    if !mesos.layout.package_provides_units() {
         return;
     }
     match mesos.layout.init {

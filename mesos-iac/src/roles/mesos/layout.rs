@@ -123,8 +123,8 @@ impl MesosLayout {
         self
     }
 
-    /// Sets the installation prefix, such as `/opt/mesos`. Defaults to `/usr`, and to `/usr/local` for Mesosphere's packages
-    /// before 0.22.
+    /// Sets the installation prefix, such as `/opt/mesos`. Defaults to `/usr`, and to `/usr/local` for Mesosphere's
+    /// packages before 0.22.
     pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
         self.prefix = Some(prefix.into());
         self
@@ -140,7 +140,7 @@ impl MesosLayout {
     }
 
     /// Returns whether the Mesos package of this layout provides the daemons' systemd units.
-    pub(super) const fn has_units(&self) -> bool {
+    pub(super) const fn package_provides_units(&self) -> bool {
         matches!(
             self.flags,
             FlagStorage::Wrapper | FlagStorage::ApacheWrapper | FlagStorage::DefaultFiles
@@ -148,10 +148,10 @@ impl MesosLayout {
     }
 
     /// Returns the name of a daemon's service.
-    pub(super) fn service(&self, daemon: Daemon, version: Version) -> &'static str {
+    pub(super) fn service_name(&self, daemon: Daemon, version: Version) -> &'static str {
         match daemon {
             Daemon::Master => "mesos-master",
-            Daemon::Agent if self.has_units() || version < FIRST_VERSION_WITH_AGENT_NAME => "mesos-slave",
+            Daemon::Agent if self.package_provides_units() || version < FIRST_VERSION_WITH_AGENT_NAME => "mesos-slave",
             Daemon::Agent => "mesos-agent",
         }
     }

@@ -31,7 +31,7 @@ pub(super) enum ApiObstacle {
 
 impl ApiObstacle {
     /// Creates the `undrained-agent` finding for this obstacle. `daemon` names the daemon whose API cannot be used.
-    pub(super) fn finding(self, daemon: &str) -> Finding {
+    pub(super) fn to_finding(self, daemon: &str) -> Finding {
         let (problem, remedy) = match self {
             Self::OnlyTls => (
                 "accepts only TLS, and drains use plain HTTP",

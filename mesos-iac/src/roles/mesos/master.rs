@@ -30,7 +30,7 @@ pub struct MesosMaster {
     port: u16,
     credentials: Option<Credentials>,
     acls: Option<Acls>,
-    change: Option<membership::Change>,
+    change: Option<membership::MasterCountChange>,
 }
 
 impl MesosMaster {
@@ -90,7 +90,7 @@ impl MesosMaster {
     /// steps.
     #[track_caller]
     pub fn changing_from(mut self, masters: usize) -> Self {
-        self.change = Some(membership::Change {
+        self.change = Some(membership::MasterCountChange {
             from: masters,
             location: Location::caller(),
         });
@@ -121,7 +121,7 @@ impl Declares for MesosMaster {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let peers = self.mesos.masters(cx).len();
         if let Some(change) = &self.change {
-            membership::check(change, peers)?;
+            membership::reject_unsafe_change(change, peers)?;
         }
         let zk = self.mesos.zk_url(cx)?;
         let address = cx.addr()?.to_owned();
@@ -153,7 +153,7 @@ impl Declares for MesosMaster {
             attributes: None,
             resources: None,
             port: self.port,
-            environment: self.mesos.environment()?,
+            environment: self.mesos.tls_environment()?,
             unit: Vec::new(),
             address_program: None,
             gate,
@@ -169,8 +169,12 @@ impl Declares for MesosMaster {
         let (mesos, address) = (&self.mesos, cx.addr()?);
         let masters = mesos.masters(cx);
         let peers = masters.iter().filter(|master| master.address != address);
-        let peers = peers.map(|peer| mesos.api(&peer.address, peer.port)).collect();
-        let checks = match self.flags.text("quorum").and_then(|quorum| quorum.parse().ok()) {
+        let peers = peers.map(|peer| mesos.api_at(&peer.address, peer.port)).collect();
+        let checks = match self
+            .flags
+            .value_as_text("quorum")
+            .and_then(|quorum| quorum.parse().ok())
+        {
             // If the user sets `--quorum`, some masters may be outside this definition. The list of masters could then
             // be incomplete, so do not pass it to the health check.
             Some(quorum) => DaemonChecks::mesos_master(quorum, None),
@@ -180,7 +184,7 @@ impl Declares for MesosMaster {
         let update = checks
             .use_api_if(mesos.local_api_obstacle(&self.flags).is_none())
             .into_update(&api, MaxUnavailable::OneWithQuorum);
-        Ok(Some(update.group(mesos.update_group()).after::<ZooKeeper>()))
+        Ok(Some(update.group(mesos.update_group_name()).after::<ZooKeeper>()))
     }
 
     fn rollout(&self) -> Option<Rollout> {

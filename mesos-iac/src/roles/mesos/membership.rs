@@ -9,7 +9,7 @@ pub(super) const fn quorum(masters: usize) -> usize {
 
 /// A change in the number of masters, as set by `MesosMaster::changing_from`.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Change {
+pub(super) struct MasterCountChange {
     /// Number of masters before the change.
     pub(super) from: usize,
     pub(super) location: Location,
@@ -21,7 +21,7 @@ pub(super) struct Change {
 /// Until they have copied the replicated log, the old masters must reach the new quorum on their own. When a cluster
 /// shrinks, the surplus masters stop first. The remaining masters must reach the old quorum on their own until they
 /// restart with the smaller quorum.
-pub(super) fn check(change: &Change, masters: usize) -> Result<(), Problems> {
+pub(super) fn reject_unsafe_change(change: &MasterCountChange, masters: usize) -> Result<(), Problems> {
     let (from, to) = (change.from, masters);
     let reject = |message: String, hint: String| {
         Err(Problem::new(Code::InvalidValue, message)
@@ -90,7 +90,7 @@ mod tests {
 
     fn is_allowed(from: usize, to: usize) -> bool {
         let location = Location::caller();
-        check(&Change { from, location }, to).is_ok()
+        reject_unsafe_change(&MasterCountChange { from, location }, to).is_ok()
     }
 
     #[test]

@@ -67,7 +67,7 @@ pub enum TlsVersion {
 }
 
 impl TlsVersion {
-    const fn variable(self) -> &'static str {
+    const fn variable_name(self) -> &'static str {
         match self {
             Self::Ssl3 => "ENABLE_SSL_V3",
             Self::Tls1_0 => "ENABLE_TLS_V1_0",
@@ -264,7 +264,7 @@ impl Tls {
             value.into_iter().for_each(|value| add(name, value));
         }
         for (protocol, on) in &self.versions {
-            add(protocol.variable(), on.to_string());
+            add(protocol.variable_name(), on.to_string());
         }
         lines.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(lines)
@@ -275,7 +275,7 @@ impl Tls {
 mod tests {
     use super::*;
 
-    fn tls() -> Tls {
+    fn minimal_tls() -> Tls {
         Tls::new(AbsPath::new("/c").unwrap(), AbsPath::new("/k").unwrap())
     }
 
@@ -291,11 +291,14 @@ mod tests {
     fn rejects_invalid_names_of_ciphers_and_curves() {
         for name in ["", "A\nB", "A\0", "A B"] {
             assert!(
-                tls().ciphers(["A", name]).environment(Version::new(1, 11, 0)).is_err(),
+                minimal_tls()
+                    .ciphers(["A", name])
+                    .environment(Version::new(1, 11, 0))
+                    .is_err(),
                 "{name:?}"
             );
             assert!(
-                tls().curves(name).environment(Version::new(1, 11, 0)).is_err(),
+                minimal_tls().curves(name).environment(Version::new(1, 11, 0)).is_err(),
                 "{name:?}"
             );
         }
@@ -303,7 +306,7 @@ mod tests {
 
     #[test]
     fn variable_names_depend_on_mesos_version() {
-        let all = tls()
+        let all = minimal_tls()
             .verify_server_cert(true)
             .ciphers(["A", "B"])
             .version(TlsVersion::Tls1_2, false)
@@ -326,21 +329,21 @@ mod tests {
 
     #[test]
     fn rejects_settings_that_a_version_lacks() {
-        assert!(tls().environment(Version::new(0, 22, 2)).is_err());
+        assert!(minimal_tls().environment(Version::new(0, 22, 2)).is_err());
         assert!(
-            tls()
+            minimal_tls()
                 .verify_ip_address(true)
                 .environment(Version::new(0, 28, 3))
                 .is_err()
         );
-        assert!(tls().curves("auto").environment(Version::new(1, 3, 2)).is_err());
+        assert!(minimal_tls().curves("auto").environment(Version::new(1, 3, 2)).is_err());
         assert!(
-            tls()
+            minimal_tls()
                 .version(TlsVersion::Tls1_3, true)
                 .environment(Version::new(1, 9, 0))
                 .is_err()
         );
-        let scheme = tls().hostname_validation(HostnameValidation::OpenSsl);
+        let scheme = minimal_tls().hostname_validation(HostnameValidation::OpenSsl);
         assert!(scheme.environment(Version::new(1, 9, 0)).is_err());
         assert!(scheme.environment(Version::new(1, 11, 0)).is_ok());
     }

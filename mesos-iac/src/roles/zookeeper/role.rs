@@ -292,7 +292,7 @@ impl ZooKeeper {
         self.data.as_deref().unwrap_or(&layout.data)
     }
 
-    fn server(&self, host: &HostView<'_>) -> Result<ZooKeeperServer> {
+    fn server_on_host(&self, host: &HostView<'_>) -> Result<ZooKeeperServer> {
         Ok(ZooKeeperServer {
             ensemble: self.ensemble.clone(),
             id: host.get(ZooKeeperHost::ID)?,
@@ -304,7 +304,7 @@ impl ZooKeeper {
     }
 
     /// Validates the servers of the ensemble and returns them with their hosts, sorted by ID.
-    fn servers<'w>(&self, cx: &Cx<'w>) -> Result<Vec<(HostView<'w>, ZooKeeperServer)>> {
+    fn ensemble_servers<'w>(&self, cx: &Cx<'w>) -> Result<Vec<(HostView<'w>, ZooKeeperServer)>> {
         let mut servers: Vec<_> = cx
             .endpoints::<ZooKeeperServer>()
             .into_iter()
@@ -392,7 +392,7 @@ impl ZooKeeper {
     }
 
     /// Validates the role's settings, and returns an error for the first invalid one.
-    fn check(&self, layout: &ZooKeeperLayout) -> Result<()> {
+    fn check_settings(&self, layout: &ZooKeeperLayout) -> Result<()> {
         let reject = |message: String| Err(Error::message(message));
         if self.snapshots_kept < 3 {
             return reject(format!(
@@ -509,7 +509,7 @@ struct JavaOptions {
 
 impl Declares for ZooKeeper {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        let server = self.server(cx)?;
+        let server = self.server_on_host(cx)?;
         cx.expose(server);
         Ok(())
     }
@@ -519,9 +519,13 @@ impl Declares for ZooKeeper {
             .layouts
             .get(cx)?
             .unwrap_or_else(|| ZooKeeperLayout::default_for_family(cx.family()));
-        self.check(layout)?;
-        let servers: Vec<_> = self.servers(cx)?.into_iter().map(|(_, server)| server).collect();
-        let server = self.server(cx)?;
+        self.check_settings(layout)?;
+        let servers: Vec<_> = self
+            .ensemble_servers(cx)?
+            .into_iter()
+            .map(|(_, server)| server)
+            .collect();
+        let server = self.server_on_host(cx)?;
         let is_standalone_disabled = self
             .settings
             .get("standaloneEnabled")
@@ -620,13 +624,13 @@ impl Declares for ZooKeeper {
             .settings
             .get("clientPortAddress")
             .map_or(LOOPBACK, |address| address.trim());
-        let api = DaemonApi::at(address, self.client_port, None);
+        let api = DaemonApi::for_host(address, self.client_port, None);
         // Update observers and voters as separate groups, because observers must not count toward the quorum.
         let (members, limit) = match cx.get(ZooKeeperHost::OBSERVER)? {
             true => ("observers", MaxUnavailable::Count(1)),
             false => ("voters", MaxUnavailable::OneWithQuorum),
         };
-        let update = DaemonChecks::zookeeper(self.servers(cx)?.len() == 1).into_update(&api, limit);
+        let update = DaemonChecks::zookeeper(self.ensemble_servers(cx)?.len() == 1).into_update(&api, limit);
         Ok(Some(
             update.group(format!("{members} of {}", self.ensemble.escape_debug())),
         ))

@@ -3,7 +3,7 @@
 use super::job::Job;
 use super::schedule::{Schedule, is_period};
 use crate::model::{Code, Problem, Problems};
-use crate::workloads::checks::{find_nul, is_user_name, is_variable_name, is_word};
+use crate::workloads::checks::{find_field_with_nul, is_user_name, is_variable_name, is_word};
 use mesos_iac_core::internal::visible;
 
 impl Job {
@@ -103,7 +103,7 @@ impl Job {
                 "use a name without `=` or control characters",
             );
         }
-        if let Some(path) = find_nul(&self.to_json()) {
+        if let Some(path) = find_field_with_nul(&self.to_json()) {
             report(
                 format!("`{path}` contains a NUL byte, which Mesos agents cannot pass to the task"),
                 "remove the NUL byte",

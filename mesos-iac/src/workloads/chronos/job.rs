@@ -1,7 +1,7 @@
 use super::constraint::JobConstraint;
 use crate::model::Problems;
 use crate::words::{Location, Secret};
-use crate::workloads::json::{Object, number};
+use crate::workloads::json::{ObjectBuilder, json_number};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
@@ -93,7 +93,7 @@ impl JobContainer {
     }
 
     fn to_json(&self) -> Json {
-        let mut object = Object::new();
+        let mut object = ObjectBuilder::new();
         object.set("type", "DOCKER").set("image", self.image.as_str());
         // Include default values too, so that an update resets settings that the definition no longer contains.
         object.set("network", self.network);
@@ -287,30 +287,30 @@ impl Job {
     }
 
     pub(super) fn to_json(&self) -> Json {
-        let mut object = Object::new();
+        let mut object = ObjectBuilder::new();
         object
             .set("name", self.name.as_str())
-            .set_some("schedule", self.schedule.as_deref());
-        object.set_some("scheduleTimeZone", self.time_zone.as_deref());
+            .set_if_some("schedule", self.schedule.as_deref());
+        object.set_if_some("scheduleTimeZone", self.time_zone.as_deref());
         object.set_list("parents", self.parents.iter().map(|parent| parent.as_str().into()));
-        object.set_some("command", self.command.as_deref());
+        object.set_if_some("command", self.command.as_deref());
         object
             .set("shell", self.arguments.is_empty())
             .set("arguments", self.arguments.clone());
         object
-            .set_some("description", self.description.as_deref())
-            .set_some("owner", self.owner.as_deref());
-        object.set_some("runAsUser", self.user.as_deref());
+            .set_if_some("description", self.description.as_deref())
+            .set_if_some("owner", self.owner.as_deref());
+        object.set_if_some("runAsUser", self.user.as_deref());
         object
-            .set_some("cpus", self.cpus.map(number))
-            .set_some("mem", self.mem.map(number));
+            .set_if_some("cpus", self.cpus.map(json_number))
+            .set_if_some("mem", self.mem.map(json_number));
         object
-            .set_some("disk", self.disk.map(number))
-            .set_some("retries", self.retries);
+            .set_if_some("disk", self.disk.map(json_number))
+            .set_if_some("retries", self.retries);
         object
-            .set_some("epsilon", self.epsilon.as_deref())
-            .set_some("disabled", self.disabled);
-        object.set_some("concurrent", self.concurrent);
+            .set_if_some("epsilon", self.epsilon.as_deref())
+            .set_if_some("disabled", self.disabled);
+        object.set_if_some("concurrent", self.concurrent);
         let variables = self.env.iter().map(|(name, value)| {
             let value = match value {
                 Ok(text) => text.as_str().into(),
@@ -323,7 +323,7 @@ impl Job {
             "fetch",
             self.fetch.iter().map(|uri| json!({ "uri": uri })).collect::<Vec<_>>(),
         );
-        object.set_some("container", self.container.as_ref().map(JobContainer::to_json));
+        object.set_if_some("container", self.container.as_ref().map(JobContainer::to_json));
         object.set(
             "constraints",
             self.constraints.iter().map(JobConstraint::to_json).collect::<Vec<_>>(),

@@ -9,14 +9,14 @@ use crate::roles::{self, chronos::ChronosApi};
 use crate::words::Location;
 use crate::workloads::agent::{AgentView, declared_agents};
 use crate::workloads::compile::{
-    Item, Requirements, catalog_entry, check_placement, resolve_dependencies, sort_by_dependencies,
+    DependencyNode, Requirements, catalog_entry, check_placement, resolve_dependencies, sort_by_dependencies,
 };
 use crate::workloads::marathon::Constraint;
 use std::any::Any;
 
-struct Chronos;
+struct ChronosScheduler;
 
-static CHRONOS: Chronos = Chronos;
+static CHRONOS: ChronosScheduler = ChronosScheduler;
 
 impl Workload for Job {
     fn scheduler(&self) -> &'static dyn Scheduler {
@@ -28,7 +28,7 @@ impl Workload for Job {
     }
 }
 
-impl Scheduler for Chronos {
+impl Scheduler for ChronosScheduler {
     fn name(&self) -> &'static str {
         "chronos"
     }
@@ -59,7 +59,7 @@ impl Scheduler for Chronos {
             }
             problems.extend(job_problems);
         }
-        let items: Vec<Item<'_>> = jobs.iter().map(|job| to_item(job)).collect();
+        let items: Vec<DependencyNode<'_>> = jobs.iter().map(|job| to_dependency_node(job)).collect();
         let dependencies = resolve_dependencies("job", &items, |item, name| item.name == name, &mut problems);
         let order = sort_by_dependencies("job", &items, &dependencies, &mut problems);
         problems.into_result(())?;
@@ -98,8 +98,8 @@ impl Scheduler for Chronos {
     }
 }
 
-fn to_item(job: &Job) -> Item<'_> {
-    Item {
+fn to_dependency_node(job: &Job) -> DependencyNode<'_> {
+    DependencyNode {
         name: &job.name,
         location: &job.location,
         after: &job.parents,

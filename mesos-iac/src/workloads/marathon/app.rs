@@ -267,8 +267,8 @@ impl App {
         self
     }
 
-    /// Sets the delay before a failed instance is started again, and the factor by which the delay grows with each further
-    /// failure. The factor must be at least 1.
+    /// Sets the delay before a failed instance is started again, and the factor by which the delay grows with each
+    /// further failure. The factor must be at least 1.
     pub const fn backoff(mut self, seconds: u32, factor: f64) -> Self {
         self.backoff_seconds = Some(seconds);
         self.backoff_factor = Some(factor);

@@ -1,13 +1,13 @@
 //! Checks offline whether Marathon would reject an app.
 
 use super::app::App;
-use super::container::{Container, Network, Runtime, Source, Volume};
+use super::container::{Container, Network, Runtime, Volume, VolumeSource};
 use super::port::{PortMapping, Protocol};
 use super::version::{Feature, MarathonVersion as _};
 use super::{HealthProtocol, Operator};
 use crate::model::{Code, Problem, Problems};
 use crate::roles::Version;
-use crate::workloads::checks::{find_nul, is_user_name, is_variable_name, is_word};
+use crate::workloads::checks::{find_field_with_nul, is_user_name, is_variable_name, is_word};
 use mesos_iac_core::internal::{OWN_FIELDS, visible};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +26,7 @@ const RESERVED_LABEL_PREFIX: &str = "mesos-iac.";
 const MAX_DEPLOY_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// Validates an app for one Marathon version and collects the problems.
-struct Checker<'a> {
+struct AppChecker<'a> {
     app: &'a App,
     version: Version,
     problems: Problems,
@@ -36,7 +36,7 @@ impl App {
     /// Returns all reasons why this version of Marathon would reject the app.
     #[must_use]
     pub fn problems(&self, version: Version) -> Problems {
-        let mut checker = Checker {
+        let mut checker = AppChecker {
             app: self,
             version,
             problems: Problems::new(),
@@ -52,7 +52,7 @@ impl App {
         checker.check_health_checks();
         checker.check_readiness_checks();
         checker.check_deployment();
-        checker.check_names();
+        checker.check_names_and_nul_bytes();
         checker.check_unchecked_fields();
         checker.check_patches();
         checker.problems
@@ -85,7 +85,7 @@ pub(super) fn id_error(id: &str) -> Option<&'static str> {
     None
 }
 
-impl Checker<'_> {
+impl AppChecker<'_> {
     fn report(&mut self, message: impl std::fmt::Display, hint: impl Into<String>) {
         let problem = Problem::new(
             Code::InvalidWorkload,
@@ -238,7 +238,7 @@ impl Checker<'_> {
             }
             self.require_feature(
                 Feature::PORT_DEFINITIONS,
-                port.has_details(),
+                port.has_extra_settings(),
                 "names, labels and protocols of ports",
             );
         }
@@ -357,7 +357,7 @@ impl Checker<'_> {
     fn check_volume(&mut self, volume: &Volume) {
         let path = &volume.container_path;
         match &volume.source {
-            Source::Host(host_path) => {
+            VolumeSource::Host(host_path) => {
                 if host_path.is_empty() || path.is_empty() {
                     self.report(
                         "empty path of a volume",
@@ -365,7 +365,7 @@ impl Checker<'_> {
                     );
                 }
             }
-            Source::Persistent(_) => {
+            VolumeSource::Persistent(_) => {
                 self.require_feature(Feature::PERSISTENT_VOLUMES, true, "persistent volumes");
                 if path.is_empty() || path.contains('/') || matches!(path.as_str(), "." | "..") {
                     self.report(
@@ -430,16 +430,16 @@ impl Checker<'_> {
         for check in &app.health_checks {
             let protocol = check.protocol.as_str();
             self.require_feature(
-                Feature::MESOS_HEALTH,
+                Feature::MESOS_HEALTH_CHECKS,
                 check.protocol.requires_marathon_1_4(),
                 "network health checks by Mesos",
             );
             self.require_feature(
-                Feature::HEALTH_PORT,
+                Feature::HEALTH_CHECK_PORT,
                 check.port.is_some(),
                 "port numbers in health checks",
             );
-            self.require_feature(Feature::HEALTH_DELAY, check.delay.is_some(), "`delaySeconds`");
+            self.require_feature(Feature::HEALTH_CHECK_DELAY, check.delay.is_some(), "`delaySeconds`");
             if let Some(path) = check.path.as_deref().filter(|path| !path.starts_with('/')) {
                 self.report(
                     format!("invalid path {path:?} of a health check: it must start with `/`"),
@@ -481,7 +481,7 @@ impl Checker<'_> {
     fn check_readiness_checks(&mut self) {
         let app = self.app;
         let checks = &app.readiness_checks;
-        self.require_feature(Feature::READINESS, !checks.is_empty(), "readiness checks");
+        self.require_feature(Feature::READINESS_CHECKS, !checks.is_empty(), "readiness checks");
         if checks.len() > 1 {
             self.report("Marathon supports only one readiness check", "keep one of them");
         }
@@ -562,7 +562,7 @@ impl Checker<'_> {
             "`maxLaunchDelaySeconds`",
         );
         self.require_feature(
-            Feature::KILL_GRACE,
+            Feature::KILL_GRACE_PERIOD,
             app.kill_grace.is_some(),
             "`taskKillGracePeriodSeconds`",
         );
@@ -579,7 +579,7 @@ impl Checker<'_> {
         }
     }
 
-    fn check_names(&mut self) {
+    fn check_names_and_nul_bytes(&mut self) {
         let app = self.app;
         for name in app.labels.keys().filter(|name| name.trim().is_empty()) {
             self.report(
@@ -609,7 +609,7 @@ impl Checker<'_> {
                 "use another name",
             );
         }
-        if let Some(path) = find_nul(&app.to_json(self.version)) {
+        if let Some(path) = find_field_with_nul(&app.to_json(self.version)) {
             self.report(
                 format!("`{path}` contains a NUL byte, which Mesos agents cannot pass to the task"),
                 "remove the NUL byte",

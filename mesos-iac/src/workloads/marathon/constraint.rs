@@ -134,8 +134,8 @@ impl Operator {
 
     const fn required_feature(self) -> Option<Feature> {
         match self {
-            Self::MaxPer => Some(Feature::MAX_PER),
-            Self::Is => Some(Feature::IS),
+            Self::MaxPer => Some(Feature::MAX_PER_OPERATOR),
+            Self::Is => Some(Feature::IS_OPERATOR),
             _ => None,
         }
     }
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn operators_and_fields_depend_on_the_version() {
+    fn constraint_support_depends_on_version() {
         let lacks = |constraint: &Constraint, minor| constraint.unsupported_part(Version::new(1, minor, 0)).is_some();
         let max = Constraint::max_per("rack", 2);
         assert!(lacks(&max, 1) && !lacks(&max, 2));

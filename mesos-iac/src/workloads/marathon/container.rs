@@ -35,12 +35,12 @@ pub enum Network {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Volume {
     pub(super) container_path: String,
-    pub(super) source: Source,
+    pub(super) source: VolumeSource,
     pub(super) read_only: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Source {
+pub(super) enum VolumeSource {
     Host(String),
     Persistent(u64),
 }
@@ -51,7 +51,7 @@ impl Volume {
     pub fn host(host_path: impl Into<String>, container_path: impl Into<String>) -> Self {
         Self {
             container_path: container_path.into(),
-            source: Source::Host(host_path.into()),
+            source: VolumeSource::Host(host_path.into()),
             read_only: false,
         }
     }
@@ -62,7 +62,7 @@ impl Volume {
     pub fn persistent(name: impl Into<String>, megabytes: u64) -> Self {
         Self {
             container_path: name.into(),
-            source: Source::Persistent(megabytes),
+            source: VolumeSource::Persistent(megabytes),
             read_only: false,
         }
     }

@@ -3,7 +3,7 @@ use super::checks::id_error;
 use crate::model::{Code, Problem, Problems};
 use crate::roles::Version;
 use crate::words::Location;
-use crate::workloads::json::Object;
+use crate::workloads::json::ObjectBuilder;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 
@@ -110,7 +110,7 @@ impl AppGroup {
     #[must_use]
     pub fn problems(&self, version: Version) -> Problems {
         let mut problems = Problems::new();
-        self.check("", &mut problems);
+        self.check_ids_and_dependencies("", &mut problems);
         for app in self.apps() {
             problems.extend(app.problems(version));
         }
@@ -118,7 +118,7 @@ impl AppGroup {
     }
 
     /// Reports invalid IDs and invalid dependencies in this group and its subgroups.
-    pub(super) fn check(&self, parent: &str, problems: &mut Problems) {
+    pub(super) fn check_ids_and_dependencies(&self, parent: &str, problems: &mut Problems) {
         let id = absolute_id(parent, &self.id);
         let mut report = |message: String, hint: &str| {
             let problem = Problem::new(Code::InvalidWorkload, format!("group `{id}`: {message}"));
@@ -151,7 +151,7 @@ impl AppGroup {
             }
         }
         for group in &self.groups {
-            group.check(&id, problems);
+            group.check_ids_and_dependencies(&id, problems);
         }
     }
 
@@ -166,7 +166,7 @@ impl AppGroup {
 
     fn to_json(&self, parent: &str, version: Version) -> Json {
         let id = absolute_id(parent, &self.id);
-        let mut object = Object::new();
+        let mut object = ObjectBuilder::new();
         object.set("id", id.as_str());
         object.set_list("dependencies", self.dependencies.iter().map(|id| id.as_str().into()));
         object.set_list(

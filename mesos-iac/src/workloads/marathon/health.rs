@@ -1,4 +1,4 @@
-use crate::workloads::json::Object;
+use crate::workloads::json::ObjectBuilder;
 use serde_json::{Value as Json, json};
 
 /// Health check of an app, performed by Marathon or Mesos.
@@ -159,21 +159,21 @@ impl HealthCheck {
     }
 
     pub(super) fn to_json(&self) -> Json {
-        let mut object = Object::new();
+        let mut object = ObjectBuilder::new();
         object.set("protocol", self.protocol.as_str());
-        object.set_some("path", self.path.as_deref());
-        object.set_some(
+        object.set_if_some("path", self.path.as_deref());
+        object.set_if_some(
             "command",
             self.command.as_ref().map(|command| json!({ "value": command })),
         );
         object
-            .set_some("portIndex", self.port_index)
-            .set_some("port", self.port);
-        object.set_some("gracePeriodSeconds", self.grace);
-        object.set_some("intervalSeconds", self.interval);
-        object.set_some("timeoutSeconds", self.timeout);
-        object.set_some("maxConsecutiveFailures", self.failures);
-        object.set_some("delaySeconds", self.delay);
+            .set_if_some("portIndex", self.port_index)
+            .set_if_some("port", self.port);
+        object.set_if_some("gracePeriodSeconds", self.grace);
+        object.set_if_some("intervalSeconds", self.interval);
+        object.set_if_some("timeoutSeconds", self.timeout);
+        object.set_if_some("maxConsecutiveFailures", self.failures);
+        object.set_if_some("delaySeconds", self.delay);
         object.build()
     }
 }
@@ -215,12 +215,12 @@ impl ReadinessCheck {
     }
 
     pub(super) fn to_json(&self) -> Json {
-        let mut object = Object::new();
+        let mut object = ObjectBuilder::new();
         object.set("protocol", "HTTP").set("path", self.path.as_str());
         object.set("portName", self.port_name.as_str());
         object
-            .set_some("intervalSeconds", self.interval)
-            .set_some("timeoutSeconds", self.timeout);
+            .set_if_some("intervalSeconds", self.interval)
+            .set_if_some("timeoutSeconds", self.timeout);
         object.build()
     }
 }

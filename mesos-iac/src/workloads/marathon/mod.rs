@@ -28,4 +28,4 @@ pub use health::{HealthCheck, HealthProtocol, ReadinessCheck};
 pub use placement::{Near, Placement, placement};
 pub use port::{Port, PortMapping, Protocol};
 pub use scheduler::CLUSTER_LABEL;
-pub(crate) use upgrade::stuck_apps;
+pub(crate) use upgrade::find_stuck_apps;

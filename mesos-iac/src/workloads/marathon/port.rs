@@ -1,4 +1,4 @@
-use crate::workloads::json::{Object, string_map};
+use crate::workloads::json::{ObjectBuilder, string_map};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
@@ -71,14 +71,14 @@ impl Port {
     }
 
     /// Returns whether the port has settings besides its number.
-    pub(super) fn has_details(&self) -> bool {
+    pub(super) fn has_extra_settings(&self) -> bool {
         self.name.is_some() || !self.labels.is_empty() || self.protocol != Protocol::Tcp
     }
 
     pub(super) fn to_json(&self) -> Json {
-        let mut object = Object::new();
+        let mut object = ObjectBuilder::new();
         object.set("port", self.number).set("protocol", self.protocol.as_str());
-        object.set_some("name", self.name.as_deref());
+        object.set_if_some("name", self.name.as_deref());
         if !self.labels.is_empty() {
             object.set("labels", string_map(&self.labels));
         }
@@ -159,13 +159,13 @@ impl PortMapping {
     }
 
     pub(super) fn to_json(&self) -> Json {
-        let mut object = Object::new();
+        let mut object = ObjectBuilder::new();
         object.set("containerPort", self.container);
         object
-            .set_some("hostPort", self.host)
-            .set_some("servicePort", self.service);
+            .set_if_some("hostPort", self.host)
+            .set_if_some("servicePort", self.service);
         object.set("protocol", self.protocol.as_str());
-        object.set_some("name", self.name.as_deref());
+        object.set_if_some("name", self.name.as_deref());
         if !self.labels.is_empty() {
             object.set("labels", string_map(&self.labels));
         }

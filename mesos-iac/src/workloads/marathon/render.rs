@@ -1,12 +1,12 @@
 //! Renders the JSON of an app in the format that each Marathon version expects.
 
 use super::app::{App, EnvValue, KillSelection};
-use super::container::{Container, Network, Runtime, Source, Volume};
+use super::container::{Container, Network, Runtime, Volume, VolumeSource};
 use super::port::Port;
 use super::version::{Feature, MarathonVersion as _};
 use crate::model::Problems;
 use crate::roles::Version;
-use crate::workloads::json::{Object, number, string_map};
+use crate::workloads::json::{ObjectBuilder, json_number, string_map};
 use serde_json::{Value as Json, json};
 
 impl App {
@@ -30,20 +30,25 @@ impl App {
     }
 
     pub(super) fn to_unpatched_json(&self, version: Version) -> Json {
-        let mut object = Object::new();
-        object.set("id", self.id.as_str()).set_some("cmd", self.cmd.as_deref());
+        let mut object = ObjectBuilder::new();
+        object
+            .set("id", self.id.as_str())
+            .set_if_some("cmd", self.cmd.as_deref());
         object.set_list("args", self.args.iter().map(|argument| argument.as_str().into()));
         object
-            .set_some("cpus", self.cpus.map(number))
-            .set_some("mem", self.mem.map(number));
+            .set_if_some("cpus", self.cpus.map(json_number))
+            .set_if_some("mem", self.mem.map(json_number));
         object
-            .set_some("disk", self.disk.map(number))
-            .set_some("gpus", self.gpus);
+            .set_if_some("disk", self.disk.map(json_number))
+            .set_if_some("gpus", self.gpus);
         object
-            .set_some("instances", self.instances)
-            .set_some("user", self.user.as_deref());
+            .set_if_some("instances", self.instances)
+            .set_if_some("user", self.user.as_deref());
         // Empty collections are included, so that an update removes items that are no longer declared.
-        let env = self.env.iter().map(|(name, value)| (name.clone(), env_json(value)));
+        let env = self
+            .env
+            .iter()
+            .map(|(name, value)| (name.clone(), env_value_to_json(value)));
         object.set("env", Json::Object(env.collect()));
         object.set("labels", string_map(&self.labels));
         if version.has(Feature::FETCH) {
@@ -55,7 +60,7 @@ impl App {
             object.set("uris", self.fetch.clone());
         }
         if let Some(ports) = &self.ports {
-            if version.has(Feature::PORT_DEFINITIONS) || ports.iter().any(Port::has_details) {
+            if version.has(Feature::PORT_DEFINITIONS) || ports.iter().any(Port::has_extra_settings) {
                 object.set("portDefinitions", ports.iter().map(Port::to_json).collect::<Vec<_>>());
             } else {
                 object.set("ports", ports.iter().map(|port| port.number).collect::<Vec<_>>());
@@ -67,7 +72,7 @@ impl App {
         // `false` for such an app, because `true` would show up as a difference in every plan.
         let is_supported = !version.has_networks() || *network == Network::Host;
         object.set("requirePorts", self.require_ports && is_supported);
-        object.set_some(
+        object.set_if_some(
             "container",
             self.container.as_ref().map(|container| container.to_json(version)),
         );
@@ -93,7 +98,7 @@ impl App {
                 .map(super::Constraint::to_json)
                 .collect::<Vec<_>>(),
         );
-        object.set_some("acceptedResourceRoles", self.accepted_roles.clone());
+        object.set_if_some("acceptedResourceRoles", self.accepted_roles.clone());
         object.set(
             "healthChecks",
             self.health_checks
@@ -101,7 +106,7 @@ impl App {
                 .map(super::HealthCheck::to_json)
                 .collect::<Vec<_>>(),
         );
-        if version.has(Feature::READINESS) || !self.readiness_checks.is_empty() {
+        if version.has(Feature::READINESS_CHECKS) || !self.readiness_checks.is_empty() {
             object.set(
                 "readinessChecks",
                 self.readiness_checks
@@ -111,20 +116,23 @@ impl App {
             );
         }
         if self.min_health_capacity.is_some() || self.max_over_capacity.is_some() {
-            let mut upgrade = Object::new();
+            let mut upgrade = ObjectBuilder::new();
             // Set both capacities even if the app declares only one, because Marathon 1.5 and later require both.
             let max_over_capacity = self
                 .max_over_capacity
                 .or(version.has(Feature::OVER_CAPACITY).then_some(1.0));
-            upgrade.set("minimumHealthCapacity", number(self.min_health_capacity.unwrap_or(1.0)));
-            upgrade.set_some("maximumOverCapacity", max_over_capacity.map(number));
+            upgrade.set(
+                "minimumHealthCapacity",
+                json_number(self.min_health_capacity.unwrap_or(1.0)),
+            );
+            upgrade.set_if_some("maximumOverCapacity", max_over_capacity.map(json_number));
             object.set("upgradeStrategy", upgrade.build());
         }
-        object.set_some("backoffSeconds", self.backoff_seconds);
-        object.set_some("backoffFactor", self.backoff_factor.map(number));
-        object.set_some("maxLaunchDelaySeconds", self.max_launch_delay);
-        object.set_some("taskKillGracePeriodSeconds", self.kill_grace);
-        object.set_some(
+        object.set_if_some("backoffSeconds", self.backoff_seconds);
+        object.set_if_some("backoffFactor", self.backoff_factor.map(json_number));
+        object.set_if_some("maxLaunchDelaySeconds", self.max_launch_delay);
+        object.set_if_some("taskKillGracePeriodSeconds", self.kill_grace);
+        object.set_if_some(
             "killSelection",
             self.kill_selection.map(|selection| match selection {
                 KillSelection::YoungestFirst => "YOUNGEST_FIRST",
@@ -139,7 +147,7 @@ impl App {
     }
 }
 
-fn env_json(value: &EnvValue) -> Json {
+fn env_value_to_json(value: &EnvValue) -> Json {
     match value {
         EnvValue::Plain(text) => text.as_str().into(),
         EnvValue::Secret(secret) => serde_json::to_value(secret).unwrap_or_default(),
@@ -148,7 +156,7 @@ fn env_json(value: &EnvValue) -> Json {
 
 impl Container {
     fn to_json(&self, version: Version) -> Json {
-        let mut object = Object::new();
+        let mut object = ObjectBuilder::new();
         object.set(
             "type",
             match self.runtime {
@@ -163,7 +171,7 @@ impl Container {
             (self.network != Network::Host).then(|| mappings.collect::<Vec<_>>())
         };
         if let Some(image) = &self.image {
-            let mut docker = Object::new();
+            let mut docker = ObjectBuilder::new();
             docker.set("image", image.as_str());
             if !version.has_networks() && self.runtime == Runtime::Docker {
                 docker.set(
@@ -174,7 +182,7 @@ impl Container {
                         Network::Named(_) => "USER",
                     },
                 );
-                docker.set_some("portMappings", mappings());
+                docker.set_if_some("portMappings", mappings());
             }
             // If this Marathon version supports the Docker options, send them even when they are off, so that an update
             // can disable them.
@@ -198,7 +206,7 @@ impl Container {
             object.set("docker", docker.build());
         }
         if version.has_networks() {
-            object.set_some("portMappings", mappings());
+            object.set_if_some("portMappings", mappings());
         }
         object.set("volumes", self.volumes.iter().map(Volume::to_json).collect::<Vec<_>>());
         object.build()
@@ -207,11 +215,11 @@ impl Container {
 
 impl Volume {
     fn to_json(&self) -> Json {
-        let mut object = Object::new();
+        let mut object = ObjectBuilder::new();
         object.set("containerPath", self.container_path.as_str());
         match &self.source {
-            Source::Host(path) => object.set("hostPath", path.as_str()),
-            Source::Persistent(megabytes) => object.set("persistent", json!({ "size": megabytes })),
+            VolumeSource::Host(path) => object.set("hostPath", path.as_str()),
+            VolumeSource::Persistent(megabytes) => object.set("persistent", json!({ "size": megabytes })),
         };
         object.set("mode", if self.read_only { "RO" } else { "RW" });
         object.build()

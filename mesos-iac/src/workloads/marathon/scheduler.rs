@@ -13,7 +13,8 @@ use crate::roles::{self, Version};
 use crate::words::Location;
 use crate::workloads::agent::{AgentView, declared_agents};
 use crate::workloads::compile::{
-    Item, Requirements, candidates, catalog_entry, check_placement, resolve_dependencies, sort_by_dependencies,
+    DependencyNode, Requirements, candidate_agents, catalog_entry, check_placement, resolve_dependencies,
+    sort_by_dependencies,
 };
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,7 +63,7 @@ impl Scheduler for Marathon {
             if let Some(app) = any.downcast_ref::<App>() {
                 apps.push(app.clone());
             } else if let Some(group) = any.downcast_ref::<AppGroup>() {
-                group.check("", &mut problems);
+                group.check_ids_and_dependencies("", &mut problems);
                 apps.extend(group.apps());
             }
         }
@@ -93,7 +94,7 @@ impl Scheduler for Marathon {
             problems.extend(check_offered_ports(app, &agents));
         }
         problems.extend(check_port_conflicts(&apps, &agents));
-        let items: Vec<Item<'_>> = apps.iter().map(to_item).collect();
+        let items: Vec<DependencyNode<'_>> = apps.iter().map(to_dependency_item).collect();
         let dependencies = resolve_dependencies("app", &items, |item, name| is_within(item.name, name), &mut problems);
         let order = sort_by_dependencies("app", &items, &dependencies, &mut problems);
         problems.into_result(())?;
@@ -138,8 +139,8 @@ impl Scheduler for Marathon {
     }
 }
 
-fn to_item(app: &App) -> Item<'_> {
-    Item {
+fn to_dependency_item(app: &App) -> DependencyNode<'_> {
+    DependencyNode {
         name: &app.id,
         location: &app.location,
         after: &app.dependencies,
@@ -243,7 +244,7 @@ fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
     for app in apps {
         let placement = placement(&app.constraints, agents);
         for port in app.fixed_ports() {
-            let hosts: BTreeSet<&str> = candidates(&placement, agents)
+            let hosts: BTreeSet<&str> = candidate_agents(&placement, agents)
                 .filter(|agent| offers_port(agent, port))
                 .map(|agent| agent.host.as_str())
                 .collect();

@@ -1,14 +1,14 @@
 //! Finds Marathon apps whose first deployment succeeds, but whose later updates can never finish.
 
 use super::app::App;
-use super::container::Source;
+use super::container::VolumeSource;
 use super::group::AppGroup;
 use super::placement::placement;
 use super::scheduler::offers_port;
 use crate::model::Cluster;
 use crate::words::Location;
 use crate::workloads::agent::AgentView;
-use crate::workloads::compile::candidates;
+use crate::workloads::compile::candidate_agents;
 use std::any::Any;
 
 /// An app whose updates can never finish. Its old instances occupy a fixed host port on every eligible Mesos agent, so
@@ -25,7 +25,7 @@ pub(crate) struct StuckApp {
 
 /// Returns the apps whose updates would never finish. Marathon keeps old instances until their replacements are
 /// healthy, but the replacements need the same ports.
-pub(crate) fn stuck_apps(cluster: &Cluster, agents: &[AgentView]) -> Vec<StuckApp> {
+pub(crate) fn find_stuck_apps(cluster: &Cluster, agents: &[AgentView]) -> Vec<StuckApp> {
     let mut apps = Vec::new();
     for workload in cluster.workloads() {
         let any: &dyn Any = workload;
@@ -39,7 +39,7 @@ fn find_stuck_app(app: &App, agents: &[AgentView]) -> Option<StuckApp> {
     let volumes = app.container.iter().flat_map(|container| &container.volumes);
     let has_persistent_volumes = volumes
         .into_iter()
-        .any(|volume| matches!(volume.source, Source::Persistent(_)));
+        .any(|volume| matches!(volume.source, VolumeSource::Persistent(_)));
     let default = if has_persistent_volumes { 0.5 } else { 1.0 };
     let instances = app.instances.unwrap_or(1);
     let kept = (app.min_health_capacity.unwrap_or(default) * f64::from(instances)).ceil();
@@ -48,7 +48,7 @@ fn find_stuck_app(app: &App, agents: &[AgentView]) -> Option<StuckApp> {
     }
     let placement = placement(&app.constraints, agents);
     let is_occupied = |port: &u16| {
-        let hosts = candidates(&placement, agents).filter(|agent| offers_port(agent, *port));
+        let hosts = candidate_agents(&placement, agents).filter(|agent| offers_port(agent, *port));
         (1..=instances as usize).contains(&hosts.count())
     };
     Some(StuckApp {

@@ -21,22 +21,22 @@ impl Feature {
     pub(super) const DOCKER_OPTIONS: Self = Self::new((0, 8), (0, 11));
     pub(super) const FETCH: Self = Self::new((0, 11), (0, 15));
     pub(super) const GPUS: Self = Self::new((1, 1), (1, 3));
-    pub(super) const HEALTH_DELAY: Self = Self::new((1, 3), (1, 4));
-    pub(super) const HEALTH_PORT: Self = Self::new((0, 11), (0, 15));
-    pub(super) const IS: Self = Self::new((1, 5), (1, 6));
-    pub(super) const KILL_GRACE: Self = Self::new((1, 1), (1, 3));
+    pub(super) const HEALTH_CHECK_DELAY: Self = Self::new((1, 3), (1, 4));
+    pub(super) const HEALTH_CHECK_PORT: Self = Self::new((0, 11), (0, 15));
+    pub(super) const IS_OPERATOR: Self = Self::new((1, 5), (1, 6));
+    pub(super) const KILL_GRACE_PERIOD: Self = Self::new((1, 1), (1, 3));
     pub(super) const KILL_SELECTION: Self = Self::new((1, 3), (1, 4));
     pub(super) const LAUNCH_DELAY: Self = Self::new((0, 8), (0, 11));
     pub(super) const PORT_MAPPING_NAMES: Self = Self::new((0, 15), (1, 1));
-    pub(super) const MAX_PER: Self = Self::new((1, 1), (1, 2));
+    pub(super) const MAX_PER_OPERATOR: Self = Self::new((1, 1), (1, 2));
     pub(super) const MESOS_CONTAINERS: Self = Self::new((0, 15), (1, 1));
-    pub(super) const MESOS_HEALTH: Self = Self::new((1, 3), (1, 4));
+    pub(super) const MESOS_HEALTH_CHECKS: Self = Self::new((1, 3), (1, 4));
     pub(super) const NAMED_NETWORKS: Self = Self::new((1, 1), (1, 3));
     pub(super) const NETWORKS: Self = Self::new((1, 4), (1, 5));
     pub(super) const OVER_CAPACITY: Self = Self::new((0, 8), (0, 11));
     pub(super) const PERSISTENT_VOLUMES: Self = Self::new((0, 15), (1, 1));
     pub(super) const PORT_DEFINITIONS: Self = Self::new((0, 15), (1, 1));
-    pub(super) const READINESS: Self = Self::new((0, 15), (1, 1));
+    pub(super) const READINESS_CHECKS: Self = Self::new((0, 15), (1, 1));
     pub(super) const RESERVED_NAMES: Self = Self::new((1, 7), (1, 8));
 
     const fn new(last_without: (u16, u16), first_with: (u16, u16)) -> Self {
@@ -78,13 +78,13 @@ pub(super) trait MarathonVersion {
     fn has(self, feature: Feature) -> bool;
 }
 
-const fn release_line(version: Version) -> (u16, u16) {
+const fn major_and_minor(version: Version) -> (u16, u16) {
     (version.major(), version.minor())
 }
 
 impl MarathonVersion for Version {
     fn has_known_api(self) -> bool {
-        ((0, 7)..=(1, 11)).contains(&release_line(self))
+        ((0, 7)..=(1, 11)).contains(&major_and_minor(self))
     }
 
     fn has_networks(self) -> bool {
@@ -92,10 +92,10 @@ impl MarathonVersion for Version {
     }
 
     fn lacks(self, feature: Feature) -> bool {
-        release_line(self) <= feature.last_without
+        major_and_minor(self) <= feature.last_without
     }
 
     fn has(self, feature: Feature) -> bool {
-        release_line(self) >= feature.first_with
+        major_and_minor(self) >= feature.first_with
     }
 }

@@ -5,9 +5,9 @@ use mesos_iac::prelude::*;
 
 pub(super) const CASES: &[Case] = &[
     ("nothing", |_| Ok(())),
-    ("library", |cx| install(cx, "libevent-2.1-7")),
-    ("hello", |cx| install(cx, "hello")),
-    ("tree", |cx| install(cx, "tree")),
+    ("library", |cx| declare_package(cx, "libevent-2.1-7")),
+    ("hello", |cx| declare_package(cx, "hello")),
+    ("tree", |cx| declare_package(cx, "tree")),
     ("signed", |cx| {
         cx.add(
             apt_repository("signed")
@@ -31,7 +31,7 @@ pub(super) const CASES: &[Case] = &[
     }),
 ];
 
-fn install(cx: &mut Cx<'_>, name: &str) -> Result<()> {
+fn declare_package(cx: &mut Cx<'_>, name: &str) -> Result<()> {
     cx.add(package(name));
     Ok(())
 }

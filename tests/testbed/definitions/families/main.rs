@@ -19,7 +19,7 @@ use std::process::ExitCode;
 /// A test case: its name, and the function that declares its resources.
 type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 
-const AREAS: &[(&str, &[Case])] = &[
+const CASES_BY_AREA: &[(&str, &[Case])] = &[
     ("dnf4", rpm::CASES),
     ("dnf4-random", rpm::CASES),
     ("dnf5", rpm::CASES),
@@ -47,14 +47,14 @@ struct Selection {
 /// Role that declares the resources of the selected test case.
 #[derive(Role, Clone)]
 #[role(name = "families")]
-struct Families;
+struct SelectedCase;
 
-impl Declares for Families {
+impl Declares for SelectedCase {
     #[expect(clippy::panic, reason = "an unknown case is a mistake of the test")]
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let selected = cx.get(Selection::CASE)?;
         let area = std::env::var("TESTBED_AREA").unwrap_or_default();
-        let mut cases = AREAS
+        let mut cases = CASES_BY_AREA
             .iter()
             .filter(|(name, _)| *name == area)
             .flat_map(|(_, cases)| *cases);
@@ -75,7 +75,7 @@ fn cluster() -> Result<Cluster> {
         let host = host(name).os(os::os_of(system));
         cluster = cluster.hosts(match std::env::var("TESTBED_PACKAGES") {
             Ok(directory) => host.role(mirror::Mirrored::new(&directory)?),
-            Err(_) => host.role(Families),
+            Err(_) => host.role(SelectedCase),
         });
     }
     cluster.build()

@@ -4,7 +4,7 @@
 use super::Case;
 use mesos_iac::prelude::*;
 
-fn value_from_test() -> String {
+fn access_value_from_environment() -> String {
     std::env::var("ACCESS_VALUE").unwrap_or_default()
 }
 
@@ -42,7 +42,7 @@ pub(super) const CASES: &[Case] = &[
         Ok(())
     }),
     ("lookups", declare_lookups),
-    ("tls", tls),
+    ("declare_keys_and_certificates", declare_keys_and_certificates),
     ("key-as-file", |cx| {
         cx.add(file("/srv/tls/spare.key"));
         Ok(())
@@ -125,12 +125,12 @@ fn declare_lookups(cx: &mut Cx<'_>) -> Result<()> {
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "all definitions have this signature")]
-fn tls(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_keys_and_certificates(cx: &mut Cx<'_>) -> Result<()> {
     let signed = |path: &str| certificate(path).signed_by("/srv/tls/ca.crt", "/srv/tls/ca.key");
     let web = signed("/srv/tls/web.crt").key("/srv/tls/web.key");
     cx.add(
         web.names(["Web.example.org", "*.web.example.org", "10.0.0.9", "fd00::9"])
-            .names(value_from_test().split_whitespace()),
+            .names(access_value_from_environment().split_whitespace()),
     );
     cx.add(
         signed("/srv/tls/remote.crt")

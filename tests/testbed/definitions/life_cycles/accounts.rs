@@ -3,8 +3,8 @@
 use super::Case;
 use mesos_iac::prelude::*;
 
-const ANNA: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
-const BACKUP: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJq/1CzLdJuhSEsPSxKX5xUZrGpDg1104Ujoclu9YUK7 backup";
+const ANNA_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN63z41g7tJ0WS8/9WftqZ76QXX anna";
+const BACKUP_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJq/1CzLdJuhSEsPSxKX5xUZrGpDg1104Ujoclu9YUK7 backup";
 
 pub(super) const CASES: &[Case] = &[
     ("access", |cx| {
@@ -13,7 +13,7 @@ pub(super) const CASES: &[Case] = &[
         cx.add(group_member("adm", "anna"));
         cx.add(group("legacy").absent());
         let command = r#"command="echo a, b""#;
-        cx.add(authorized_key("anna", BACKUP).option("restrict").option(command));
+        cx.add(authorized_key("anna", BACKUP_KEY).option("restrict").option(command));
         let rule = sudo_rule("ops").group("ops").group("domain admins");
         cx.add(rule.command("/usr/bin/echo a,b=c:d#e").no_password());
         Ok(())
@@ -23,13 +23,13 @@ pub(super) const CASES: &[Case] = &[
         let hash = hash.map_err(|error| Error::message(error.to_string()))?;
         cx.add(user("bert").create_home().groups(["users"]).password_hash(hash));
         cx.add(group_member("adm", "bert"));
-        cx.add(authorized_keys("bert", [ANNA]));
-        cx.add(authorized_key("bert", BACKUP));
+        cx.add(authorized_keys("bert", [ANNA_KEY]));
+        cx.add(authorized_key("bert", BACKUP_KEY));
         cx.add(user("carl").lock_password());
         Ok(())
     }),
     ("linked-keys", |cx| {
-        cx.add(authorized_key("dora", ANNA));
+        cx.add(authorized_key("dora", ANNA_KEY));
         Ok(())
     }),
     ("invalid-sudo", |cx| {
@@ -37,7 +37,7 @@ pub(super) const CASES: &[Case] = &[
         Ok(())
     }),
     ("lockout", |cx| {
-        cx.add(authorized_keys("root", [ANNA]));
+        cx.add(authorized_keys("root", [ANNA_KEY]));
         Ok(())
     }),
 ];

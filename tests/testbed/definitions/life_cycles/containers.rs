@@ -6,16 +6,20 @@ use mesos_iac::prelude::*;
 use std::time::Duration;
 
 pub(super) const CASES: &[Case] = &[
-    ("docker", |cx| declare_docker(cx, "one", web())),
-    ("docker-config", |cx| declare_docker(cx, "two", web())),
+    ("docker", |cx| declare_docker(cx, "one", web_container())),
+    ("docker-config", |cx| declare_docker(cx, "two", web_container())),
     ("docker-secret", |cx| {
-        declare_docker(cx, "two", web().variable("TOKEN", Secret::from_env("TOKEN")))
+        declare_docker(cx, "two", web_container().variable("TOKEN", Secret::from_env("TOKEN")))
     }),
     ("docker-broken", |cx| {
-        declare_docker(cx, "two", web().command(["-c", "exit 3"]))
+        declare_docker(cx, "two", web_container().command(["-c", "exit 3"]))
     }),
-    ("docker-stopped", |cx| declare_docker(cx, "two", web().stopped())),
-    ("docker-memory", |cx| declare_docker(cx, "one", web().memory(64 << 20))),
+    ("docker-stopped", |cx| {
+        declare_docker(cx, "two", web_container().stopped())
+    }),
+    ("docker-memory", |cx| {
+        declare_docker(cx, "one", web_container().memory(64 << 20))
+    }),
     ("docker-subnet", |cx| {
         cx.add(container_network("back").subnet("172.31.0.0/24"));
         Ok(())
@@ -40,7 +44,7 @@ pub(super) const CASES: &[Case] = &[
                 .volume("/srv/state:/shared")
                 .stopped(),
         );
-        let tool = probe("tool", "true")
+        let tool = idle_container("tool", "true")
             .volumes_from("data:ro")
             .tmpfs("/scratch:size=1m")
             .shm_size(1 << 20);
@@ -48,17 +52,21 @@ pub(super) const CASES: &[Case] = &[
         cx.add(tool.ulimit("nofile", 100, 200).security_opt("no-new-privileges"));
         // Leave this container stopped, because test hosts can enforce neither the CPU limit nor the kernel parameter.
         cx.add(
-            probe("limited", "true")
+            idle_container("limited", "true")
                 .cpus(0.5)
                 .sysctl("net.core.somaxconn", "99")
                 .stopped(),
         );
         Ok(())
     }),
-    ("docker-sidecar", |cx| declare_sidecar(cx, "one", "true")),
-    ("docker-sidecar-config", |cx| declare_sidecar(cx, "two", "true")),
-    ("docker-sidecar-broken", |cx| declare_sidecar(cx, "two", "exit 3")),
-    ("docker-sidecar-new", |cx| declare_sidecar(cx, "two", ":")),
+    ("docker-sidecar", |cx| declare_main_and_sidecar(cx, "one", "true")),
+    ("docker-sidecar-config", |cx| {
+        declare_main_and_sidecar(cx, "two", "true")
+    }),
+    ("docker-sidecar-broken", |cx| {
+        declare_main_and_sidecar(cx, "two", "exit 3")
+    }),
+    ("docker-sidecar-new", |cx| declare_main_and_sidecar(cx, "two", ":")),
     ("docker-with-network", |cx| {
         cx.add(container_network("used"));
         cx.add(container("user").image(IMAGE).command(["sh"]).network("used").stopped());
@@ -68,26 +76,31 @@ pub(super) const CASES: &[Case] = &[
         cx.add(container("user").image(IMAGE).command(["sh"]).network("used").stopped());
         Ok(())
     }),
-    ("docker-stuck", |cx| declare_reader(cx, "true", 1)),
-    ("docker-unstuck", |cx| declare_reader(cx, ": >/state/ready", 50)),
+    ("docker-stuck", |cx| declare_script_container(cx, "true", 1)),
+    ("docker-unstuck", |cx| {
+        declare_script_container(cx, ": >/state/ready", 50)
+    }),
     ("docker-slow-job", |cx| {
-        cx.add(job("until cat /state/go; do sleep 0.2; done; echo old >>/state/runs").timeout(Duration::from_secs(1)));
+        cx.add(
+            one_shot_container("until cat /state/go; do sleep 0.2; done; echo old >>/state/runs")
+                .timeout(Duration::from_secs(1)),
+        );
         Ok(())
     }),
     ("docker-impatient-job", |cx| {
-        cx.add(job("echo new >>/state/runs").timeout(Duration::from_secs(1)));
+        cx.add(one_shot_container("echo new >>/state/runs").timeout(Duration::from_secs(1)));
         Ok(())
     }),
     ("docker-next-job", |cx| {
-        cx.add(job("echo new >>/state/runs"));
+        cx.add(one_shot_container("echo new >>/state/runs"));
         Ok(())
     }),
     ("docker-healthy", |cx| {
-        cx.add(probe("probe", "sleep 1; : >/state/ready").wait_until_healthy());
+        cx.add(idle_container("probe", "sleep 1; : >/state/ready").wait_until_healthy());
         Ok(())
     }),
     ("docker-unhealthy", |cx| {
-        let broken = probe("probe", "rm /state/ready").health_check(["sh", "-c", "echo no database; exit 7"]);
+        let broken = idle_container("probe", "rm /state/ready").health_check(["sh", "-c", "echo no database; exit 7"]);
         cx.add(
             broken
                 .health_start_period(Duration::from_millis(1))
@@ -102,15 +115,17 @@ pub(super) const CASES: &[Case] = &[
         cx.add(image.login("robot", Secret::from_env("TOKEN")));
         Ok(())
     }),
-    ("podman", |cx| declare_podman(cx, "one", web())),
-    ("podman-config", |cx| declare_podman(cx, "two", web())),
+    ("podman", |cx| declare_podman(cx, "one", web_container())),
+    ("podman-config", |cx| declare_podman(cx, "two", web_container())),
     ("podman-secret", |cx| {
-        declare_podman(cx, "two", web().variable("TOKEN", Secret::from_env("TOKEN")))
+        declare_podman(cx, "two", web_container().variable("TOKEN", Secret::from_env("TOKEN")))
     }),
     ("podman-broken", |cx| {
-        declare_podman(cx, "two", web().command(["-c", "exit 3"]))
+        declare_podman(cx, "two", web_container().command(["-c", "exit 3"]))
     }),
-    ("podman-stopped", |cx| declare_podman(cx, "two", web().stopped())),
+    ("podman-stopped", |cx| {
+        declare_podman(cx, "two", web_container().stopped())
+    }),
     ("compose", |cx| declare_compose(cx, "one")),
     ("compose-variable", |cx| declare_compose(cx, "two")),
 ];
@@ -122,7 +137,7 @@ const IMAGE: &str = "localhost/web:1";
 const SERVER_SCRIPT: &str = "trap 'echo stop >>/data/log; exit' TERM; echo start $(cat /config) $TOKEN >>/data/log; \
                       httpd -f -p 8000 -h /data & wait";
 
-fn web() -> ContainerBuilder {
+fn web_container() -> ContainerBuilder {
     container("web")
         .image(IMAGE)
         .entrypoint(["sh"])
@@ -137,7 +152,7 @@ fn web() -> ContainerBuilder {
 }
 
 /// Returns a container that runs `script` and then idles. It is healthy while `/srv/state/ready` exists on the host.
-fn probe(name: &str, script: &str) -> ContainerBuilder {
+fn idle_container(name: &str, script: &str) -> ContainerBuilder {
     container(name)
         .image(IMAGE)
         .network("none")
@@ -152,24 +167,24 @@ fn probe(name: &str, script: &str) -> ContainerBuilder {
 
 /// Declares the container `main` and its sidecar. `main` runs `script`, and restarts if `config` changes.
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
-fn declare_sidecar(cx: &mut Cx<'_>, config: &str, script: &str) -> Result<()> {
+fn declare_main_and_sidecar(cx: &mut Cx<'_>, config: &str, script: &str) -> Result<()> {
     let config = cx.add(file("/srv/state/config").content(config));
-    cx.add(probe("main", script).ipc_mode("shareable").restart_on(config));
-    let sidecar = probe("sidecar", "true").ipc_mode("container:main");
+    cx.add(idle_container("main", script).ipc_mode("shareable").restart_on(config));
+    let sidecar = idle_container("sidecar", "true").ipc_mode("container:main");
     cx.add(sidecar.restart_policy("on-failure").restart_retries(3));
     Ok(())
 }
 
 /// Writes `script` to a file, and declares a container that runs the file at startup.
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
-fn declare_reader(cx: &mut Cx<'_>, script: &str, seconds_to_wait: u64) -> Result<()> {
+fn declare_script_container(cx: &mut Cx<'_>, script: &str, seconds_to_wait: u64) -> Result<()> {
     let script = cx.add(file("/srv/state/script").content(script));
-    let reader = probe("reader", ". /state/script").wait_until_healthy();
+    let reader = idle_container("reader", ". /state/script").wait_until_healthy();
     cx.add(reader.timeout(Duration::from_secs(seconds_to_wait)).restart_on(script));
     Ok(())
 }
 
-fn job(script: &str) -> ContainerBuilder {
+fn one_shot_container(script: &str) -> ContainerBuilder {
     let job = container("migrate").image(IMAGE).network("none").one_shot();
     job.command(["sh", "-c", script]).volume("/srv/state:/state")
 }
@@ -180,7 +195,7 @@ fn job(script: &str) -> ContainerBuilder {
 fn declare_migration(cx: &mut Cx<'_>, version: &str) -> Result<()> {
     let version = cx.add(file("/srv/state/version").content(format!("{version}\n")));
     let script = "sleep 1; cat /state/version >>/state/runs; exit $(cat /state/status)";
-    cx.add(job(script).restart_on(version).immediately());
+    cx.add(one_shot_container(script).restart_on(version).immediately());
     Ok(())
 }
 

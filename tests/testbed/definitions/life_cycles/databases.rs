@@ -7,7 +7,7 @@ use mesos_iac::prelude::*;
 
 pub(super) const CASES: &[Case] = &[
     ("servers", declare_servers),
-    ("postgres", postgres),
+    ("declare_postgres", declare_postgres),
     ("postgres-data", |cx| {
         cx.add(postgres_database("data").encoding("latin1").locale("C"));
         Ok(())
@@ -22,7 +22,7 @@ pub(super) const CASES: &[Case] = &[
         cx.add(postgres_user("old").password(&password()));
         Ok(())
     }),
-    ("mysql", mysql),
+    ("declare_mysql", declare_mysql),
     ("mysql-data", |cx| {
         cx.add(mysql_database("data").encoding("utf8"));
         Ok(())
@@ -68,7 +68,7 @@ fn declare_servers(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-fn postgres(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_postgres(cx: &mut Cx<'_>) -> Result<()> {
     let readers = || postgres_privileges("readers", "shop");
     cx.add(readers().grant(["CONNECT", "TEMP"]).with_grant_option());
     cx.add(readers().on_schema("public").grant(["ALL"]));
@@ -110,7 +110,7 @@ fn postgres(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-fn mysql(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_mysql(cx: &mut Cx<'_>) -> Result<()> {
     cx.add(mysql_privileges("shop", "shop_db").grant(["ALL"]).revoke_others());
     cx.add(
         mysql_privileges("shop", "*")

@@ -23,7 +23,7 @@ use std::process::ExitCode;
 /// A test case: its name and the function that declares its resources.
 type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 
-const MODULES: &[(&str, &[Case])] = &[
+const CASES_BY_AREA: &[(&str, &[Case])] = &[
     ("access", access::CASES),
     ("accounts", accounts::CASES),
     ("basics", basics::CASES),
@@ -54,7 +54,9 @@ impl Declares for SelectedCase {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let selected = cx.get(Selection::CASE)?;
         let area = std::env::var("TESTBED_AREA").unwrap_or_default();
-        let modules = MODULES.iter().filter(|(name, _)| area.split('-').next() == Some(name));
+        let modules = CASES_BY_AREA
+            .iter()
+            .filter(|(name, _)| area.split('-').next() == Some(name));
         match modules
             .flat_map(|(_, cases)| *cases)
             .find(|(name, _)| *name == selected)

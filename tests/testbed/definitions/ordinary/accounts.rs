@@ -20,7 +20,7 @@ pub(super) const CASES: &[Case] = &[
     ("check-1", |cx| declare_check_after_restart(cx, "1\n")),
     ("check-2", |cx| declare_check_after_restart(cx, "2\n")),
     ("secret-file", declare_secret_file),
-    ("private-data", declare_private_data),
+    ("private-data", declare_command_with_secrets),
 ];
 
 fn add<A: Add>(cx: &mut Cx<'_>, declaration: A) -> Result<()> {
@@ -83,7 +83,7 @@ fn declare_secret_file(cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-fn declare_private_data(cx: &mut Cx<'_>) -> Result<()> {
+fn declare_command_with_secrets(cx: &mut Cx<'_>) -> Result<()> {
     let password = Secret::from_env("PASSWORD");
     let sql = Content::text("SELECT '").and(SecretForm::Sql.of(&password));
     let script = r#"(cat; echo "'"; echo "$TOKEN"; cat "$1"; echo; ps -eo args) >/tmp/private"#;

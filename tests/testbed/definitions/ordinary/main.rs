@@ -1,5 +1,5 @@
-//! Small definitions for the tests on ordinary hosts. Each host has one role, and `--set ordinary.case=NAME` selects the
-//! definition that the role declares.
+//! Small definitions for the tests on ordinary hosts. Each host has one role, and `--set ordinary.case=NAME` selects
+//! the definition that the role declares.
 
 mod accounts;
 mod exchange;
@@ -16,7 +16,7 @@ use std::process::ExitCode;
 type Case = (&'static str, fn(&mut Cx<'_>) -> Result<()>);
 
 /// Name of each test host, with the definitions that its tests can select.
-const AREAS: [(&str, &[Case]); 5] = [
+const CASES_BY_HOST: [(&str, &[Case]); 5] = [
     ("accounts", accounts::CASES),
     ("files", files::CASES),
     ("login", login::CASES),
@@ -34,13 +34,13 @@ struct Selection {
 /// Role that declares the resources of the selected test case.
 #[derive(Role, Clone)]
 #[role(name = "ordinary")]
-struct Ordinary;
+struct SelectedCase;
 
-impl Declares for Ordinary {
+impl Declares for SelectedCase {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let selected = cx.get(Selection::CASE)?;
         let host = cx.host().name().to_string();
-        let cases = AREAS
+        let cases = CASES_BY_HOST
             .iter()
             .filter(|(area, _)| *area == host)
             .flat_map(|(_, cases)| *cases);
@@ -54,9 +54,10 @@ impl Declares for Ordinary {
 }
 
 fn cluster() -> Result<Cluster> {
-    let add =
-        |cluster: ClusterBuilder, (area, _): &(&str, _)| cluster.hosts(host(area).os(Os::debian("12")).role(Ordinary));
-    let cluster = AREAS.iter().fold(Cluster::new("ordinary"), add);
+    let add = |cluster: ClusterBuilder, (area, _): &(&str, _)| {
+        cluster.hosts(host(area).os(Os::debian("12")).role(SelectedCase))
+    };
+    let cluster = CASES_BY_HOST.iter().fold(Cluster::new("ordinary"), add);
     cluster.hosts(exchange::peers()).hosts(reboots::nodes()).build()
 }
 

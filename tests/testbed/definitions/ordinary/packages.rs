@@ -3,11 +3,11 @@ use mesos_iac::prelude::*;
 
 pub(super) const CASES: &[Case] = &[
     ("vendor_repository", |cx| {
-        cx.add(own_repository());
+        cx.add(signed_repository());
         Ok(())
     }),
     ("vendor_repository_replaced", |cx| {
-        cx.add(own_repository());
+        cx.add(signed_repository());
         cx.add(file("/etc/apt/sources.list.d/vendor.list").absent());
         Ok(())
     }),
@@ -100,7 +100,7 @@ pub(super) const CASES: &[Case] = &[
     }),
 ];
 
-fn own_repository() -> impl Declare {
+fn signed_repository() -> impl Declare {
     apt_repository("own-signed")
         .uri("file:/srv/signed")
         .suite("./")

@@ -5,7 +5,7 @@ use super::Selection;
 use mesos_iac::prelude::*;
 use std::time::Duration;
 
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+const BOOT_ID_PATH: &str = "/proc/sys/kernel/random/boot_id";
 
 #[derive(Debug, Clone)]
 struct InitialBootId(Observed);
@@ -36,7 +36,7 @@ struct Rebooter;
 impl Declares for Rebooter {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         if cx.get(Selection::CASE)? == "reboot-rolling" {
-            let boot = cx.observe(content_of(BOOT_ID).secret().early())?;
+            let boot = cx.observe(content_of(BOOT_ID_PATH).secret().early())?;
             cx.expose(InitialBootId(boot));
         }
         Ok(())
@@ -62,7 +62,7 @@ impl Declares for Rebooter {
             }
             _ => return Ok(()),
         };
-        let mut record = command(["sh", "-c", r#"echo $(cat "$0") "$@" >>/etc/boots"#, BOOT_ID]);
+        let mut record = command(["sh", "-c", r#"echo $(cat "$0") "$@" >>/etc/boots"#, BOOT_ID_PATH]);
         for (_, InitialBootId(boot)) in cx.endpoints::<InitialBootId>() {
             record = record.secret_argument_visible_to_all_users(boot);
         }

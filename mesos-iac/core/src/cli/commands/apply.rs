@@ -1,7 +1,7 @@
 use crate::agent::{Confirm, Mode, RunOptions};
 use crate::cli::args::{ApplyArguments, ExitCodeArguments, TakeoverArguments, TargetArguments};
 use crate::cli::error::CliError;
-use crate::cli::plan_file::{PlanFile, load};
+use crate::cli::plan_file::{PlanFileUsage, load};
 use crate::cli::run_over::{RunRequest, execute};
 use crate::cli::session::Terminal;
 use crate::cli::{limited, selection};
@@ -39,14 +39,14 @@ pub(in super::super) fn apply(
     let saved = saved.transpose()?;
     let selected = match &saved {
         Some(saved) => saved.hosts.keys().cloned().collect(),
-        None => selection::names(&cluster, target.selection.limit.as_deref())?,
+        None => selection::selected_names(&cluster, target.selection.limit.as_deref())?,
     };
     let session = limited::compile_session(cluster, &selected, terminal, true)?;
     let request = RunRequest {
         command: "apply",
         mode: Mode::Apply,
         options: RunOptions {
-            takeover: takeover.takeover(),
+            takeover: takeover.to_takeover(),
             fail_fast: arguments.fail_fast,
             prune: arguments.prune,
             force: arguments.force,
@@ -63,7 +63,7 @@ pub(in super::super) fn apply(
             },
             ..RunSettings::default()
         },
-        plan: saved.map_or(PlanFile::None, PlanFile::Obey),
+        plan: saved.map_or(PlanFileUsage::None, PlanFileUsage::Obey),
         list_irreversible: false,
         only: &arguments.only.only,
     };

@@ -21,7 +21,7 @@ pub(in super::super) fn check(session: &Session<'_>, deny_warnings: bool) -> Res
                 "workloads": workload_count(session),
                 "problems": errors,
                 "warnings": warnings,
-                "allowed": session.findings.allowed.iter().map(allowed_to_json).collect::<Vec<_>>(),
+                "allowed": session.findings.allowed.iter().map(allowed_finding_to_json).collect::<Vec<_>>(),
             });
             writeln!(std::io::stdout().lock(), "{value}")?;
         }
@@ -98,6 +98,6 @@ fn print_findings(session: &Session<'_>, errors: &Problems, warnings: &Problems)
     Ok(())
 }
 
-fn allowed_to_json(allowed: &Allowed) -> Value {
+fn allowed_finding_to_json(allowed: &Allowed) -> Value {
     json!({ "problem": allowed.finding.problem, "reason": allowed.by.reason, "at": allowed.by.at })
 }

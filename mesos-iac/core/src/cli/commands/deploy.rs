@@ -3,7 +3,7 @@ use crate::cli::args::{DeployArguments, ExitCodeArguments, Format, TargetArgumen
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
-use crate::cli::plan_file::PlanFile;
+use crate::cli::plan_file::PlanFileUsage;
 use crate::cli::run_over::{HostRun, RunOutput, RunRequest, Secrets, load_secrets, stop_on_interrupt};
 use crate::cli::selection::select;
 use crate::cli::session::Session;
@@ -97,7 +97,7 @@ struct DeployRun<'d> {
 }
 
 impl DeployRun<'_> {
-    fn run<'r>(&'r self, hosts: &'r [&'r CompiledHost], request: &'r RunRequest<'r>) -> HostRun<'r> {
+    fn build_host_run<'r>(&'r self, hosts: &'r [&'r CompiledHost], request: &'r RunRequest<'r>) -> HostRun<'r> {
         HostRun {
             session: self.session,
             target: self.target,
@@ -115,7 +115,9 @@ impl DeployRun<'_> {
     ) -> Result<(), CliError> {
         for (index, candidate) in candidates.iter().enumerate() {
             let host = with_prune_resource(candidate);
-            let events = self.run(&[&host], &deploy_request(Mode::Plan)).collect_events()?;
+            let events = self
+                .build_host_run(&[&host], &deploy_request(Mode::Plan))
+                .collect_events()?;
             let is_last = index + 1 == candidates.len();
             match find_connection_error(&events) {
                 // This host cannot reach the scheduler, so warn and try the next host. A connection error is fatal only
@@ -147,7 +149,7 @@ impl DeployRun<'_> {
         let removed = events
             .iter()
             .find_map(extract_plan)
-            .map(|plan| removed_workloads(plan, leftovers))
+            .map(|plan| orphaned_workloads(plan, leftovers))
             .unwrap_or_default();
         let host = if prune {
             with_prune_resource(candidate)
@@ -167,10 +169,13 @@ impl DeployRun<'_> {
             written?;
             verdict.merge(planned);
         } else {
-            verdict.merge(self.run(&[&host], &deploy_request(Mode::Apply)).execute(self.stop)?);
+            verdict.merge(
+                self.build_host_run(&[&host], &deploy_request(Mode::Apply))
+                    .execute(self.stop)?,
+            );
         }
         if !prune && !removed.is_empty() {
-            self.print_removed(&candidate.catalog.host, &removed)?;
+            self.print_orphaned_workloads(&candidate.catalog.host, &removed)?;
             // A workload that still runs after its removal from the definition counts as a difference, even without
             // `--prune`.
             verdict.add(Grade::Changed);
@@ -178,7 +183,7 @@ impl DeployRun<'_> {
         Ok(())
     }
 
-    fn print_removed(&self, host: &crate::words::HostName, removed: &[String]) -> Result<(), CliError> {
+    fn print_orphaned_workloads(&self, host: &crate::words::HostName, removed: &[String]) -> Result<(), CliError> {
         let mut out = std::io::stdout().lock();
         let scheduler = &self.deployment.scheduler;
         match self.session.terminal.format {
@@ -211,7 +216,7 @@ fn deploy_request(mode: Mode) -> RunRequest<'static> {
             is_deployment: true,
             ..RunSettings::default()
         },
-        plan: PlanFile::None,
+        plan: PlanFileUsage::None,
         list_irreversible: false,
         only: &[],
     }
@@ -277,7 +282,7 @@ fn find_connection_error(events: &[FleetEvent]) -> Option<String> {
 }
 
 /// Returns the running workloads that were removed from the definition.
-fn removed_workloads(plan: &Plan, leftovers: Option<&ResourceId>) -> Vec<String> {
+fn orphaned_workloads(plan: &Plan, leftovers: Option<&ResourceId>) -> Vec<String> {
     let planned = plan.resources.iter().find(|resource| Some(&resource.id) == leftovers);
     match planned.map(|resource| &resource.planned) {
         Some(Planned::WouldChange(diff)) => diff.changes.iter().map(|change| change.property.clone()).collect(),
@@ -320,7 +325,7 @@ mod tests {
     use crate::words::Location;
     use clap::Parser as _;
 
-    const SECRET: &str = "MESOS_IAC_TEST_UNSET";
+    const UNSET_SECRET_VARIABLE: &str = "MESOS_IAC_TEST_UNSET";
 
     /// Workload that belongs to one of two fake schedulers. Only the second scheduler needs a secret.
     #[derive(Debug, Clone)]
@@ -364,7 +369,7 @@ mod tests {
         fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
             let job = file("/etc/job");
             if self.needs_secret {
-                cx.add(job.content(Secret::from_env(SECRET)));
+                cx.add(job.content(Secret::from_env(UNSET_SECRET_VARIABLE)));
             } else {
                 cx.add(job.content("text"));
             }

@@ -1,14 +1,14 @@
 use crate::agent::{Hello, Mode, PROTOCOL, Request, RunOptions, encode_requests, kinds_digest};
 use crate::cli::agents::select_agents;
-use crate::cli::args::{Connection, Selection};
-use crate::cli::connection::{access, fleet_options, host_task};
+use crate::cli::args::{ConnectionArguments, Selection};
+use crate::cli::connection::{fleet_options, host_task, prepare_access};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::selection;
 use crate::cli::session::Session;
 use crate::cli::table::{self, Cell, Row};
-use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, run_hosts_with};
+use crate::fleet::{FleetEvent, FleetOptions, HostError, HostResult, HostTask, run_hosts_with_access};
 use crate::model::{CATALOG_FORMAT, Catalog, DeclaredFacts, Facts};
 use crate::transport::SshThreadError;
 use crate::words::{HostName, visible};
@@ -18,20 +18,20 @@ use std::process::ExitCode;
 use std::sync::mpsc::channel;
 
 /// Runs `facts`: prints the facts that the hosts report, even if the definition declares different ones.
-pub(in super::super) fn facts(
+pub(in super::super) fn show_facts(
     session: &Session<'_>,
     selected: &Selection,
-    connection: &Connection,
+    connection: &ConnectionArguments,
     agent: &[PathBuf],
 ) -> Result<ExitCode, CliError> {
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     let mut names = Vec::new();
     for compiled in selection::select(session, selected.limit.as_deref())? {
-        let (host, _) = selection::host(session, compiled.name().as_str())?;
+        let (host, _) = selection::find_host(session, compiled.name().as_str())?;
         names.push(compiled.name().clone());
         hosts.push(host);
         tasks.push(HostTask {
-            requests: facts_request(&compiled.catalog)?,
+            requests: encode_facts_requests(&compiled.catalog)?,
             ..host_task(host, connection)
         });
     }
@@ -39,12 +39,12 @@ pub(in super::super) fn facts(
         agents: select_agents(session, agent, &BTreeSet::new())?,
         ..fleet_options(session.terminal.environment, connection)
     };
-    let access = access(session.terminal.environment, connection, &hosts)?;
+    let access = prepare_access(session.terminal.environment, connection, &hosts)?;
     let mut facts = BTreeMap::<HostName, Facts>::new();
     let mut failed = BTreeMap::<HostName, HostError>::new();
     let (events, received) = channel();
     std::thread::scope(|scope| {
-        let run = scope.spawn(move || run_hosts_with(tasks, &options, access, &events));
+        let run = scope.spawn(move || run_hosts_with_access(tasks, &options, access, &events));
         for event in &received {
             match event {
                 FleetEvent::HostWelcomed { host, facts: received } => drop(facts.insert(host, received)),
@@ -86,7 +86,7 @@ pub(in super::super) fn facts(
 }
 
 /// Encodes the requests that ask a host for its facts. They contain an empty catalog, so the agent checks no resources.
-fn facts_request(of: &Catalog) -> Result<Vec<u8>, CliError> {
+fn encode_facts_requests(of: &Catalog) -> Result<Vec<u8>, CliError> {
     let catalog = Catalog {
         format: CATALOG_FORMAT,
         cluster: of.cluster.clone(),

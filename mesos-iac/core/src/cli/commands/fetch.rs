@@ -1,10 +1,10 @@
-use crate::cli::args::{Connection, Format, Selection};
-use crate::cli::connection::{access, fleet_options, host_task};
+use crate::cli::args::{ConnectionArguments, Format, Selection};
+use crate::cli::connection::{fleet_options, host_task, prepare_access};
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::selection;
 use crate::cli::session::Session;
-use crate::fleet::{CommandResult, capture_command};
+use crate::fleet::{CommandResult, run_command_with_output_limit};
 use crate::words::{AbsPath, CommandLine, visible};
 use serde_json::json;
 use std::fs::{self, DirBuilder, OpenOptions};
@@ -20,13 +20,13 @@ const MAX_BYTES: usize = 16 * 1024 * 1024;
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
 /// Line that the host prints before the file's content, to separate the content from any output of the login shell.
-const MARKER: &str = "mesos-iac-fetch\n";
+const CONTENT_MARKER: &str = "mesos-iac-fetch\n";
 
 /// Runs `fetch PATH --output DIR`: copies a file from each host to `DIR/HOST/NAME`.
 pub(in super::super) fn fetch(
     session: &Session<'_>,
     selected: &Selection,
-    connection: &Connection,
+    connection: &ConnectionArguments,
     path: &str,
     output: &Path,
 ) -> Result<ExitCode, CliError> {
@@ -34,27 +34,27 @@ pub(in super::super) fn fetch(
     let script = format!(
         "[ -f \"$1\" ] || {{ echo 'it does not exist or is not a regular file' >&2; exit 1; }}; \
          echo {}; exec head -c {} \"$1\"",
-        MARKER.trim_end(),
+        CONTENT_MARKER.trim_end(),
         MAX_BYTES + 1
     );
     let command = CommandLine::new(["sh", "-c", &script, "sh", path.as_str()]);
     let command = command.map_err(|error| CliError::usage(error.to_string()))?;
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     for compiled in selection::select(session, selected.limit.as_deref())? {
-        let (host, _) = selection::host(session, compiled.name().as_str())?;
+        let (host, _) = selection::find_host(session, compiled.name().as_str())?;
         hosts.push(host);
         tasks.push(host_task(host, connection));
     }
     let options = fleet_options(session.terminal.environment, connection);
-    let access = access(session.terminal.environment, connection, &hosts)?;
-    let results = capture_command(tasks, &command, &options, access, TIME_LIMIT, 2 * MAX_BYTES)?;
+    let access = prepare_access(session.terminal.environment, connection, &hosts)?;
+    let results = run_command_with_output_limit(tasks, &command, &options, access, TIME_LIMIT, 2 * MAX_BYTES)?;
     // Save all files before printing anything. If standard output is closed, the first print ends the command.
     let (mut verdict, mut lines) = (Verdict::new(), Vec::new());
     for result in &results {
         let host = &result.host;
         let directory = output.join(host.as_str());
         let file = directory.join(path.file_name());
-        let saved = extract_content(result).and_then(|content| match save(&directory, &file, content) {
+        let saved = extract_content(result).and_then(|content| match save_private_file(&directory, &file, content) {
             Ok(()) => Ok(content.len()),
             Err(error) => Err(format!("cannot write {}: {error}", file.display())),
         });
@@ -98,9 +98,9 @@ fn extract_content(result: &CommandResult) -> Result<&[u8], String> {
         let reason = stderr.lines().last();
         return Err(reason.map_or_else(|| captured.status.to_string(), str::to_owned));
     }
-    let mut windows = captured.stdout.windows(MARKER.len());
-    let start = windows.position(|window| window == MARKER.as_bytes());
-    let content = &captured.stdout[start.ok_or("the host sent no content")? + MARKER.len()..];
+    let mut windows = captured.stdout.windows(CONTENT_MARKER.len());
+    let start = windows.position(|window| window == CONTENT_MARKER.as_bytes());
+    let content = &captured.stdout[start.ok_or("the host sent no content")? + CONTENT_MARKER.len()..];
     match captured.truncated || content.len() > MAX_BYTES {
         true => Err("it exceeds the limit of 16 MiB".to_owned()),
         false => Ok(content),
@@ -108,7 +108,7 @@ fn extract_content(result: &CommandResult) -> Result<&[u8], String> {
 }
 
 /// Replaces a file atomically. The new file is readable only by its owner, because the content may include secrets.
-fn save(directory: &Path, file: &Path, content: &[u8]) -> io::Result<()> {
+fn save_private_file(directory: &Path, file: &Path, content: &[u8]) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     let draft = directory.join(format!(".mesos-iac-fetch-{}", std::process::id()));
     let mut opened = OpenOptions::new()

@@ -1,7 +1,7 @@
 use crate::agent::{Mode, RunOptions};
 use crate::cli::args::TargetArguments;
 use crate::cli::error::CliError;
-use crate::cli::plan_file::PlanFile;
+use crate::cli::plan_file::PlanFileUsage;
 use crate::cli::run_over::{HostRun, RunRequest, execute, load_secrets};
 use crate::cli::selection;
 use crate::cli::session::Session;
@@ -30,7 +30,7 @@ pub(in super::super) fn forget(
         options: RunOptions::default(),
         view: View::Orphans,
         settings: RunSettings::default(),
-        plan: PlanFile::None,
+        plan: PlanFileUsage::None,
         list_irreversible: false,
         only: &[],
     };

@@ -7,7 +7,7 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 /// Runs `graph`: prints the resource graphs. `-v` adds the automatic edges that were dropped to avoid cycles.
-pub(in super::super) fn graph(
+pub(in super::super) fn print_graphs(
     session: &Session<'_>,
     language: GraphLanguage,
     selection: &Selection,

@@ -2,7 +2,7 @@
 
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
-use crate::cli::in_lab::{home, members, variable};
+use crate::cli::in_lab::{lab_members, labs_directory, non_empty_variable};
 use crate::cli::selection;
 use crate::cli::session::Terminal;
 use crate::cli::table::{self, Cell, Row};
@@ -70,12 +70,12 @@ pub(in super::super) struct UpArguments {
 }
 
 /// Runs a subcommand of `lab`.
-pub(in super::super) fn lab(
+pub(in super::super) fn run_lab_command(
     terminal: &Terminal<'_>,
     cluster: &Cluster,
     command: LabCommand,
 ) -> Result<ExitCode, CliError> {
-    let lab = Lab::of_cluster(&home(), cluster.name())?;
+    let lab = Lab::of_cluster(&labs_directory(), cluster.name())?;
     match command {
         LabCommand::Up(arguments) => {
             let lab = lab.boot_timeout(arguments.boot_timeout.0);
@@ -85,10 +85,10 @@ pub(in super::super) fn lab(
         }
         LabCommand::Down(patterns) if patterns.hosts.is_empty() => {
             lab.destroy()?;
-            Recipe::remove_unfinished(&home())?;
+            Recipe::remove_unfinished(&labs_directory())?;
         }
-        LabCommand::Down(patterns) => lab.down(&select_in_lab(&lab, cluster, &patterns)?)?,
-        LabCommand::Reset(patterns) => lab.reset(&select_in_lab(&lab, cluster, &patterns)?)?,
+        LabCommand::Down(patterns) => lab.down(&select_lab_hosts(&lab, cluster, &patterns)?)?,
+        LabCommand::Reset(patterns) => lab.reset(&select_lab_hosts(&lab, cluster, &patterns)?)?,
         LabCommand::List => print_hosts(terminal, &lab)?,
         LabCommand::Exec { host, command } => return exec(&lab, cluster, &host, &command),
         LabCommand::Shell { host } => return exec(&lab, cluster, &host, &["bash".into(), "--login".into()]),
@@ -98,7 +98,7 @@ pub(in super::super) fn lab(
 
 /// Returns the hosts that match `patterns`. A lab host that is no longer in the definition can still be selected by its
 /// exact name.
-fn select_in_lab(lab: &Lab, cluster: &Cluster, patterns: &HostPatterns) -> Result<Vec<HostName>, CliError> {
+fn select_lab_hosts(lab: &Lab, cluster: &Cluster, patterns: &HostPatterns) -> Result<Vec<HostName>, CliError> {
     let existing: Vec<HostName> = lab.hosts()?.into_iter().map(|host| host.name).collect();
     if patterns.hosts.is_empty() {
         return Ok(existing);
@@ -107,7 +107,7 @@ fn select_in_lab(lab: &Lab, cluster: &Cluster, patterns: &HostPatterns) -> Resul
     for pattern in &patterns.hosts {
         match existing.iter().find(|name| name.as_str() == pattern) {
             Some(name) => names.extend([name.clone()]),
-            None => names.extend(selection::names(cluster, Some(pattern))?),
+            None => names.extend(selection::selected_names(cluster, Some(pattern))?),
         }
     }
     Ok(names.into_iter().collect())
@@ -122,7 +122,7 @@ enum ImageSource {
 /// Checks all arguments and hosts, and then builds the images and boots the hosts.
 fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<(), CliError> {
     let patterns = &arguments.patterns.hosts;
-    let hosts = selection::matching(cluster, (!patterns.is_empty()).then(|| patterns.join(",")).as_deref())?;
+    let hosts = selection::matching_hosts(cluster, (!patterns.is_empty()).then(|| patterns.join(",")).as_deref())?;
     if patterns.is_empty() && hosts.len() > MAX_HOSTS_BY_DEFAULT {
         let error = CliError::usage(format!(
             "the cluster has {} hosts, which may overload this machine",
@@ -139,11 +139,11 @@ fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<
         .iter()
         .map(|text| parse_mount(text))
         .collect::<Result<Vec<_>, _>>()?;
-    let members = members(cluster);
+    let members = lab_members(cluster);
     lab.check(&members)?;
     let sources = choose_images(lab, &hosts, arguments.image.as_ref().map(Image::directory).transpose()?)?;
 
-    let either = |name: &str| variable(name).or_else(|| variable(&name.to_uppercase()));
+    let either = |name: &str| non_empty_variable(name).or_else(|| non_empty_variable(&name.to_uppercase()));
     let upstream = Upstream::new(
         either("http_proxy").or_else(|| either("https_proxy")),
         either("no_proxy"),
@@ -153,10 +153,10 @@ fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<
         let image = match source {
             ImageSource::Ready(image) => image,
             ImageSource::Recipe(recipe) => {
-                if !recipe.cache_directory(&home()).exists() {
+                if !recipe.cache_directory(&labs_directory()).exists() {
                     Environment::print_error(&format!("building the image of {recipe}; later labs reuse it\n"));
                 }
-                recipe.upstream(upstream.clone()).cached(&home())?
+                recipe.upstream(upstream.clone()).cached(&labs_directory())?
             }
         };
         servers.extend(image.package_servers());
@@ -210,7 +210,7 @@ fn choose_images(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<
             let recipe = Recipe::of(host.declared_os().unwrap_or(&Os::any("debian"))).map_err(|error| {
                 CliError::usage(format!("{name}: {error}")).with_hint(error.hint().unwrap_or_default())
             })?;
-            if !recipe.cache_directory(&home()).exists() {
+            if !recipe.cache_directory(&labs_directory()).exists() {
                 recipe.check()?;
             }
             return Ok(ImageSource::Recipe(recipe));
@@ -247,17 +247,17 @@ fn print_hosts(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
 
 /// Runs a command on a lab host by replacing this process (`exec`). Returns only if the command cannot be started.
 fn exec(lab: &Lab, cluster: &Cluster, host: &HostName, arguments: &[OsString]) -> Result<ExitCode, CliError> {
-    // For a host that is not in the cluster, prefer the error from `selection::names` to the lab's error, because it
-    // suggests valid names.
+    // For a host that is not in the cluster, prefer the error from `selection::selected_names` to the lab's error,
+    // because it suggests valid names.
     let explain = |error: LabError| {
-        selection::names(cluster, Some(host.as_str()))
+        selection::selected_names(cluster, Some(host.as_str()))
             .err()
             .unwrap_or_else(|| error.into())
     };
     let mut command = lab.command(host).map_err(explain)?;
     command
         .envs(lab.proxy_variables(host)?)
-        .envs(variable("TERM").map(|terminal| ("TERM", terminal)));
+        .envs(non_empty_variable("TERM").map(|terminal| ("TERM", terminal)));
     Err(CliError::failed(format!(
         "cannot start nsenter: {}",
         command.args(arguments).exec()

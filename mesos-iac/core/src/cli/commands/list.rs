@@ -1,6 +1,6 @@
-use crate::cli::args::{Format, Listed, Selection};
+use crate::cli::args::{Format, ListSubject, Selection};
 use crate::cli::error::CliError;
-use crate::cli::selection::{matching, select};
+use crate::cli::selection::{matching_hosts, select};
 use crate::cli::session::{Session, Terminal};
 use crate::cli::table::{self, Cell, Row};
 use crate::compile::CompiledHost;
@@ -19,7 +19,7 @@ pub(in super::super) fn list_attributes(
     all: bool,
     selection: &Selection,
 ) -> Result<ExitCode, CliError> {
-    matching(cluster, selection.limit.as_deref())?;
+    matching_hosts(cluster, selection.limit.as_deref())?;
     table::write(terminal, &attribute_rows(cluster, all))?;
     Ok(ExitCode::SUCCESS)
 }
@@ -27,21 +27,21 @@ pub(in super::super) fn list_attributes(
 /// Runs `list`: prints hosts, roles, attributes, resources or workloads.
 pub(in super::super) fn list(
     session: &Session<'_>,
-    subject: Listed,
+    subject: ListSubject,
     all: bool,
     selection: &Selection,
 ) -> Result<ExitCode, CliError> {
-    if all && subject != Listed::Attributes {
+    if all && subject != ListSubject::Attributes {
         let error = CliError::usage("invalid option --all: only `list attributes` supports it");
         return Err(error.with_hint("omit `--all`: the other lists are always complete"));
     }
     let hosts = select(session, selection.limit.as_deref())?;
     let rows = match subject {
-        Listed::Hosts => host_rows(session, &hosts),
-        Listed::Roles => role_rows(session, &hosts),
-        Listed::Attributes => attribute_rows(&session.cluster, all),
-        Listed::Resources => resource_rows(&hosts),
-        Listed::Workloads => workload_rows(session),
+        ListSubject::Hosts => host_rows(session, &hosts),
+        ListSubject::Roles => role_rows(session, &hosts),
+        ListSubject::Attributes => attribute_rows(&session.cluster, all),
+        ListSubject::Resources => resource_rows(&hosts),
+        ListSubject::Workloads => workload_rows(session),
     };
     table::write(&session.terminal, &rows)?;
     Ok(ExitCode::SUCCESS)

@@ -1,7 +1,7 @@
 //! The commands `launch` and `terminate`.
 
-use crate::cli::args::{Connection, Format, Global};
-use crate::cli::connection::{access_unchecked, fleet_options, host_task, routes};
+use crate::cli::args::{ConnectionArguments, Format, GlobalArguments};
+use crate::cli::connection::{fleet_options, host_task, prepare_access_unchecked, resolve_routes};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
@@ -11,7 +11,8 @@ use crate::cli::session::Terminal;
 use crate::fleet::quote;
 use crate::lab::Lab;
 use crate::machines::{
-    Action, Caller, Change, FirstContact, MachineSpec, Provider, Store, hosts_to_launch, providers, with_launched,
+    Action, Change, FirstContact, MachineSpec, ProgramInvocation, Provider, Store, hosts_to_launch, providers,
+    with_launched_machines,
 };
 use crate::model::{Cluster, Host, HostView};
 use crate::words::{HostName, HostPattern, HumanDuration, fold_names, visible};
@@ -30,7 +31,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(10);
 #[derive(Debug, Args)]
 pub(in super::super) struct LaunchArguments {
     #[command(flatten)]
-    approval: Approval,
+    approval: ApprovalArguments,
     /// Write the files for the providers without starting their tools
     #[arg(long, conflicts_with_all = ["yes", "plan"])]
     write_only: bool,
@@ -38,7 +39,7 @@ pub(in super::super) struct LaunchArguments {
     #[arg(long, value_name = "TIME", default_value = "15m")]
     wait: HumanDuration,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArguments,
 }
 
 #[derive(Debug, Args)]
@@ -50,11 +51,11 @@ pub(in super::super) struct TerminateArguments {
     #[arg(long, value_name = "PATTERN,…")]
     limit: Option<String>,
     #[command(flatten)]
-    approval: Approval,
+    approval: ApprovalArguments,
 }
 
 #[derive(Debug, Args)]
-struct Approval {
+struct ApprovalArguments {
     /// Show the changes without making them
     #[arg(long, conflicts_with = "yes")]
     plan: bool,
@@ -67,7 +68,7 @@ struct Approval {
 pub(in super::super) fn launch(
     terminal: &Terminal<'_>,
     cluster: &Cluster,
-    global: &Global,
+    global: &GlobalArguments,
     mut arguments: LaunchArguments,
 ) -> Result<ExitCode, CliError> {
     let selected = hosts_to_launch(cluster)?;
@@ -77,7 +78,7 @@ pub(in super::super) fn launch(
         .transpose()?;
     let desired = desired_machines(terminal, selected, &arguments.connection)?;
     let mut store = Store::open(&describe_caller(global)?, cluster)?;
-    let changes = Change::launch(cluster, &store, desired)?;
+    let changes = Change::plan_launch(cluster, &store, desired)?;
     if arguments.write_only {
         for change in &changes {
             change.write_files()?;
@@ -96,7 +97,7 @@ pub(in super::super) fn launch(
         return Ok(ExitCode::SUCCESS);
     }
     apply_changes(terminal, &changes, &mut store)?;
-    let mut cluster = with_launched(cluster.clone(), &global.machines)?;
+    let mut cluster = with_launched_machines(cluster.clone(), &global.machines)?;
     let Some(lab) = lab else {
         return wait_for_logins(terminal, &cluster, &mut store, &arguments);
     };
@@ -112,7 +113,7 @@ pub(in super::super) fn launch(
 pub(in super::super) fn terminate(
     terminal: &Terminal<'_>,
     cluster: &Cluster,
-    global: &Global,
+    global: &GlobalArguments,
     arguments: &TerminateArguments,
 ) -> Result<ExitCode, CliError> {
     providers(cluster)?;
@@ -126,7 +127,7 @@ pub(in super::super) fn terminate(
         return Ok(ExitCode::SUCCESS);
     };
     let hosts = select_machines(&store, arguments.hosts.as_deref().or(arguments.limit.as_deref()))?;
-    let changes = Change::terminate(cluster, &store, &hosts)?;
+    let changes = Change::plan_terminate(cluster, &store, &hosts)?;
     if review_changes(terminal, &changes, &arguments.approval)? {
         apply_changes(terminal, &changes, &mut store)?;
         store.remove_if_unused()?;
@@ -134,7 +135,7 @@ pub(in super::super) fn terminate(
     Ok(ExitCode::SUCCESS)
 }
 
-fn describe_caller(global: &Global) -> Result<Caller<'_>, CliError> {
+fn describe_caller(global: &GlobalArguments) -> Result<ProgramInvocation<'_>, CliError> {
     let failed = |error| CliError::failed(format!("cannot find this program or its working directory: {error}"));
     let (directory, program) = (
         std::env::current_dir().map_err(failed)?,
@@ -143,19 +144,19 @@ fn describe_caller(global: &Global) -> Result<Caller<'_>, CliError> {
     let quoted = |path: &Path| quote(&path.to_string_lossy());
     let mut words = vec![format!("cd {} && {}", quoted(&directory), quoted(&program))];
     words.extend(global.inputs.iter().map(|file| format!("--inputs={}", quoted(file))));
-    Ok(Caller {
+    Ok(ProgramInvocation {
         parent: &global.machines,
         command: words.join(" "),
     })
 }
 
 /// Opens the cluster's lab. Also changes `connection` to use the lab's SSH key and to ignore SSH configuration files.
-fn open_lab(cluster: &Cluster, connection: &mut Connection) -> Result<Lab, CliError> {
+fn open_lab(cluster: &Cluster, connection: &mut ConnectionArguments) -> Result<Lab, CliError> {
     if connection.user.is_some() {
         let error = CliError::usage("`--user` cannot be used to launch machines in the lab");
         return Err(error.with_hint("set the user in the definition or with `--inputs`"));
     }
-    let lab = Lab::of_cluster(&in_lab::home(), cluster.name())?;
+    let lab = Lab::of_cluster(&in_lab::labs_directory(), cluster.name())?;
     connection.ssh_config = Some("none".into());
     connection.identity.insert(0, lab.key_file());
     Ok(lab)
@@ -164,10 +165,10 @@ fn open_lab(cluster: &Cluster, connection: &mut Connection) -> Result<Lab, CliEr
 fn desired_machines(
     terminal: &Terminal<'_>,
     selected: Vec<(HostView<'_>, &dyn Provider)>,
-    connection: &Connection,
+    connection: &ConnectionArguments,
 ) -> Result<Vec<MachineSpec>, CliError> {
     let hosts: Vec<&Host> = selected.iter().map(|(host, _)| host.host()).collect();
-    let routes = routes(
+    let routes = resolve_routes(
         terminal.environment,
         connection,
         connection.ssh_config.as_deref(),
@@ -175,7 +176,7 @@ fn desired_machines(
     )?;
     let machines = selected.into_iter().zip(&routes);
     machines
-        .map(|((host, provider), route)| Ok(MachineSpec::read(host, provider, route)?))
+        .map(|((host, provider), route)| Ok(MachineSpec::from_host(host, provider, route)?))
         .collect()
 }
 
@@ -195,7 +196,11 @@ fn select_machines(store: &Store, patterns: Option<&str>) -> Result<BTreeSet<Hos
 }
 
 /// Shows the changes and asks for confirmation. Returns whether to apply them.
-fn review_changes(terminal: &Terminal<'_>, changes: &[Change<'_>], approval: &Approval) -> Result<bool, CliError> {
+fn review_changes(
+    terminal: &Terminal<'_>,
+    changes: &[Change<'_>],
+    approval: &ApprovalArguments,
+) -> Result<bool, CliError> {
     let mut has_changes = false;
     for change in changes {
         change.write_files()?;
@@ -283,13 +288,13 @@ fn wait_for_logins(
     let mut contact = FirstContact {
         tasks: hosts.iter().map(|host| host_task(host, connection)).collect(),
         options: fleet_options(terminal.environment, connection),
-        access: access_unchecked(terminal.environment, connection, &hosts)?,
+        access: prepare_access_unchecked(terminal.environment, connection, &hosts)?,
         installed: BTreeSet::new(),
     };
     let (started, mut pause) = (Instant::now(), FIRST_PAUSE);
     let (mut verdict, mut shown) = (Verdict::new(), BTreeSet::new());
     loop {
-        let outcomes = contact.attempt(store)?;
+        let outcomes = contact.try_replace_host_keys(store)?;
         let remaining = arguments.wait.0.saturating_sub(started.elapsed());
         for host in &hosts {
             let (name, address) = (host.name(), host.reached_at());

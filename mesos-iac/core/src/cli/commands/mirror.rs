@@ -17,17 +17,17 @@ pub(in super::super) enum MirrorCommand {
     /// Write or update the lock file of a directory
     Lock {
         #[command(flatten)]
-        packages: Packages,
+        packages: PackageArguments,
         /// Accept packages whose content has changed without a new version
         #[arg(long)]
         accept_changed: bool,
     },
     /// Check that a directory contains exactly the locked packages
-    Verify(Packages),
+    Verify(PackageArguments),
     /// Write the locked packages and their indexes as a repository for a web server
     Build {
         #[command(flatten)]
-        packages: Packages,
+        packages: PackageArguments,
         /// New or empty directory for the repository
         #[arg(short, long, value_name = "OUTPUT")]
         output: PathBuf,
@@ -35,7 +35,7 @@ pub(in super::super) enum MirrorCommand {
 }
 
 #[derive(Debug, Args)]
-pub(in super::super) struct Packages {
+pub(in super::super) struct PackageArguments {
     /// Directory with .deb and .rpm files
     #[arg(value_name = "DIR")]
     directory: PathBuf,
@@ -44,7 +44,7 @@ pub(in super::super) struct Packages {
     lock: Option<PathBuf>,
 }
 
-impl Packages {
+impl PackageArguments {
     fn lock_file(&self) -> Result<PathBuf, CliError> {
         let default = || {
             let mut name = self.directory.file_name()?.to_owned();
@@ -87,7 +87,10 @@ impl Changes {
 }
 
 /// Runs `mirror`: locks, verifies or exports a directory of packages. Does not need a cluster definition.
-pub(in super::super) fn mirror(terminal: &Terminal<'_>, command: &MirrorCommand) -> Result<ExitCode, CliError> {
+pub(in super::super) fn run_mirror_command(
+    terminal: &Terminal<'_>,
+    command: &MirrorCommand,
+) -> Result<ExitCode, CliError> {
     let (MirrorCommand::Lock { packages, .. }
     | MirrorCommand::Verify(packages)
     | MirrorCommand::Build { packages, .. }) = command;
@@ -104,7 +107,7 @@ pub(in super::super) fn mirror(terminal: &Terminal<'_>, command: &MirrorCommand)
         }
         MirrorCommand::Build { output, .. } => {
             let lock = read_lock_file(&file)?;
-            directory::build(directory, &lock, output)?;
+            directory::build_repository(directory, &lock, output)?;
             (lock, Changes::default(), format!("written to {}", output.display()))
         }
     };
@@ -152,7 +155,7 @@ fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Resu
     // `include_str!` compile before the first `mirror lock`.
     let has_content = fs::metadata(file).is_ok_and(|metadata| metadata.len() > 0 || !metadata.is_file());
     let old = has_content.then(|| read_lock_file(file)).transpose()?;
-    let new = directory::lock(directory)?;
+    let new = directory::create_lock(directory)?;
     let changes = Changes::between(old.as_ref(), &new);
     if !changes.changed.is_empty() && !accept_changed {
         return Err(CliError::usage(format!(

@@ -1,7 +1,7 @@
 use crate::agent::{Mode, RunOptions};
 use crate::cli::args::InspectArguments;
 use crate::cli::error::CliError;
-use crate::cli::plan_file::PlanFile;
+use crate::cli::plan_file::PlanFileUsage;
 use crate::cli::run_over::{RunRequest, execute};
 use crate::cli::session::Session;
 use crate::coordinator::{RunSettings, TurnOptions};
@@ -30,7 +30,7 @@ pub(in super::super) fn plan(
             View::Changes | View::Status | View::Pending => Mode::Plan,
         },
         options: RunOptions {
-            takeover: arguments.takeover.takeover(),
+            takeover: arguments.takeover.to_takeover(),
             ..RunOptions::default()
         },
         view,
@@ -41,7 +41,7 @@ pub(in super::super) fn plan(
             },
             ..RunSettings::default()
         },
-        plan: output.map_or(PlanFile::None, PlanFile::Write),
+        plan: output.map_or(PlanFileUsage::None, PlanFileUsage::Write),
         list_irreversible,
         only,
     };

@@ -4,7 +4,7 @@ use crate::cli::selection::select;
 use crate::cli::session::Session;
 use crate::kinds::File;
 use crate::model::{Catalog, Content, DeployedWorkload};
-use crate::words::{HostName, visible_lines};
+use crate::words::{HostName, escape_each_line};
 use serde_json::{Value, json};
 use std::any::Any;
 use std::io::Write as _;
@@ -24,7 +24,7 @@ struct RenderedFile<'s> {
 }
 
 impl<'s> RenderedFile<'s> {
-    fn from_catalog(catalog: &'s Catalog) -> impl Iterator<Item = Self> {
+    fn all_in_catalog(catalog: &'s Catalog) -> impl Iterator<Item = Self> {
         let variants = catalog
             .resources()
             .flat_map(|entry| catalog.variants(entry).into_iter().enumerate());
@@ -40,7 +40,7 @@ impl<'s> RenderedFile<'s> {
         })
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         let mut json = json!({ "host": self.host, "path": self.file.path(), "content": self.text, "attributes": self.file.attributes() });
         if let Some(condition) = &self.condition {
             json["condition"] = json!(condition);
@@ -56,13 +56,13 @@ struct RenderedWorkload<'s> {
 }
 
 impl RenderedWorkload<'_> {
-    fn text(&self) -> Result<String, CliError> {
+    fn to_pretty_json(&self) -> Result<String, CliError> {
         Ok(serde_json::to_string_pretty(&self.workload.json)? + "\n")
     }
 
     /// Returns the relative path of the output file, starting with `workloads/`. Omits `..` components, so that the
     /// path cannot leave the output directory.
-    fn path(&self) -> PathBuf {
+    fn output_path(&self) -> PathBuf {
         let name = self.workload.name.trim_start_matches('/');
         let parts = name.split('/').filter(|part| !matches!(*part, "" | "." | ".."));
         let mut path = Path::new("workloads").join(self.scheduler);
@@ -72,8 +72,8 @@ impl RenderedWorkload<'_> {
     }
 }
 
-/// Runs `render`: prints the files of all hosts and the JSON of all workloads, or writes them to a directory. Contacts no
-/// host and reads no secret.
+/// Runs `render`: prints the files of all hosts and the JSON of all workloads, or writes them to a directory. Contacts
+/// no host and reads no secret.
 pub(in super::super) fn render(
     session: &Session<'_>,
     output: Option<&Path>,
@@ -81,7 +81,7 @@ pub(in super::super) fn render(
 ) -> Result<ExitCode, CliError> {
     let mut files = Vec::new();
     for host in select(session, selection.limit.as_deref())? {
-        files.extend(RenderedFile::from_catalog(&host.catalog));
+        files.extend(RenderedFile::all_in_catalog(&host.catalog));
     }
     let mut workloads = Vec::new();
     // Render no workloads if `--limit` is given. That option selects hosts, and a workload does not belong to a host.
@@ -99,7 +99,7 @@ pub(in super::super) fn render(
     match (output, session.terminal.format) {
         (Some(directory), _) => write_to_directory(directory, &files, &workloads)?,
         (None, Format::Json) => {
-            let mut all: Vec<_> = files.iter().map(RenderedFile::json).collect();
+            let mut all: Vec<_> = files.iter().map(RenderedFile::to_json).collect();
             all.extend(workloads.iter().map(
                 |sent| json!({ "scheduler": sent.scheduler, "workload": sent.workload.name, "json": sent.workload.json }),
             ));
@@ -132,7 +132,7 @@ fn print_rendered(
             .unwrap_or_default();
         let heading = format!("==> {}:{}{mode}{condition}", rendered.host, rendered.file.path());
         writeln!(out, "{}", session.terminal.paint().bold(&heading))?;
-        out.write_all(visible_lines(&rendered.text).as_bytes())?;
+        out.write_all(escape_each_line(&rendered.text).as_bytes())?;
         if !rendered.text.ends_with('\n') && !rendered.text.is_empty() {
             writeln!(out, "\n(no newline at the end)")?;
         }
@@ -140,7 +140,7 @@ fn print_rendered(
     for sent in workloads {
         let heading = format!("==> {}:{}", sent.scheduler, sent.workload.name);
         writeln!(out, "{}", session.terminal.paint().bold(&heading))?;
-        out.write_all(visible_lines(&sent.text()?).as_bytes())?;
+        out.write_all(escape_each_line(&sent.to_pretty_json()?).as_bytes())?;
     }
     Ok(())
 }
@@ -167,11 +167,11 @@ fn write_to_directory(
         std::fs::write(&path, bytes).map_err(|error| io_error("write", &path, &error))?;
     }
     for sent in workloads {
-        let path = directory.join(sent.path());
+        let path = directory.join(sent.output_path());
         if let Some(parent) = path.parent() {
             std::fs::create_dir_all(parent).map_err(|error| io_error("create the directory", parent, &error))?;
         }
-        std::fs::write(&path, sent.text()?).map_err(|error| io_error("write", &path, &error))?;
+        std::fs::write(&path, sent.to_pretty_json()?).map_err(|error| io_error("write", &path, &error))?;
     }
     let mut out = std::io::stdout().lock();
     let count = files.len() + workloads.len();

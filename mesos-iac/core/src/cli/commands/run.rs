@@ -1,10 +1,10 @@
-use crate::cli::args::{Connection, Format, Selection};
-use crate::cli::connection::{access, fleet_options, host_task};
+use crate::cli::args::{ConnectionArguments, Format, Selection};
+use crate::cli::connection::{fleet_options, host_task, prepare_access};
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::selection;
 use crate::cli::session::Session;
-use crate::fleet::{CommandResult, run_command_with};
+use crate::fleet::{CommandResult, run_command_with_access};
 use crate::words::{CommandLine, HumanDuration, visible};
 use serde_json::json;
 use std::io::Write;
@@ -14,22 +14,22 @@ use std::process::ExitCode;
 pub(in super::super) fn run(
     session: &Session<'_>,
     selected: &Selection,
-    connection: &Connection,
+    connection: &ConnectionArguments,
     time_out: HumanDuration,
     command: Vec<String>,
 ) -> Result<ExitCode, CliError> {
     let command = CommandLine::new(command).map_err(|error| CliError::usage(error.to_string()))?;
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     for compiled in selection::select(session, selected.limit.as_deref())? {
-        let (host, _) = selection::host(session, compiled.name().as_str())?;
+        let (host, _) = selection::find_host(session, compiled.name().as_str())?;
         hosts.push(host);
         tasks.push(host_task(host, connection));
     }
-    let results = run_command_with(
+    let results = run_command_with_access(
         tasks,
         &command,
         &fleet_options(session.terminal.environment, connection),
-        access(session.terminal.environment, connection, &hosts)?,
+        prepare_access(session.terminal.environment, connection, &hosts)?,
         time_out.0,
     )?;
     let mut verdict = Verdict::new();

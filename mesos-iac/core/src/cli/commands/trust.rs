@@ -1,9 +1,9 @@
-use crate::cli::args::{Connection, Selection};
-use crate::cli::connection::routes;
+use crate::cli::args::{ConnectionArguments, Selection};
+use crate::cli::connection::resolve_routes;
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
-use crate::cli::selection::matching;
+use crate::cli::selection::matching_hosts;
 use crate::cli::session::Terminal;
 use crate::model::Cluster;
 use crate::transport::{HostKey, KnownHosts, Route, Target, TransportError, append, run_on_ssh_thread};
@@ -16,19 +16,19 @@ pub(in super::super) fn trust(
     terminal: &Terminal<'_>,
     cluster: &Cluster,
     selected: &Selection,
-    connection: &Connection,
+    connection: &ConnectionArguments,
     yes: bool,
 ) -> Result<ExitCode, CliError> {
     let mut out = std::io::stdout().lock();
     let mut remote = Vec::new();
-    for host in matching(cluster, selected.limit.as_deref())? {
+    for host in matching_hosts(cluster, selected.limit.as_deref())? {
         if host.is_local() {
             writeln!(out, "{}  this machine needs no host key", host.name())?;
         } else {
             remote.push(host);
         }
     }
-    let routes = routes(
+    let routes = resolve_routes(
         terminal.environment,
         connection,
         connection.ssh_config.as_deref(),

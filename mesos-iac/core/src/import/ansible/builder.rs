@@ -1,7 +1,7 @@
 //! Collects the hosts and groups from the INI, YAML and JSON parsers into an inventory. Also resolves the group
 //! hierarchy.
 
-use super::inventory::{ALL, UNGROUPED};
+use super::inventory::{ALL_GROUP, UNGROUPED};
 use super::{Inventory, InventoryGroup, InventoryHost, ranges};
 use crate::import::source::{MAX_HOSTS, MAX_VALUES, check_depth, check_limit, invalid, report};
 use crate::import::{Data, Variable};
@@ -38,8 +38,8 @@ impl Builder {
             values: 0,
             warnings: Problems::new(),
         };
-        builder.group("all", at);
-        builder.group("ungrouped", at);
+        builder.find_or_add_group("all", at);
+        builder.find_or_add_group("ungrouped", at);
         builder
     }
 
@@ -60,7 +60,7 @@ impl Builder {
     }
 
     /// Returns the index of the group `name`. Creates the group if it does not exist yet.
-    pub(super) fn group(&mut self, name: &str, at: &Location) -> usize {
+    pub(super) fn find_or_add_group(&mut self, name: &str, at: &Location) -> usize {
         *self.group_indexes.entry(name.to_owned()).or_insert_with(|| {
             self.groups.push(InventoryGroup {
                 name: name.to_owned(),
@@ -89,12 +89,12 @@ impl Builder {
         });
         self.hosts[index].groups.push(group);
         check_limit(self.hosts.len(), MAX_HOSTS, "hosts", at)?;
-        self.count_values(1, at)?;
+        self.count_values_against_limit(1, at)?;
         Ok(index)
     }
 
     /// Expands a pattern such as `web[1:3]:2222`, and adds the resulting hosts to `group` with the given variables.
-    pub(super) fn add_pattern(
+    pub(super) fn add_hosts_from_pattern(
         &mut self,
         group: usize,
         pattern: &str,
@@ -144,7 +144,7 @@ impl Builder {
         let Some(first) = variables.first() else {
             return Ok(());
         };
-        self.count_values(variables.len(), &first.at)?;
+        self.count_values_against_limit(variables.len(), &first.at)?;
         let name = &self.hosts[host].name;
         let Some(&group) = self.group_indexes.get(name) else {
             self.hosts[host].variables.extend_from_slice(variables);
@@ -158,7 +158,7 @@ impl Builder {
     }
 
     pub(super) fn set_group_variable(&mut self, group: usize, variable: Variable) -> Result<(), Problem> {
-        self.count_values(1, &variable.at)?;
+        self.count_values_against_limit(1, &variable.at)?;
         if variable.name == PRIORITY_VARIABLE {
             let priority = variable
                 .value
@@ -178,7 +178,7 @@ impl Builder {
         Ok(())
     }
 
-    fn count_values(&mut self, values: usize, at: &Location) -> Result<(), Problem> {
+    fn count_values_against_limit(&mut self, values: usize, at: &Location) -> Result<(), Problem> {
         self.values += values;
         check_limit(self.values, MAX_VALUES, "variables and group memberships", at)
     }
@@ -186,8 +186,8 @@ impl Builder {
     pub(super) fn finish(mut self) -> Result<Inventory, Problem> {
         let depths = self.compute_depths()?;
         if self.hosts.is_empty() {
-            let problem =
-                Problem::new(Code::EmptyCluster, "the inventory has no hosts").at("found", self.groups[ALL].at.clone());
+            let problem = Problem::new(Code::EmptyCluster, "the inventory has no hosts")
+                .at("found", self.groups[ALL_GROUP].at.clone());
             // If there are warnings, include the first one in the error. A warning about a skipped key or file probably
             // explains why no hosts were found.
             return Err(match self.warnings.iter().next() {
@@ -202,7 +202,7 @@ impl Builder {
         }
         let mut hosts = std::mem::take(&mut self.hosts);
         for (index, host) in hosts.iter_mut().enumerate() {
-            host.groups.retain(|group| ![ALL, UNGROUPED].contains(group));
+            host.groups.retain(|group| ![ALL_GROUP, UNGROUPED].contains(group));
             if host.groups.is_empty() {
                 host.groups.push(UNGROUPED);
             }
@@ -211,10 +211,11 @@ impl Builder {
                 if groups.insert(group) {
                     self.groups[group].members.push(index);
                     host.groups.extend(self.parents[group].keys());
-                    self.count_values(self.parents[group].len(), &host.at)?;
+                    self.count_values_against_limit(self.parents[group].len(), &host.at)?;
                 }
             }
-            host.groups.extend(groups.into_iter().filter(|group| *group != ALL));
+            host.groups
+                .extend(groups.into_iter().filter(|group| *group != ALL_GROUP));
             host.groups.sort_by_key(|group| {
                 (
                     depths[*group],
@@ -237,14 +238,14 @@ impl Builder {
     fn compute_depths(&mut self) -> Result<Vec<usize>, Problem> {
         let mut children = vec![Vec::new(); self.groups.len()];
         for (group, parents) in self.parents.iter_mut().enumerate() {
-            if group != ALL && parents.is_empty() {
-                parents.insert(ALL, self.groups[group].at.clone());
+            if group != ALL_GROUP && parents.is_empty() {
+                parents.insert(ALL_GROUP, self.groups[group].at.clone());
             }
             parents.keys().for_each(|parent| children[*parent].push(group));
         }
         let mut waiting: Vec<usize> = self.parents.iter().map(BTreeMap::len).collect();
         let mut depths = vec![0; self.groups.len()];
-        let mut ready = Vec::from_iter((waiting[ALL] == 0).then_some(ALL));
+        let mut ready = Vec::from_iter((waiting[ALL_GROUP] == 0).then_some(ALL_GROUP));
         while let Some(group) = ready.pop() {
             check_depth(depths[group], &self.groups[group].at)?;
             for &child in &children[group] {

@@ -1,15 +1,15 @@
 //! Applies Ansible's connection variables, such as `ansible_host` and `ansible_user`, to imported hosts.
 
 use super::InventoryHost;
-use crate::import::convert::boolean;
-use crate::import::mapping::Usage;
+use crate::import::convert::parse_boolean_word;
+use crate::import::mapping::UnmappedPolicy;
 use crate::import::source::{declare_host, invalid};
 use crate::import::{Data, Variable};
 use crate::model::{Host, Problem};
 
 /// Creates the `Host` for an inventory entry, and applies its connection variables. `variables` is ordered from lowest
 /// to highest precedence.
-pub(super) fn declare(entry: &InventoryHost, variables: &[&Variable]) -> Result<Host, Problem> {
+pub(super) fn declare_host_with_connection(entry: &InventoryHost, variables: &[&Variable]) -> Result<Host, Problem> {
     let mut host = declare_host(&entry.name, &entry.at)?;
     let find = |name: &str| {
         variables
@@ -47,18 +47,18 @@ fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Pr
     match (name.rsplit('_').next(), text) {
         // Reject the host name `local`, because `.connect("local")` would select the machine that runs this program.
         (Some("host"), "local") => Err(expected("an IP address or a full DNS name")),
-        (Some("host"), _) => Ok(host.connect_at(text.to_owned(), at)),
-        (Some("user"), _) => Ok(host.user_at(text.to_owned(), at)),
+        (Some("host"), _) => Ok(host.with_connect_address_at(text.to_owned(), at)),
+        (Some("user"), _) => Ok(host.with_user_at(text.to_owned(), at)),
         (Some("port"), _) => {
             let number = variable.value.to_json().as_u64().or_else(|| text.parse().ok());
             let port = number.and_then(|number| u16::try_from(number).ok());
-            Ok(host.port_at(port.ok_or_else(|| expected("1-65535"))?, at))
+            Ok(host.with_port_at(port.ok_or_else(|| expected("1-65535"))?, at))
         }
         _ => match text
             .trim_start_matches("ansible.builtin.")
             .trim_start_matches("ansible.legacy.")
         {
-            "local" => Ok(host.connect_at("local".to_owned(), at)),
+            "local" => Ok(host.with_connect_address_at("local".to_owned(), at)),
             "ssh" | "smart" | "paramiko" | "paramiko_ssh" => Ok(host),
             _ => Err(expected("`ssh` or `local`")),
         },
@@ -67,26 +67,28 @@ fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Pr
 
 /// Returns the policy for a variable that is not mapped to an attribute. An `ansible_*` setting is accepted if it is
 /// supported or has no effect on a run. All other variables are reported as errors.
-pub(super) fn usage(variable: &Variable) -> Usage {
+pub(super) fn classify_unmapped_variable(variable: &Variable) -> UnmappedPolicy {
     let Some(name) = variable.name.strip_prefix("ansible_") else {
-        return Usage::Attribute;
+        return UnmappedPolicy::Attribute;
     };
     let text = variable.value.text().unwrap_or_default();
     match name {
-        "host" | "ssh_host" | "user" | "ssh_user" | "port" | "ssh_port" | "connection" => Usage::Builtin,
-        "python_interpreter" | "pipelining" | "ssh_pipelining" | "group_priority" => Usage::Builtin,
-        "become" | "sudo" if boolean(text) == Some(true) => Usage::Builtin,
-        "become_method" if matches!(text, "sudo" | "doas") => Usage::Builtin,
-        "become_user" if text == "root" => Usage::Builtin,
+        "host" | "ssh_host" | "user" | "ssh_user" | "port" | "ssh_port" | "connection" => UnmappedPolicy::Builtin,
+        "python_interpreter" | "pipelining" | "ssh_pipelining" | "group_priority" => UnmappedPolicy::Builtin,
+        "become" | "sudo" if parse_boolean_word(text) == Some(true) => UnmappedPolicy::Builtin,
+        "become_method" if matches!(text, "sudo" | "doas") => UnmappedPolicy::Builtin,
+        "become_user" if text == "root" => UnmappedPolicy::Builtin,
         "become" | "sudo" | "become_method" | "become_user" => {
-            Usage::Replaced("log in as root, or as a user who may run `sudo` or `doas`")
+            UnmappedPolicy::Replaced("log in as root, or as a user who may run `sudo` or `doas`")
         }
-        "become_pass" | "become_password" | "sudo_pass" => Usage::Replaced("use `--sudo-password-from`"),
+        "become_pass" | "become_password" | "sudo_pass" => UnmappedPolicy::Replaced("use `--sudo-password-from`"),
         "private_key_file" | "ssh_private_key_file" => {
-            Usage::Replaced("use `--identity`, or `IdentityFile` in ~/.ssh/config")
+            UnmappedPolicy::Replaced("use `--identity`, or `IdentityFile` in ~/.ssh/config")
         }
-        "password" | "ssh_pass" | "ssh_password" => Usage::Replaced("log in with a key"),
-        "ssh_args" | "ssh_common_args" | "ssh_extra_args" => Usage::Replaced("move the options to ~/.ssh/config"),
-        _ => Usage::Attribute,
+        "password" | "ssh_pass" | "ssh_password" => UnmappedPolicy::Replaced("log in with a key"),
+        "ssh_args" | "ssh_common_args" | "ssh_extra_args" => {
+            UnmappedPolicy::Replaced("move the options to ~/.ssh/config")
+        }
+        _ => UnmappedPolicy::Attribute,
     }
 }

@@ -5,7 +5,7 @@ use super::builder::{Builder, PRIORITY_VARIABLE};
 use super::structured::{self, EXPORT_HINT};
 use super::{Inventory, ini, json, yaml};
 use crate::import::Variable;
-use crate::import::source::{Source, check_depth, invalid, report, start_of, unreadable};
+use crate::import::source::{Source, check_depth, invalid, read_error, report, start_of};
 use crate::model::{Problem, Problems};
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ const SKIPPED_EXTENSIONS: [&str; 11] = [
 ];
 const VAULT_HEADER: &str = "$ANSIBLE_VAULT";
 
-pub(super) fn add_path(builder: &mut Builder, path: &Path) -> Result<(), Problem> {
+pub(super) fn add_inventory_files(builder: &mut Builder, path: &Path) -> Result<(), Problem> {
     let mut is_inventory = |path: &Path| {
         let is_reserved = ["group_vars", "host_vars", "vars_plugins"]
             .iter()
@@ -64,9 +64,9 @@ pub(super) fn add_source(builder: &mut Builder, source: &Source) -> Result<(), P
         _ if is_yaml => structured::add_yaml(builder, source),
         // If parsing as YAML fails, try INI, because Ansible also accepts INI in a file named `*.yml`.
         ".yml" | ".yaml" if !word.starts_with(['[', ';']) => {
-            structured::add_yaml(builder, source).or_else(|problem| ini::add(builder, source).map_err(|_| problem))
+            structured::add_yaml(builder, source).or_else(|problem| ini::add_ini(builder, source).map_err(|_| problem))
         }
-        _ => ini::add(builder, source),
+        _ => ini::add_ini(builder, source),
     }
 }
 
@@ -141,7 +141,7 @@ impl VariableReader<'_> {
                 self.encrypted_files.push(source.at(1));
             } else {
                 let root = yaml::parse(&source, self.warnings)?;
-                variables.extend(structured::entries(root.value, "variable file", &root.at)?);
+                variables.extend(structured::require_map_entries(root.value, "variable file", &root.at)?);
             }
         }
         for variable in variables.iter().filter(|variable| variable.name == PRIORITY_VARIABLE) {
@@ -171,7 +171,7 @@ fn list_files_recursively(
     is_selected: &mut dyn FnMut(&Path) -> bool,
 ) -> Result<Vec<PathBuf>, Problem> {
     check_depth(depth, &start_of(path))?;
-    let metadata = path.metadata().map_err(|error| unreadable(path, &error))?;
+    let metadata = path.metadata().map_err(|error| read_error(path, &error))?;
     if !metadata.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
@@ -187,8 +187,8 @@ fn list_files_recursively(
 /// Lists a directory, except for hidden files and editor backups that end in `~`.
 fn list_directory(directory: &Path) -> Result<BTreeSet<PathBuf>, Problem> {
     let mut paths = BTreeSet::new();
-    for entry in directory.read_dir().map_err(|error| unreadable(directory, &error))? {
-        let entry = entry.map_err(|error| unreadable(directory, &error))?;
+    for entry in directory.read_dir().map_err(|error| read_error(directory, &error))? {
+        let entry = entry.map_err(|error| read_error(directory, &error))?;
         if !matches!(entry.file_name().as_encoded_bytes(), [b'.', ..] | [.., b'~']) {
             paths.insert(entry.path());
         }

@@ -10,14 +10,14 @@ use crate::words::Location;
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, PartialEq)]
-enum Section {
+enum SectionKind {
     Hosts,
     Children,
     Variables,
 }
 
-pub(super) fn add(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
-    let (mut group, mut section) = (UNGROUPED, Section::Hosts);
+pub(super) fn add_ini(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
+    let (mut group, mut section) = (UNGROUPED, SectionKind::Hosts);
     // Track the groups that are referenced but not yet declared by a `[NAME]` or `[NAME:children]` section.
     let mut undeclared = BTreeMap::new();
     for (number, line) in (1..).zip(source.text.lines().map(str::trim)) {
@@ -26,18 +26,18 @@ pub(super) fn add(builder: &mut Builder, source: &Source) -> Result<(), Problem>
         }
         let at = source.at(number);
         if let Some((name, kind)) = parse_header(line, &at)? {
-            if kind != Section::Variables {
+            if kind != SectionKind::Variables {
                 undeclared.remove(name);
             } else if !builder.has_group(name) {
                 undeclared.insert(name, at.clone());
             }
-            (group, section) = (builder.group(name, &at), kind);
+            (group, section) = (builder.find_or_add_group(name, &at), kind);
             continue;
         }
         match section {
-            Section::Hosts => add_hosts(builder, group, line, &at)?,
-            Section::Variables => add_variable(builder, group, line, &at)?,
-            Section::Children => {
+            SectionKind::Hosts => add_hosts(builder, group, line, &at)?,
+            SectionKind::Variables => add_variable(builder, group, line, &at)?,
+            SectionKind::Children => {
                 let (name, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
                 if !is_group_name(name) || !is_empty_or_comment(rest) {
                     return Err(invalid(&at, "invalid child group: expected one group name")
@@ -46,7 +46,7 @@ pub(super) fn add(builder: &mut Builder, source: &Source) -> Result<(), Problem>
                 if !builder.has_group(name) {
                     undeclared.insert(name, at.clone());
                 }
-                let child = builder.group(name, &at);
+                let child = builder.find_or_add_group(name, &at);
                 builder.add_child(group, child, &at);
             }
         }
@@ -70,7 +70,7 @@ fn is_empty_or_comment(rest: &str) -> bool {
 
 /// Parses a section header such as `[web:vars]`. Returns `None` for any other line, including a host line that starts
 /// with a range, such as `[a:c].example.org`.
-fn parse_header<'a>(line: &'a str, at: &Location) -> Result<Option<(&'a str, Section)>, Problem> {
+fn parse_header<'a>(line: &'a str, at: &Location) -> Result<Option<(&'a str, SectionKind)>, Problem> {
     let Some(line) = line.strip_prefix('[') else {
         return Ok(None);
     };
@@ -89,9 +89,9 @@ fn parse_header<'a>(line: &'a str, at: &Location) -> Result<Option<(&'a str, Sec
     }
     match title.split_once(':').unwrap_or((title, "hosts")) {
         (name, _) if !is_group_name(name) => Err(problem()),
-        (name, "hosts") => Ok(Some((name, Section::Hosts))),
-        (name, "children") => Ok(Some((name, Section::Children))),
-        (name, "vars") => Ok(Some((name, Section::Variables))),
+        (name, "hosts") => Ok(Some((name, SectionKind::Hosts))),
+        (name, "children") => Ok(Some((name, SectionKind::Children))),
+        (name, "vars") => Ok(Some((name, SectionKind::Variables))),
         _ => Err(problem()),
     }
 }
@@ -113,7 +113,7 @@ fn add_variable(builder: &mut Builder, group: usize, line: &str, at: &Location) 
     }
     builder.set_group_variable(
         group,
-        Variable::new(name, literal.unwrap_or_else(|| scalars::text(text)), at),
+        Variable::new(name, literal.unwrap_or_else(|| scalars::text_or_template(text)), at),
     )
 }
 
@@ -143,11 +143,11 @@ fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> 
         })?;
         variables.push(Variable::new(
             name,
-            python::parse_literal(text, at)?.unwrap_or_else(|| scalars::text(text)),
+            python::parse_literal(text, at)?.unwrap_or_else(|| scalars::text_or_template(text)),
             at,
         ));
     }
-    builder.add_pattern(group, &pattern, variables, at)
+    builder.add_hosts_from_pattern(group, &pattern, variables, at)
 }
 
 /// Splits a host line as Python's `shlex` does. Unlike in a shell, `#` also starts a comment within a word.

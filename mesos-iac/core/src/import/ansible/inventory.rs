@@ -2,8 +2,8 @@
 
 use super::{connection, files};
 use crate::import::Variable;
-use crate::import::mapping::{Mapping, Section, Target};
-use crate::import::source::{collect_hosts, unreadable};
+use crate::import::mapping::{Mapping, Target, TargetVariables};
+use crate::import::source::{collect_hosts, read_error};
 use crate::model::{Code, Hosts, Problem, Problems, nearest};
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// Index of the group `all`.
-pub(super) const ALL: usize = 0;
+pub(super) const ALL_GROUP: usize = 0;
 /// Index of the group `ungrouped`.
 pub(super) const UNGROUPED: usize = 1;
 
@@ -57,16 +57,17 @@ impl Inventory {
     /// Declares the hosts that belong to a group or to its child groups. Applies connection variables, such as
     /// `ansible_user`, to these hosts. Use [`Inventory::attributes`] to import all other variables.
     ///
-    /// Names of groups and hosts can be combined: `web:db` is the union, `web:&staging` the intersection, and `web:!web-3`
-    /// the difference. [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports unknown names.
+    /// Names of groups and hosts can be combined: `web:db` is the union, `web:&staging` the intersection, and
+    /// `web:!web-3` the difference. [`ClusterBuilder::build`](crate::model::ClusterBuilder::build) reports unknown
+    /// names.
     #[track_caller]
     pub fn group(&self, names: &str) -> Hosts {
-        match self.select(names) {
+        match self.select_hosts(names) {
             Ok(hosts) => {
                 let declared = hosts
                     .clone()
-                    .map(|host| connection::declare(host, &self.assignments(host)));
-                self.mapping(hosts).mark_unapplied(collect_hosts(declared))
+                    .map(|host| connection::declare_host_with_connection(host, &self.assignments(host)));
+                self.mapping_for_hosts(hosts).mark_unapplied(collect_hosts(declared))
             }
             Err(problem) => collect_hosts([Err(problem.at("used", Location::caller()))]),
         }
@@ -74,18 +75,18 @@ impl Inventory {
 
     /// Returns a builder that maps the inventory's variables to attributes.
     pub fn attributes(&self) -> Mapping<'_> {
-        self.mapping(self.hosts.iter())
+        self.mapping_for_hosts(self.hosts.iter())
     }
 
-    fn mapping<'a>(&'a self, hosts: impl Iterator<Item = &'a InventoryHost>) -> Mapping<'a> {
-        let sections = hosts.map(|host| Section {
+    fn mapping_for_hosts<'a>(&'a self, hosts: impl Iterator<Item = &'a InventoryHost>) -> Mapping<'a> {
+        let sections = hosts.map(|host| TargetVariables {
             target: Target::Host(&host.name),
             at: &host.at,
             variables: self.assignments(host),
         });
         Mapping::new(
             sections.collect(),
-            connection::usage,
+            connection::classify_unmapped_variable,
             &self.warnings,
             &self.encrypted_files,
         )
@@ -99,7 +100,7 @@ impl Inventory {
         let directory = directory.as_ref();
         if !directory.join("host_vars").exists() {
             let path = directory.join("group_vars");
-            path.metadata().map_err(|error| unreadable(&path, &error))?;
+            path.metadata().map_err(|error| read_error(&path, &error))?;
         }
         files::add_variables(&mut self, directory)?;
         Ok(self)
@@ -163,9 +164,9 @@ impl Inventory {
     /// Returns all variables of a host and of its groups, including overridden ones, from lowest to highest precedence.
     #[must_use]
     pub fn assignments<'a>(&'a self, host: &'a InventoryHost) -> Vec<&'a Variable> {
-        let groups = std::iter::once(&self.groups[ALL]).chain(self.groups_of(host));
+        let groups = std::iter::once(&self.groups[ALL_GROUP]).chain(self.groups_of(host));
         let mut variables: Vec<&Variable> = groups.flat_map(|group| &group.variables).map(Arc::as_ref).collect();
-        for groups in [&[ALL][..], &host.groups] {
+        for groups in [&[ALL_GROUP][..], &host.groups] {
             for files in &self.group_files {
                 variables.extend(groups.iter().filter_map(|group| files.get(group)).flatten());
             }
@@ -188,7 +189,7 @@ impl Inventory {
 
     /// Returns the hosts that match a pattern such as `web:db:!web-3`. Like Ansible, applies all unions first, and then
     /// the intersections (`&`) and exclusions (`!`), regardless of their order in the pattern.
-    fn select(&self, names: &str) -> Result<impl Iterator<Item = &InventoryHost> + Clone, Problem> {
+    fn select_hosts(&self, names: &str) -> Result<impl Iterator<Item = &InventoryHost> + Clone, Problem> {
         let (filters, mut unions): (Vec<&str>, Vec<&str>) = names
             .split([':', ','])
             .map(str::trim)
@@ -216,7 +217,10 @@ impl Inventory {
         }
         let known = self.groups.iter().map(|group| group.name.as_str());
         let examples: Vec<&str> = known.clone().take(12).collect();
-        let message = format!("unknown group `{name}` of the inventory {}", self.groups[ALL].at.file);
+        let message = format!(
+            "unknown group `{name}` of the inventory {}",
+            self.groups[ALL_GROUP].at.file
+        );
         Err(Problem::new(Code::UnknownName, message).hint(nearest(
             name,
             known,

@@ -42,7 +42,7 @@ impl Parser<'_> {
         self.rest = rest;
     }
 
-    fn accept(&mut self, bracket: char) -> bool {
+    fn consume_bracket(&mut self, bracket: char) -> bool {
         self.skip_separators();
         self.rest.strip_prefix(bracket).map(|rest| self.rest = rest).is_some()
     }
@@ -53,16 +53,16 @@ impl Parser<'_> {
         self.values += 1;
         check_limit(self.values, MAX_VALUES, "values", &at)?;
         check_depth(depth, &at)?;
-        let value = if self.accept('[') {
+        let value = if self.consume_bracket('[') {
             let mut items = Vec::new();
-            while !self.accept(']') {
+            while !self.consume_bracket(']') {
                 items.push(self.parse_item(depth + 1)?);
             }
             Data::List(items)
-        } else if self.accept('{') {
+        } else if self.consume_bracket('{') {
             self.parse_object(depth)?
         } else if self.rest.starts_with('"') {
-            scalars::text(&self.parse_string()?)
+            scalars::text_or_template(&self.parse_string()?)
         } else {
             let end = self
                 .rest
@@ -70,14 +70,14 @@ impl Parser<'_> {
                 .unwrap_or(self.rest.len());
             let (word, rest) = self.rest.split_at(end);
             self.rest = rest;
-            scalars::json(word)
+            scalars::parse_json(word)
         };
         Ok(Item { value, at })
     }
 
     fn parse_object(&mut self, depth: usize) -> Result<Data, Problem> {
         let mut entries = Vec::new();
-        while !self.accept('}') {
+        while !self.consume_bracket('}') {
             let at = self.source.at(self.line);
             entries.push(Variable::new(
                 self.parse_string()?,

@@ -42,7 +42,7 @@ use std::path::Path;
 pub fn read(path: impl AsRef<Path>) -> Result<Inventory, Problems> {
     let path = path.as_ref();
     let mut builder = Builder::new(&start_of(path));
-    files::add_path(&mut builder, path)?;
+    files::add_inventory_files(&mut builder, path)?;
     let mut inventory = builder.finish()?;
     let directory = path.parent().filter(|_| !path.is_dir()).unwrap_or(path);
     files::add_variables(&mut inventory, directory)?;
@@ -62,7 +62,7 @@ pub fn parse(name: &str, text: &str) -> Result<Inventory, Problems> {
 /// # Errors
 /// The inventory is invalid or has no hosts.
 pub fn ini(name: &str, text: &str) -> Result<Inventory, Problems> {
-    parse_with(ini::add, name, text)
+    parse_with(ini::add_ini, name, text)
 }
 
 /// Parses an inventory in YAML format. `name` is the file name to show in messages.

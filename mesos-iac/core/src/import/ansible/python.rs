@@ -113,7 +113,11 @@ impl Parser<'_> {
     fn parse_dictionary(&mut self, mut key: Data) -> Option<Data> {
         let mut entries = Vec::new();
         loop {
-            entries.push(Variable::new(scalars::key(&key)?, self.parse_value()?, self.at));
+            entries.push(Variable::new(
+                scalars::key_to_string(&key)?,
+                self.parse_value()?,
+                self.at,
+            ));
             if !self.accept_separator("}")? {
                 return Some(Data::Map(deduplicate(entries, |_, _| {})));
             }
@@ -138,7 +142,7 @@ impl Parser<'_> {
             .unwrap_or(self.rest.len());
         let (word, rest) = self.rest.split_at(end);
         self.rest = rest;
-        scalars::python(word.trim_end_matches([' ', '\t']))
+        scalars::parse_python(word.trim_end_matches([' ', '\t']))
     }
 
     /// Returns the prefix of the next string literal, such as `r`. Returns `None` if the next token is not a string.
@@ -167,7 +171,7 @@ impl Parser<'_> {
             self.accept(quote);
             self.skip_spaces();
         }
-        Some(scalars::text(&text))
+        Some(scalars::text_or_template(&text))
     }
 
     fn next_character(&mut self) -> Option<char> {

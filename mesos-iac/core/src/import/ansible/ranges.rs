@@ -50,11 +50,11 @@ fn expand_names(mut rest: &str) -> Result<Vec<String>, String> {
 
 /// Expands a range such as `1:9:2` or `a:f`. Returns an error if the range is empty or has more than `limit` elements.
 fn expand_range(bounds: &str, limit: usize) -> Result<Vec<String>, String> {
-    const SYNTAX: &str = "a range such as [1:9], [01:20:2] or [a:f]";
+    const EXPECTED_SYNTAX: &str = "a range such as [1:9], [01:20:2] or [a:f]";
     let (start, end, step) = match bounds.split(':').collect::<Vec<_>>()[..] {
         [start, end] => (start, end, "1"),
         [start, end, step] => (start, end, step),
-        _ => return Err(SYNTAX.to_owned()),
+        _ => return Err(EXPECTED_SYNTAX.to_owned()),
     };
     let start = if start.is_empty() { "0" } else { start };
     let step = step
@@ -66,7 +66,7 @@ fn expand_range(bounds: &str, limit: usize) -> Result<Vec<String>, String> {
     let letters = letter(start).zip(letter(end));
     let (first, last) = letters
         .or_else(|| start.parse().ok().zip(end.parse().ok()))
-        .ok_or(SYNTAX)?;
+        .ok_or(EXPECTED_SYNTAX)?;
     let width = if start.starts_with('0') { start.len() } else { 1 };
     if width > 1 && width != end.len() {
         return Err("bounds of equal length if the first has a leading zero".to_owned());

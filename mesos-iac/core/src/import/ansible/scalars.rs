@@ -5,7 +5,7 @@ use crate::import::Data;
 use serde_json::{Number, Value as Json};
 
 /// Wraps a string as `Data::Template` if it contains Jinja syntax, and as `Data::Text` otherwise.
-pub(super) fn text(text: &str) -> Data {
+pub(super) fn text_or_template(text: &str) -> Data {
     match ["{{", "{%", "{#"].iter().any(|marker| text.contains(marker)) {
         true => Data::Template(text.to_owned()),
         false => Data::Text(text.to_owned()),
@@ -14,7 +14,7 @@ pub(super) fn text(text: &str) -> Data {
 
 /// Converts a map key to a string, because JSON allows only strings as keys. Returns `None` for lists and maps, which
 /// cannot be keys.
-pub(super) fn key(key: &Data) -> Option<String> {
+pub(super) fn key_to_string(key: &Data) -> Option<String> {
     match key.to_json() {
         Json::String(text) => Some(text),
         Json::Array(_) | Json::Object(_) => None,
@@ -23,7 +23,7 @@ pub(super) fn key(key: &Data) -> Option<String> {
 }
 
 /// Parses a Python constant or number.
-pub(super) fn python(word: &str) -> Option<Data> {
+pub(super) fn parse_python(word: &str) -> Option<Data> {
     match word {
         "None" => return Some(Data::Null),
         "True" | "False" => return Some(scalar(word, word == "True")),
@@ -33,7 +33,7 @@ pub(super) fn python(word: &str) -> Option<Data> {
     // Python allows single underscores between digits.
     let is_number = |text: &str, radix| {
         text.split('_')
-            .all(|part| !part.is_empty() && has_only_digits(part, radix))
+            .all(|part| !part.is_empty() && has_only_digits_or_underscores(part, radix))
     };
     for (prefix, radix) in [("0x", 16), ("0o", 8), ("0b", 2)] {
         if let Some(digits) = body.strip_prefix(prefix) {
@@ -53,28 +53,28 @@ pub(super) fn python(word: &str) -> Option<Data> {
         .parse()
         .ok()
         .filter(|_| is_float)
-        .map(|value| float(word, value))
+        .map(|value| signed_float(word, value))
 }
 
 /// Infers the type of an unquoted YAML 1.1 scalar and parses it. Returns `None` if the scalar is plain text.
-pub(super) fn yaml(word: &str) -> Option<Data> {
+pub(super) fn parse_yaml(word: &str) -> Option<Data> {
     match word {
         "" | "~" | "null" | "Null" | "NULL" => Some(Data::Null),
         "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => Some(scalar(word, true)),
         "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => Some(scalar(word, false)),
-        ".nan" | ".NaN" | ".NAN" => Some(float(word, f64::NAN)),
-        _ if matches!(strip_sign(word), ".inf" | ".Inf" | ".INF") => Some(float(word, f64::INFINITY)),
-        _ if is_timestamp(word) => Some(special(word, "a timestamp")),
+        ".nan" | ".NaN" | ".NAN" => Some(signed_float(word, f64::NAN)),
+        _ if matches!(strip_sign(word), ".inf" | ".Inf" | ".INF") => Some(signed_float(word, f64::INFINITY)),
+        _ if is_timestamp(word) => Some(special_value(word, "a timestamp")),
         _ if word.contains('.') => parse_yaml_float(word),
         _ => parse_yaml_integer(word),
     }
 }
 
 /// Parses `true`, `false`, `null` or a number from a JSON document that has already been validated.
-pub(super) fn json(word: &str) -> Data {
+pub(super) fn parse_json(word: &str) -> Data {
     match word {
         "true" | "false" => scalar(word, word == "true"),
-        _ => python(word).unwrap_or(Data::Null),
+        _ => parse_python(word).unwrap_or(Data::Null),
     }
 }
 
@@ -86,14 +86,17 @@ fn parse_yaml_integer(word: &str) -> Option<Data> {
         [b'0', ..] => (body, 8),
         _ => return is_decimal_or_base_60(body).then(|| signed_integer(word, parse_base_60(body))),
     };
-    has_only_digits(digits, radix).then(|| signed_integer(word, parse_magnitude(digits, radix)))
+    has_only_digits_or_underscores(digits, radix).then(|| signed_integer(word, parse_magnitude(digits, radix)))
 }
 
 fn parse_yaml_float(word: &str) -> Option<Data> {
     let (whole, rest) = strip_sign(word).split_once('.')?;
     let (fraction, exponent) = rest.split_once(['e', 'E']).unwrap_or((rest, "+0"));
     let has_valid_start = is_decimal_or_base_60(whole) || word.starts_with('.') && starts_with_digit(fraction);
-    if !has_valid_start || !has_only_digits(fraction, 10) || !exponent.starts_with(['+', '-']) || exponent.contains('_')
+    if !has_valid_start
+        || !has_only_digits_or_underscores(fraction, 10)
+        || !exponent.starts_with(['+', '-'])
+        || exponent.contains('_')
     {
         return None;
     }
@@ -101,14 +104,16 @@ fn parse_yaml_float(word: &str) -> Option<Data> {
         true => format!("{}.{fraction}", parse_base_60(whole)?),
         false => strip_sign(word).to_owned(),
     };
-    Some(float(word, decimal.replace('_', "").parse().ok()?))
+    Some(signed_float(word, decimal.replace('_', "").parse().ok()?))
 }
 
 /// Returns whether the text is a decimal or base-60 number, such as `12` or `12:30`.
 fn is_decimal_or_base_60(text: &str) -> bool {
     let mut parts = text.split(':');
     starts_with_digit(text)
-        && parts.next().is_some_and(|first| has_only_digits(first, 10))
+        && parts
+            .next()
+            .is_some_and(|first| has_only_digits_or_underscores(first, 10))
         && parts.all(|part| matches!(part.as_bytes(), [b'0'..=b'9'] | [b'0'..=b'5', b'0'..=b'9']))
 }
 
@@ -139,7 +144,7 @@ fn starts_with_digit(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_digit())
 }
 
-fn has_only_digits(text: &str, radix: u32) -> bool {
+fn has_only_digits_or_underscores(text: &str, radix: u32) -> bool {
     text.chars().all(|c| c == '_' || c.is_digit(radix))
 }
 
@@ -153,15 +158,15 @@ fn signed_integer(word: &str, magnitude: Option<u64>) -> Data {
     let sign = if word.starts_with('-') { -1 } else { 1 };
     match magnitude.and_then(|magnitude| Number::from_i128(sign * i128::from(magnitude))) {
         Some(number) => scalar(word, number),
-        None => special(word, "an integer of more than 64 bits"),
+        None => special_value(word, "an integer of more than 64 bits"),
     }
 }
 
 /// Creates a floating-point number with the sign of `word`.
-pub(super) fn float(word: &str, magnitude: f64) -> Data {
+pub(super) fn signed_float(word: &str, magnitude: f64) -> Data {
     match Number::from_f64(if word.starts_with('-') { -magnitude } else { magnitude }) {
         Some(number) => scalar(word, number),
-        None => special(word, "a number that is not finite"),
+        None => special_value(word, "a number that is not finite"),
     }
 }
 
@@ -172,7 +177,7 @@ fn scalar(word: &str, value: impl Into<Json>) -> Data {
     }
 }
 
-pub(super) fn special(word: &str, kind: &'static str) -> Data {
+pub(super) fn special_value(word: &str, kind: &'static str) -> Data {
     Data::Special {
         text: word.to_owned(),
         kind,

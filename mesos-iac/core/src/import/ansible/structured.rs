@@ -14,7 +14,7 @@ pub(super) const EXPORT_HINT: &str = "run `ansible-inventory -i SOURCE --list --
 
 pub(super) fn add_yaml(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
     let root = yaml::parse(source, &mut builder.warnings)?;
-    add_nested(builder, root)
+    add_nested_inventory(builder, root)
 }
 
 pub(super) fn add_json(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
@@ -24,13 +24,13 @@ pub(super) fn add_json(builder: &mut Builder, source: &Source) -> Result<(), Pro
         group.name == "_meta" || is_list(group) || GROUP_KEYS.iter().filter_map(|key| group.value.get(key)).any(is_list)
     };
     match root.value {
-        Data::Map(groups) if groups.iter().any(is_flat) => add_flat(builder, groups, &root.at),
-        _ => add_nested(builder, root),
+        Data::Map(groups) if groups.iter().any(is_flat) => add_flat_inventory(builder, groups, &root.at),
+        _ => add_nested_inventory(builder, root),
     }
 }
 
 /// Returns the entries of a map. A missing value counts as an empty map. `subject` describes the map in error messages.
-pub(super) fn entries(value: Data, subject: &str, at: &Location) -> Result<Vec<Variable>, Problem> {
+pub(super) fn require_map_entries(value: Data, subject: &str, at: &Location) -> Result<Vec<Variable>, Problem> {
     let problem = || invalid(at, format!("invalid {subject}: expected a map"));
     match value {
         Data::Map(entries) => Ok(entries),
@@ -42,11 +42,11 @@ pub(super) fn entries(value: Data, subject: &str, at: &Location) -> Result<Vec<V
     }
 }
 
-fn add_nested(builder: &mut Builder, root: Item) -> Result<(), Problem> {
+fn add_nested_inventory(builder: &mut Builder, root: Item) -> Result<(), Problem> {
     if let Some(plugin) = root.value.get("plugin").filter(|plugin| plugin.value.text().is_some()) {
         return Err(invalid(&plugin.at, "cannot run an inventory plugin").hint(EXPORT_HINT));
     }
-    for group in entries(root.value, "inventory", &root.at)? {
+    for group in require_map_entries(root.value, "inventory", &root.at)? {
         if matches!(group.value, Data::Map(_) | Data::Null) {
             add_nested_group(builder, group)?;
         } else {
@@ -63,13 +63,13 @@ fn add_nested(builder: &mut Builder, root: Item) -> Result<(), Problem> {
 }
 
 fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Problem> {
-    let index = builder.group(&group.name, &group.at);
+    let index = builder.find_or_add_group(&group.name, &group.at);
     for section in read_sections(builder, group)? {
         let members = match section.value {
             // Accept a single name without a trailing colon, as in `hosts: web-1`. Reject text that contains a space.
             // Such text is usually several names that YAML has joined from separate lines.
             Data::Text(name) if !name.contains([' ', '=']) => vec![Variable::new(name, Data::Null, &section.at)],
-            value => entries(value, &format!("`{}`", section.name), &section.at)?,
+            value => require_map_entries(value, &format!("`{}`", section.name), &section.at)?,
         };
         for member in members {
             let at = member.at.clone();
@@ -79,7 +79,12 @@ fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Pro
                     let child = add_nested_group(builder, member)?;
                     builder.add_child(index, child, &at);
                 }
-                _ => builder.add_pattern(index, &member.name, entries(member.value, "host variables", &at)?, &at)?,
+                _ => builder.add_hosts_from_pattern(
+                    index,
+                    &member.name,
+                    require_map_entries(member.value, "host variables", &at)?,
+                    &at,
+                )?,
             }
         }
     }
@@ -89,7 +94,7 @@ fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Pro
 /// Returns the `hosts`, `vars` and `children` of a group, and warns about other keys.
 fn read_sections(builder: &mut Builder, group: Variable) -> Result<Vec<Variable>, Problem> {
     let subject = format!("group `{}`", group.name);
-    let (known, unknown): (Vec<_>, Vec<_>) = entries(group.value, &subject, &group.at)?
+    let (known, unknown): (Vec<_>, Vec<_>) = require_map_entries(group.value, &subject, &group.at)?
         .into_iter()
         .partition(|entry| GROUP_KEYS.contains(&entry.name.as_str()));
     for Variable { name, at, .. } in unknown {
@@ -103,11 +108,11 @@ fn read_sections(builder: &mut Builder, group: Variable) -> Result<Vec<Variable>
     Ok(known)
 }
 
-fn add_flat(builder: &mut Builder, groups: Vec<Variable>, at: &Location) -> Result<(), Problem> {
+fn add_flat_inventory(builder: &mut Builder, groups: Vec<Variable>, at: &Location) -> Result<(), Problem> {
     let mut host_variables = None;
     for group in groups {
         if group.name == "_meta" {
-            host_variables = entries(group.value, "`_meta`", &group.at)?
+            host_variables = require_map_entries(group.value, "`_meta`", &group.at)?
                 .into_iter()
                 .find(|entry| entry.name == "hostvars");
         } else {
@@ -124,8 +129,8 @@ fn add_flat(builder: &mut Builder, groups: Vec<Variable>, at: &Location) -> Resu
         );
         return Ok(());
     };
-    for Variable { name, value, at } in entries(hosts.value, "`hostvars`", &hosts.at)? {
-        let variables: Vec<_> = entries(value, "host variables", &at)?
+    for Variable { name, value, at } in require_map_entries(hosts.value, "`hostvars`", &hosts.at)? {
+        let variables: Vec<_> = require_map_entries(value, "host variables", &at)?
             .into_iter()
             .map(Arc::new)
             .collect();
@@ -139,7 +144,7 @@ fn add_flat(builder: &mut Builder, groups: Vec<Variable>, at: &Location) -> Resu
 }
 
 fn add_flat_group(builder: &mut Builder, group: Variable) -> Result<(), Problem> {
-    let index = builder.group(&group.name, &group.at);
+    let index = builder.find_or_add_group(&group.name, &group.at);
     let sections = match group.value {
         Data::List(_) => vec![Variable {
             name: "hosts".to_owned(),
@@ -161,7 +166,7 @@ fn add_flat_group(builder: &mut Builder, group: Variable) -> Result<(), Problem>
     };
     for Variable { name: key, value, at } in sections {
         if key == "vars" {
-            for variable in entries(value, "`vars`", &at)? {
+            for variable in require_map_entries(value, "`vars`", &at)? {
                 builder.set_group_variable(index, variable)?;
             }
             continue;
@@ -175,7 +180,7 @@ fn add_flat_group(builder: &mut Builder, group: Variable) -> Result<(), Problem>
             if key == "hosts" {
                 builder.add_host(index, name, at)?;
             } else {
-                let child = builder.group(name, at);
+                let child = builder.find_or_add_group(name, at);
                 builder.add_child(index, child, at);
             }
         }

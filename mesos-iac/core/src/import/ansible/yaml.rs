@@ -1,6 +1,6 @@
 //! Parses YAML as Ansible does: with YAML 1.1 scalars, anchors, merge keys, and the tags `!unsafe` and `!vault`.
 
-use super::yaml_events::{self, Event, Kind};
+use super::yaml_events::{self, Event, EventKind};
 use super::{json, scalars};
 use crate::import::source::{Source, check_depth, invalid, report};
 use crate::import::{Data, Item, Variable};
@@ -13,7 +13,7 @@ pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Pr
     if json::validate(source).is_ok() {
         return json::parse(source, warnings);
     }
-    let events = yaml_events::scan(source)?;
+    let events = yaml_events::parse_events(source)?;
     Reader {
         source,
         events: &events,
@@ -76,21 +76,21 @@ impl Reader<'_> {
         self.position += 1;
         let is_literal = is_literal || tag == "!unsafe";
         let value = match (kind, tag.as_str()) {
-            (Kind::Scalar { text, is_plain }, tag) => {
+            (EventKind::Scalar { text, is_plain }, tag) => {
                 match resolve_scalar(text, *is_plain, tag).ok_or_else(|| invalid_tag_error(tag, &at))? {
                     Data::Template(text) if is_literal => Data::Text(text),
                     value => value,
                 }
             }
-            (Kind::List, "" | "!unsafe" | "!!seq") => {
+            (EventKind::List, "" | "!unsafe" | "!!seq") => {
                 let mut items = Vec::new();
-                while !self.accept_end() {
+                while !self.consume_end_event() {
                     items.push(self.read_item(depth + 1, is_literal)?);
                 }
                 Data::List(items)
             }
-            (Kind::Map, "" | "!unsafe" | "!!map") => self.read_map(depth + 1, is_literal)?,
-            (Kind::Alias(anchor), _) => {
+            (EventKind::Map, "" | "!unsafe" | "!!map") => self.read_map(depth + 1, is_literal)?,
+            (EventKind::Alias(anchor), _) => {
                 let next = std::mem::replace(&mut self.position, *anchor);
                 let item = self.read_item(depth, is_literal)?;
                 self.position = next;
@@ -101,24 +101,24 @@ impl Reader<'_> {
         Ok(Item { value, at })
     }
 
-    fn accept_end(&mut self) -> bool {
-        let is_end = matches!(self.events[self.position].kind, Kind::End);
+    fn consume_end_event(&mut self) -> bool {
+        let is_end = matches!(self.events[self.position].kind, EventKind::End);
         self.position += usize::from(is_end);
         is_end
     }
 
     fn read_map(&mut self, depth: usize, is_literal: bool) -> Result<Data, Problem> {
         let (mut merged, mut own) = (Vec::new(), Vec::new());
-        while !self.accept_end() {
+        while !self.consume_end_event() {
             let is_merge =
-                matches!(&self.events[self.position].kind, Kind::Scalar { text, is_plain: true } if text == "<<");
+                matches!(&self.events[self.position].kind, EventKind::Scalar { text, is_plain: true } if text == "<<");
             let key = self.read_item(depth, is_literal)?;
             let item = self.read_item(depth, is_literal)?;
             if is_merge {
                 merged.extend(collect_merged_entries(item)?);
                 continue;
             }
-            let name = scalars::key(&key.value).ok_or_else(|| {
+            let name = scalars::key_to_string(&key.value).ok_or_else(|| {
                 invalid(&key.at, "invalid key: expected text, found a list or a map")
                     .hint("put text that starts with `{{` or `[` in quotes")
             })?;
@@ -165,14 +165,16 @@ fn collect_merged_entries(item: Item) -> Result<Vec<Variable>, Problem> {
 /// not fit the text.
 fn resolve_scalar(text: &str, is_plain: bool, tag: &str) -> Option<Data> {
     match (tag, is_plain) {
-        ("", true) | ("!unsafe" | "!", _) => Some(scalars::yaml(text).unwrap_or_else(|| scalars::text(text))),
-        ("" | "!!str" | "!!python/unicode", _) => Some(scalars::text(text)),
+        ("", true) | ("!unsafe" | "!", _) => {
+            Some(scalars::parse_yaml(text).unwrap_or_else(|| scalars::text_or_template(text)))
+        }
+        ("" | "!!str" | "!!python/unicode", _) => Some(scalars::text_or_template(text)),
         ("!vault" | "!vault-encrypted", _) => Some(Data::Encrypted),
         ("!!null", _) => Some(Data::Null),
-        ("!!bool", _) => scalars::yaml(text).filter(|value| value.to_json().is_boolean()),
-        ("!!int", _) => scalars::yaml(text).filter(|value| value.to_json().is_i64()),
-        ("!!float", _) => Some(scalars::float(text, text.parse::<f64>().ok()?.abs())),
-        ("!!timestamp", _) => Some(scalars::special(text, "a timestamp")),
+        ("!!bool", _) => scalars::parse_yaml(text).filter(|value| value.to_json().is_boolean()),
+        ("!!int", _) => scalars::parse_yaml(text).filter(|value| value.to_json().is_i64()),
+        ("!!float", _) => Some(scalars::signed_float(text, text.parse::<f64>().ok()?.abs())),
+        ("!!timestamp", _) => Some(scalars::special_value(text, "a timestamp")),
         _ => None,
     }
 }

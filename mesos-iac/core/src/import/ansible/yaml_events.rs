@@ -8,13 +8,13 @@ use std::collections::HashMap;
 use std::io::{BufRead, Read as _};
 
 pub(super) struct Event {
-    pub(super) kind: Kind,
+    pub(super) kind: EventKind,
     /// A tag such as `!!str` or `!vault`. Empty if the node has no tag.
     pub(super) tag: String,
     pub(super) line: usize,
 }
 
-pub(super) enum Kind {
+pub(super) enum EventKind {
     Scalar {
         text: String,
         is_plain: bool,
@@ -38,7 +38,7 @@ struct NodeExtent {
 
 /// Parses a YAML document into events. Rejects the document if it would be too large with its aliases expanded. This
 /// size is calculated without expanding the aliases, so a small file cannot exhaust memory.
-pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
+pub(super) fn parse_events(source: &Source) -> Result<Vec<Event>, Problem> {
     // Make sure that the input ends with a line break. Otherwise, the YAML parser panics if the input ends inside a
     // block scalar. `next_event` removes the added line break from the scalar's value.
     let padding = if source.text.ends_with('\n') { "" } else { "\n" };
@@ -69,14 +69,14 @@ pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
                 values += 1;
                 bytes += text.len();
                 let is_plain = style == ScalarStyle::Plain;
-                (Kind::Scalar { text, is_plain }, tag, Some((anchor, start)))
+                (EventKind::Scalar { text, is_plain }, tag, Some((anchor, start)))
             }
             EventData::SequenceStart { anchor, tag, .. } | EventData::MappingStart { anchor, tag, .. } => {
                 values += 1;
                 open.push((anchor, start));
-                (if is_list { Kind::List } else { Kind::Map }, tag, None)
+                (if is_list { EventKind::List } else { EventKind::Map }, tag, None)
             }
-            EventData::SequenceEnd | EventData::MappingEnd => (Kind::End, None, open.pop()),
+            EventData::SequenceEnd | EventData::MappingEnd => (EventKind::End, None, open.pop()),
             EventData::Alias { anchor } => {
                 let extent = anchors.get(&anchor).ok_or_else(|| {
                     invalid(&at, "invalid alias: expected the anchor of a value that ends before it")
@@ -84,7 +84,7 @@ pub(super) fn scan(source: &Source) -> Result<Vec<Event>, Problem> {
                 })?;
                 values += extent.values;
                 bytes += extent.bytes;
-                (Kind::Alias(extent.position), None, None)
+                (EventKind::Alias(extent.position), None, None)
             }
             EventData::DocumentStart { .. } if values > 0 => {
                 return Err(invalid(&at, "too many YAML documents: expected one").hint("remove this `---`"));

@@ -2,7 +2,7 @@
 //! columns `target`, `attrName` and `attrVal`.
 
 use super::csv::{self, Row};
-use crate::import::mapping::{Mapping, Section, Target, Usage};
+use crate::import::mapping::{Mapping, Target, TargetVariables, UnmappedPolicy};
 use crate::import::source::{MAX_BYTES, MAX_VALUES, Source, check_limit, invalid, report};
 use crate::import::{Data, Variable};
 use crate::model::{Problem, Problems};
@@ -54,7 +54,7 @@ impl AttributeTable {
     /// Returns a builder that maps the columns to attributes. Each value applies to the host, appliance or cluster that
     /// its row names as the target.
     pub fn attributes(&self) -> Mapping<'_> {
-        let sections = self.rows.iter().map(|row| Section {
+        let sections = self.rows.iter().map(|row| TargetVariables {
             target: match row.target.as_str() {
                 "global" => self.environment().map_or(Target::Global, Target::Environment),
                 name => Target::ApplianceOrHost(name),
@@ -63,8 +63,8 @@ impl AttributeTable {
             variables: row.variables.iter().collect(),
         });
         let usage = |cell: &Variable| match cell.name.as_str() {
-            "environment" => Usage::Replaced("assign the environment to the host with `.environment(…)`"),
-            _ => Usage::Attribute,
+            "environment" => UnmappedPolicy::Replaced("assign the environment to the host with `.environment(…)`"),
+            _ => UnmappedPolicy::Attribute,
         };
         Mapping::new(sections.collect(), usage, &self.warnings, &[])
     }
@@ -74,7 +74,7 @@ impl AttributeTable {
         let mut targets = BTreeMap::<String, (Location, BTreeMap<String, Variable>)>::new();
         let mut defaults = BTreeMap::<String, Variable>::new();
         let (mut copies, mut copied_bytes) = (0, 0);
-        for mut row in csv::rows(source, "target", str::to_owned, &mut warnings)? {
+        for mut row in csv::parse_rows(source, "target", str::to_owned, &mut warnings)? {
             let mut target = row.require("target")?;
             if matches!(target.to_lowercase().as_str(), "global" | "default") {
                 target.make_ascii_lowercase();

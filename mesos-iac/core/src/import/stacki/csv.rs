@@ -32,7 +32,7 @@ impl Row {
 
 /// Parses the rows below the header. The header is the first line that has a column named `key`. Each column name is
 /// normalized with `rename`.
-pub(super) fn rows(
+pub(super) fn parse_rows(
     source: &Source,
     key: &str,
     rename: fn(&str) -> String,

@@ -1,8 +1,8 @@
 //! Reads Stacki's host tables, which have one row per network interface.
 
 use super::csv::{self, Row};
-use crate::import::convert::boolean;
-use crate::import::mapping::{Mapping, Section, Target, Usage};
+use crate::import::convert::parse_boolean_word;
+use crate::import::mapping::{Mapping, Target, TargetVariables, UnmappedPolicy};
 use crate::import::source::{MAX_HOSTS, Source, check_limit, collect_hosts, declare_host, invalid};
 use crate::import::{Data, Variable};
 use crate::model::{Code, Host, Hosts, Problem, Problems, nearest};
@@ -68,15 +68,15 @@ impl TableHost {
     fn declare(&self) -> Result<Host, Problem> {
         let mut host = declare_host(&self.name, &self.at)?;
         if let Some(appliance) = self.appliance() {
-            host = host.appliance_at(appliance.to_owned(), &self.at);
+            host = host.with_appliance_at(appliance.to_owned(), &self.at);
         }
         if let Some(address) = self.address() {
-            host = host.addr_at(address.to_owned(), &self.at);
+            host = host.with_address_at(address.to_owned(), &self.at);
         }
         Ok(host)
     }
 
-    fn merge(name: String, rows: Vec<Row>) -> Result<Self, Problem> {
+    fn from_rows(name: String, rows: Vec<Row>) -> Result<Self, Problem> {
         let at = rows[0].at.clone();
         let mut cells = Vec::new();
         let mut interfaces = Vec::new();
@@ -117,26 +117,26 @@ impl HostTable {
     /// Declares all hosts, and assigns each host its appliance and address. The appliances themselves must be declared
     /// separately.
     pub fn all(&self) -> Hosts {
-        self.declare(self.hosts.iter())
+        self.declare_hosts(self.hosts.iter())
     }
 
     /// Declares the hosts that have `name` in their `APPLIANCE` or `GROUPS` cell.
     #[track_caller]
     pub fn group(&self, name: &str) -> Hosts {
-        fn names(host: &TableHost) -> impl Iterator<Item = &str> {
+        fn group_and_appliance_names(host: &TableHost) -> impl Iterator<Item = &str> {
             host.groups().chain(host.appliance())
         }
         let mut members = self
             .hosts
             .iter()
-            .filter(|host| names(host).any(|group| group == name))
+            .filter(|host| group_and_appliance_names(host).any(|group| group == name))
             .peekable();
         if members.peek().is_some() {
-            return self.declare(members);
+            return self.declare_hosts(members);
         }
         let hint = nearest(
             name,
-            self.hosts.iter().flat_map(names),
+            self.hosts.iter().flat_map(group_and_appliance_names),
             "use a name from the column `APPLIANCE` or `GROUPS`",
         );
         let problem = Problem::new(Code::UnknownName, format!("unknown group `{name}` of the host table"));
@@ -146,23 +146,23 @@ impl HostTable {
     /// Returns a builder that maps columns to attributes. The columns `APPLIANCE`, `IP`, `GROUPS` and `COMMENT` need no
     /// mapping.
     pub fn attributes(&self) -> Mapping<'_> {
-        self.mapping(self.hosts.iter())
+        self.attribute_mapping(self.hosts.iter())
     }
 
-    fn declare<'a>(&'a self, hosts: impl Iterator<Item = &'a TableHost> + Clone) -> Hosts {
-        self.mapping(hosts.clone())
+    fn declare_hosts<'a>(&'a self, hosts: impl Iterator<Item = &'a TableHost> + Clone) -> Hosts {
+        self.attribute_mapping(hosts.clone())
             .mark_unapplied(collect_hosts(hosts.map(TableHost::declare)))
     }
 
-    fn mapping<'a>(&'a self, hosts: impl Iterator<Item = &'a TableHost>) -> Mapping<'a> {
-        let sections = hosts.map(|host| Section {
+    fn attribute_mapping<'a>(&'a self, hosts: impl Iterator<Item = &'a TableHost>) -> Mapping<'a> {
+        let sections = hosts.map(|host| TargetVariables {
             target: Target::Host(&host.name),
             at: &host.at,
             variables: host.variables.iter().collect(),
         });
         let usage = |cell: &Variable| match cell.name.as_str() {
-            "appliance" | "ip" | "groups" | "comment" => Usage::Builtin,
-            _ => Usage::Attribute,
+            "appliance" | "ip" | "groups" | "comment" => UnmappedPolicy::Builtin,
+            _ => UnmappedPolicy::Attribute,
         };
         Mapping::new(sections.collect(), usage, &self.warnings, &[])
     }
@@ -183,7 +183,7 @@ impl HostTable {
         let mut warnings = Problems::new();
         let mut rows = BTreeMap::<String, Vec<Row>>::new();
         let mut addresses = BTreeMap::new();
-        for mut row in csv::rows(source, "name", normalize_column_name, &mut warnings)? {
+        for mut row in csv::parse_rows(source, "name", normalize_column_name, &mut warnings)? {
             for cell in &mut row.cells {
                 if let ("name" | "interface" | "mac" | "ip", Data::Text(text)) = (cell.name.as_str(), &mut cell.value) {
                     text.make_ascii_lowercase();
@@ -200,7 +200,7 @@ impl HostTable {
         }
         let mut hosts = rows
             .into_iter()
-            .map(|(name, rows)| TableHost::merge(name, rows))
+            .map(|(name, rows)| TableHost::from_rows(name, rows))
             .collect::<Result<Vec<_>, _>>()?;
         hosts.sort_by_key(|host| host.at.line);
         // If any host has an appliance, require an appliance for all hosts. Otherwise a spreadsheet's row of totals, or
@@ -254,7 +254,7 @@ fn convert_interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<V
     let mut defaults = Vec::new();
     for (index, row) in interfaces.iter_mut().enumerate() {
         if let Some(flag) = row.take("default")
-            && boolean(&flag).ok_or_else(|| {
+            && parse_boolean_word(&flag).ok_or_else(|| {
                 invalid(
                     &row.at,
                     format!("invalid value {flag:?} in column `default`: expected true or false"),

@@ -32,7 +32,7 @@ enum NameRule {
 
 /// Directories in which a program ignores some file names. Each tuple has the directory, the program and the rule for
 /// accepted names. `/etc/cron.d` has its own lint, `cron-file-ignored`.
-const DIRECTORIES: [(&str, &str, NameRule); 52] = [
+const NAME_RULES_BY_DIRECTORY: [(&str, &str, NameRule); 52] = [
     (
         "/etc/NetworkManager/conf.d",
         "NetworkManager",
@@ -210,8 +210,10 @@ fn program_for_directory(directory: &AbsPath, host: &LintHost<'_>) -> Option<(&'
     if directory.starts_with("/etc/systemd/") && directory.strip_suffix(".d").is_some() {
         return Some(("systemd", NameRule::Ending(&[".conf"])));
     }
-    let index = DIRECTORIES.binary_search_by(|(path, ..)| path.cmp(&directory)).ok()?;
-    let (_, reader, names) = DIRECTORIES[index];
+    let index = NAME_RULES_BY_DIRECTORY
+        .binary_search_by(|(path, ..)| path.cmp(&directory))
+        .ok()?;
+    let (_, reader, names) = NAME_RULES_BY_DIRECTORY[index];
     // Apply the naming rules of `run-parts` only if the host is in the Debian family or its operating system is
     // unknown. Other distributions accept dots in file names.
     let is_debian = || host.view().os().is_none() || host.view().family() == Some(Family::Debian);
@@ -224,11 +226,11 @@ mod tests {
 
     #[test]
     fn directories_are_sorted() {
-        assert!(DIRECTORIES.is_sorted_by_key(|(path, ..)| path));
+        assert!(NAME_RULES_BY_DIRECTORY.is_sorted_by_key(|(path, ..)| path));
     }
 
     #[test]
-    fn name_rules_match_those_of_the_programs() {
+    fn name_rules_accept_only_valid_names() {
         const APT: NameRule = NameRule::Apt(&["", "conf"]);
         for (names, accepted, ignored) in [
             (NameRule::RunParts, ["backup", "0_A-b"], ["backup.sh", "a~"]),

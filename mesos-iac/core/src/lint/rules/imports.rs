@@ -31,7 +31,7 @@ fn check_imports(cx: &LintCx<'_>) {
     let mut warnings = cx.cluster().import_warnings().clone();
     for import in unapplied {
         warnings.extend(import.warnings.clone());
-        report_unapplied(cx, import);
+        report_unapplied_import(cx, import);
     }
     // `report` drops findings with a duplicate message. Therefore merge the warnings that have the same message into
     // one finding that lists all their line numbers.
@@ -46,7 +46,7 @@ fn check_imports(cx: &LintCx<'_>) {
     findings.into_values().for_each(|finding| cx.report(finding));
 }
 
-fn report_unapplied(cx: &LintCx<'_>, import: &UnappliedImport) {
+fn report_unapplied_import(cx: &LintCx<'_>, import: &UnappliedImport) {
     let (message, at) = match (import.variables.first_key_value(), import.encrypted_files.first()) {
         (Some((name, at)), _) => (format!("imported variables such as `{name}` have no effect"), at),
         (None, Some(at)) => ("imported variables in an encrypted file have no effect".to_owned(), at),

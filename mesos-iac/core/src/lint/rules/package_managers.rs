@@ -16,7 +16,7 @@ lint_rule!(check_package_managers => [&PACKAGE_MANAGER]);
 
 /// Configuration directories of package managers. Each tuple has the directory, the package manager and the Linux
 /// families that use this package manager.
-const DIRECTORIES: [(&str, &str, &[Family]); 3] = [
+const PACKAGE_MANAGER_DIRECTORIES: [(&str, &str, &[Family]); 3] = [
     ("/etc/apt/", "apt", &[Family::Debian]),
     ("/etc/yum.repos.d/", "yum", &[Family::RedHat, Family::Photon]),
     ("/etc/zypp/", "zypper", &[Family::Suse]),
@@ -59,7 +59,7 @@ fn find_unsupported_resources(host: &LintHost<'_>, family: Family) -> Vec<(Resou
             repositories.filter_map(|(name, _)| Some((ResourceId::new("core.yum-repository", name).ok()?, "yum"))),
         );
     }
-    for (directory, manager, families) in DIRECTORIES {
+    for (directory, manager, families) in PACKAGE_MANAGER_DIRECTORIES {
         if !families.contains(&family) {
             let files = host.files().iter().filter(|file| file.path.starts_with(directory));
             found.extend(files.map(|file| (file.id.clone(), manager)));

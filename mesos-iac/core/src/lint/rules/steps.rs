@@ -18,7 +18,11 @@ lint_rule!(check_triggers => [&CONSTANT_TRIGGER]);
 /// of the host decides whether the resource changes.
 fn describe_constant_result(entry: &Entry) -> Option<&'static str> {
     let resource: &dyn Any = &*entry.resource;
-    let has_guard = || resource.downcast_ref::<Command>().is_some_and(Command::has_probe);
+    let has_guard = || {
+        resource
+            .downcast_ref::<Command>()
+            .is_some_and(Command::has_guard_command)
+    };
     match entry.resource.behavior().step()? {
         Step::EveryApply { is_change: true } if !has_guard() => Some("counts as a change in every run"),
         Step::EveryApply { is_change: false } | Step::Wait { .. } => Some("never counts as a change"),

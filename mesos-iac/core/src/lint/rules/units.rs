@@ -39,7 +39,7 @@ pub static TIMER_NEVER_STARTS: Lint = Lint {
 lint_rule!(check_units => [&ENABLED_WITHOUT_INSTALL, &RUNNING_ONE_SHOT, &RELOAD_UNSUPPORTED, &TIMER_NEVER_STARTS]);
 
 /// Directories of unit files, in order of precedence.
-const DIRECTORIES: [&str; 4] = [
+const UNIT_DIRECTORIES: [&str; 4] = [
     "/etc/systemd/system",
     "/usr/local/lib/systemd/system",
     "/usr/lib/systemd/system",
@@ -78,12 +78,12 @@ fn find_unit_text(host: &LintHost<'_>, unit: &str) -> Option<UnitText> {
     let template = unit_template(unit);
     let names = || std::iter::once(unit).chain(template.as_deref());
     let file = names().find_map(|name| {
-        let mut paths = DIRECTORIES.iter().map(|directory| format!("{directory}/{name}"));
+        let mut paths = UNIT_DIRECTORIES.iter().map(|directory| format!("{directory}/{name}"));
         paths.find_map(|path| host.file(&path))
     })?;
     let mut text = UnitText::parse(&file.text);
     for name in names() {
-        for directory in DIRECTORIES {
+        for directory in UNIT_DIRECTORIES {
             for (_, drop_in) in host.files_in(&format!("{directory}/{name}.d")) {
                 text.extend(&drop_in.text);
             }
@@ -104,7 +104,7 @@ fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &U
         ));
     }
     let service_type = text.value("Service", "Type").unwrap_or_default();
-    let exits_after_start = service_type == "oneshot" && !text.is_set("Service", "RemainAfterExit");
+    let exits_after_start = service_type == "oneshot" && !text.is_true("Service", "RemainAfterExit");
     if service.is_running() == Some(true) && exits_after_start {
         let finding = RUNNING_ONE_SHOT.finding(format!(
             "{id} cannot stay running: a one-shot service ends after each start"
@@ -134,7 +134,7 @@ fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &U
 /// `unit`, a link in a `.wants` or `.requires` directory, and an enabled `.socket` or `.path` unit.
 fn is_started_by_another_resource(host: &LintHost<'_>, unit: &str) -> bool {
     const DEPENDENCY_KEYS: [&str; 4] = ["Wants", "Requires", "BindsTo", "Upholds"];
-    let is_unit_file = |path: &str| DIRECTORIES.iter().any(|directory| path.starts_with(directory));
+    let is_unit_file = |path: &str| UNIT_DIRECTORIES.iter().any(|directory| path.starts_with(directory));
     let is_required = host.files().iter().filter(|file| is_unit_file(file.path)).any(|file| {
         let text = UnitText::parse(&file.text);
         DEPENDENCY_KEYS
@@ -165,7 +165,7 @@ fn is_started_by_another_resource(host: &LintHost<'_>, unit: &str) -> bool {
 }
 
 fn check_timers(cx: &LintCx<'_>, host: &LintHost<'_>) {
-    for directory in DIRECTORIES {
+    for directory in UNIT_DIRECTORIES {
         for (name, file) in host.files_in(directory) {
             let Some(stem) = name.strip_suffix(".timer") else {
                 continue;

@@ -9,7 +9,7 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 /// Default time limit of an observed command.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Description of a value that a host reads during a run. Pass it to `cx.observe`. Created by [`content_of`],
 /// [`output_of`], [`existence_of`], [`success_of`] and [`completed`].
@@ -63,7 +63,7 @@ pub fn completed(name: impl Into<String>) -> Observation<()> {
 }
 
 fn build_invocation<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Result<Invocation> {
-    Ok(invoke(command)?.time_out(TIMEOUT))
+    Ok(invoke(command)?.time_out(DEFAULT_TIMEOUT))
 }
 
 impl Observation {
@@ -194,7 +194,7 @@ impl<T> Observation<T> {
             fallback: options.fallback,
         };
         reader.check_fallback()?;
-        let value: ValueRef = reader.value(host.name());
+        let value: ValueRef = reader.value_ref(host.name());
         let mut declared = match options.after {
             Some(dependencies) => reader.after(dependencies),
             None => reader.after(default_after),

@@ -75,7 +75,7 @@ impl From<&ValueRef> for ValueId {
 
 impl ResourceId {
     /// Returns whether the ID belongs to an observed value, no matter which host observes it.
-    pub(crate) fn is_value(&self) -> bool {
+    pub(crate) fn is_observed_value(&self) -> bool {
         [ValueReader::KIND, RemoteValue::KIND].contains(&self.kind.as_str())
     }
 
@@ -92,7 +92,7 @@ impl Entry {
 
     /// Returns whether the entry has a `when_observed` condition or contains an observed value. Merely being ordered
     /// after an observation does not count.
-    pub(crate) fn uses_values(&self) -> bool {
+    pub(crate) fn uses_observed_values(&self) -> bool {
         let json = serde_json::to_value(&self.resource).unwrap_or_default();
         self.after.iter().any(|edge| edge.on.is_condition())
             || observed_references(&json).next().is_some()
@@ -100,10 +100,10 @@ impl Entry {
     }
 
     /// Returns whether the entry directly depends on an observed value or on a `when_observed` condition.
-    pub(crate) fn depends_on_values(&self) -> bool {
+    pub(crate) fn depends_on_observed_values(&self) -> bool {
         self.after
             .iter()
-            .any(|edge| edge.on.is_value() || edge.on.is_condition())
+            .any(|edge| edge.on.is_observed_value() || edge.on.is_condition())
     }
 }
 
@@ -132,7 +132,7 @@ impl Catalog {
             let inputs = || entry.after.iter().filter(|edge| edge.on.kind == entry.id.kind);
             needed.extend(inputs().map(|edge| &edge.on.key));
             entries.push(Entry {
-                resource: Box::new(reader.with_verified_dependencies(&self.ancestors(entry, |_| true))),
+                resource: Box::new(reader.with_dependencies_to_verify(&self.ancestors(entry, |_| true))),
                 after: inputs().cloned().collect(),
                 ..entry.clone()
             });

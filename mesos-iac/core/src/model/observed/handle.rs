@@ -38,7 +38,7 @@ impl<T> Observed<T> {
         }
     }
 
-    fn source(&self) -> SecretSource {
+    fn secret_source(&self) -> SecretSource {
         SecretSource::Observed(self.value.clone())
     }
 }
@@ -47,7 +47,7 @@ impl<T: ObservedType> Observed<T> {
     /// Returns the value as file content, escaped for the format `form`, such as a JSON string.
     #[must_use]
     pub fn escaped(&self, form: SecretForm) -> FormedSecret {
-        form.of(&Secret::<T>::from_source(self.source()))
+        form.of(&Secret::<T>::from_source(self.secret_source()))
     }
 
     /// Reads the observed value on the host. A custom resource kind with an `Observed` field calls this method in
@@ -59,13 +59,13 @@ impl<T: ObservedType> Observed<T> {
     where
         T: FromStr,
     {
-        let bytes = system.reveal(&self.source())?;
+        let bytes = system.reveal(&self.secret_source())?;
         let value = str::from_utf8(bytes.expose()).ok().and_then(|text| text.parse().ok());
         value.ok_or_else(|| {
             Error::message(format!(
                 "invalid value `{}`: expected {}",
                 self.value,
-                T::TYPE.expected()
+                T::TYPE.describe_valid_values()
             ))
         })
     }
@@ -101,14 +101,14 @@ impl<T> Serialize for Observed<T> {
     /// Serializes the reference like a [`Secret`], so that templates handle observed values and secrets in the same
     /// way.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Secret::<T>::from_source(self.source()).serialize(serializer)
+        Secret::<T>::from_source(self.secret_source()).serialize(serializer)
     }
 }
 
 impl<'de, T> Deserialize<'de> for Observed<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let reference = Secret::<T>::deserialize(deserializer)?;
-        let value = reference.source().observed().cloned();
+        let value = reference.source().as_observed_value().cloned();
         value
             .map(Self::new)
             .ok_or_else(|| de::Error::custom("expected a reference to an observed value"))
@@ -124,7 +124,7 @@ impl<T: ObservedType> From<&Observed<T>> for String {
 
 impl<T: ObservedType> From<&Observed<T>> for Content {
     fn from(value: &Observed<T>) -> Self {
-        Self::secret(value.source())
+        Self::secret(value.secret_source())
     }
 }
 

@@ -25,6 +25,6 @@ pub use types::{ObservedNumber, ObservedType};
 
 pub(crate) use condition::Expression;
 pub(crate) use entries::{Branch, Branches, RemoteValue};
-pub(crate) use placeholder::{placeholders, placeholders_in_json, with_sample_values};
+pub(crate) use placeholder::{find_placeholders, placeholders_in_json, with_sample_values};
 pub(crate) use reader::ValueReader;
 pub(crate) use readings::{Readings, Resolution, Unavailable};

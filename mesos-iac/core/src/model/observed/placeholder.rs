@@ -22,7 +22,7 @@ impl ValueRef {
 }
 
 /// Returns the placeholders in a text, including those that were truncated or converted to upper case.
-pub(crate) fn placeholders(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn find_placeholders(text: &str) -> impl Iterator<Item = &str> {
     let candidates = text.match_indices('«').map(|(start, _)| &text[start..]);
     candidates
         .filter(|rest| {
@@ -35,11 +35,11 @@ pub(crate) fn placeholders(text: &str) -> impl Iterator<Item = &str> {
 /// Returns the placeholders in all strings and object keys of `json`.
 pub(crate) fn placeholders_in_json(json: &Json) -> Vec<&str> {
     match json {
-        Json::String(text) => placeholders(text).collect(),
+        Json::String(text) => find_placeholders(text).collect(),
         Json::Array(items) => items.iter().flat_map(placeholders_in_json).collect(),
         Json::Object(map) => map
             .iter()
-            .flat_map(|(key, item)| placeholders(key).chain(placeholders_in_json(item)))
+            .flat_map(|(key, item)| find_placeholders(key).chain(placeholders_in_json(item)))
             .collect(),
         _ => Vec::new(),
     }
@@ -47,7 +47,7 @@ pub(crate) fn placeholders_in_json(json: &Json) -> Vec<&str> {
 
 /// Replaces each placeholder with the sample value `1`, so that a resource builder can validate the rest of the text.
 pub(crate) fn with_sample_values(text: &str) -> String {
-    placeholders(text).fold(text.to_owned(), |text, placeholder| text.replace(placeholder, "1"))
+    find_placeholders(text).fold(text.to_owned(), |text, placeholder| text.replace(placeholder, "1"))
 }
 
 /// Replaces `placeholder` with `word` in all strings and object keys of `json`.

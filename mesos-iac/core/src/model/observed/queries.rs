@@ -79,8 +79,8 @@ pub fn version_of(package: &str) -> Observation {
 /// Observes the entries of `directory` whose names match `pattern`, which may contain `*` and `?`. The value lists
 /// their paths in sorted order, one per line.
 ///
-/// Subdirectories are not searched. Hidden names match only if the pattern starts with `.`. The value is empty if nothing
-/// matches, or if the directory is missing.
+/// Subdirectories are not searched. Hidden names match only if the pattern starts with `.`. The value is empty if
+/// nothing matches, or if the directory is missing.
 pub fn paths_in(directory: &str, pattern: &str) -> Observation {
     let directory = match pattern.is_empty() || pattern.contains('/') {
         true => Err(Error::message(format!(
@@ -88,24 +88,24 @@ pub fn paths_in(directory: &str, pattern: &str) -> Observation {
         ))),
         false => AbsPath::new(directory).map_err(Error::from),
     };
-    observe(directory.map(|directory| Query::Paths(directory, pattern.to_owned())))
+    observe_query(directory.map(|directory| Query::Paths(directory, pattern.to_owned())))
 }
 
-fn observe(query: Result<Query, impl Into<Error>>) -> Observation {
+fn observe_query(query: Result<Query, impl Into<Error>>) -> Observation {
     Observation::new(query.map(Source::Query).map_err(Into::into))
 }
 
 fn observe_account(query: fn(String) -> Query, name: &str) -> Observation {
-    observe(check_account_name(name).map(|()| query(name.to_owned())))
+    observe_query(check_account_name(name).map(|()| query(name.to_owned())))
 }
 
 fn observe_unit(query: fn(String) -> Query, name: &str) -> Observation<bool> {
-    observe(check_unit_name(name).map(|()| query(full_unit_name(name)))).parse()
+    observe_query(check_unit_name(name).map(|()| query(full_unit_name(name)))).parse()
 }
 
 fn observe_package(query: fn(String) -> Query, name: &str) -> Observation {
     let checked = check_package_name(name).or_else(|_| check_rpm_name(name));
-    observe(checked.map(|()| query(name.to_owned())))
+    observe_query(checked.map(|()| query(name.to_owned())))
 }
 
 impl fmt::Display for Query {
@@ -120,13 +120,13 @@ impl fmt::Display for Query {
             Self::Version(_) => "version",
             Self::Paths(directory, pattern) => return write!(f, "paths {pattern} in {directory}"),
         };
-        write!(f, "{property} of {}", self.object())
+        write!(f, "{property} of {}", self.queried_object())
     }
 }
 
 impl Query {
     pub(super) fn effects(&self) -> Effects {
-        let effects = Effects::none().read(self.object());
+        let effects = Effects::none().read(self.queried_object());
         match self {
             Self::Paths(directory, _) => effects.read(Effect::Path(directory.clone())),
             Self::UnitExists(name) | Self::UnitIsActive(name) => effects.read_if(
@@ -138,7 +138,7 @@ impl Query {
         }
     }
 
-    fn object(&self) -> Effect {
+    fn queried_object(&self) -> Effect {
         match self.clone() {
             Self::UserExists(name) | Self::Uid(name) | Self::PrimaryGid(name) | Self::Home(name) => Effect::User(name),
             Self::GroupExists(name) | Self::Gid(name) => Effect::Group(name),
@@ -170,7 +170,7 @@ impl Query {
         value.or_else(|| fallback.cloned()).ok_or_else(|| {
             Error::message(format!(
                 "cannot observe the {self}: {} is missing; wait for it with `.after(…)`, or set a fallback with `.or(…)`",
-                self.object()
+                self.queried_object()
             ))
         })
     }

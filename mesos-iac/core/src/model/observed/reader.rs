@@ -61,7 +61,7 @@ impl Source {
 }
 
 impl ValueReader {
-    pub(crate) fn value(&self, host: &HostName) -> ValueRef {
+    pub(crate) fn value_ref(&self, host: &HostName) -> ValueRef {
         ValueRef {
             host: host.clone(),
             name: self.name.clone(),
@@ -72,13 +72,13 @@ impl ValueReader {
     /// Returns a copy of the observation for a run that does not apply `dependencies`. A `completed` observation then
     /// verifies that the dependencies are already in their desired state.
     #[cfg(any(feature = "controller", feature = "testing"))]
-    pub(super) fn with_verified_dependencies(&self, dependencies: &[&crate::model::Entry]) -> Self {
+    pub(super) fn with_dependencies_to_verify(&self, dependencies: &[&crate::model::Entry]) -> Self {
         let mut reader = self.clone();
         if let Source::Completion(required) = &mut reader.source {
             let verifiable = dependencies.iter().filter(|entry| {
                 let has_state =
-                    !entry.is_anchor() && !entry.id.is_value() && entry.resource.behavior().step().is_none();
-                has_state && !entry.uses_values()
+                    !entry.is_anchor() && !entry.id.is_observed_value() && entry.resource.behavior().step().is_none();
+                has_state && !entry.uses_observed_values()
             });
             required.extend(verifiable.map(|entry| entry.resource.clone()));
         }
@@ -86,7 +86,11 @@ impl ValueReader {
     }
 
     pub(super) fn check_fallback(&self) -> Result<()> {
-        match self.fallback.as_ref().map(|fallback| self.convert(fallback.as_bytes())) {
+        match self
+            .fallback
+            .as_ref()
+            .map(|fallback| self.validate_and_normalize(fallback.as_bytes()))
+        {
             Some(Err(error)) => Err(Error::message(format!(
                 "invalid `.or(…)` of value[{}]: {error}",
                 self.name
@@ -99,17 +103,17 @@ impl ValueReader {
     pub(crate) fn read(&self, system: &dyn ReadSystem) -> Result<SecretText> {
         let bytes = match &self.source {
             Source::File(path) => self.read_file(path, system)?,
-            Source::Output(invocation) | Source::Success(invocation) => self.run(invocation, system)?,
+            Source::Output(invocation) | Source::Success(invocation) => self.read_from_command(invocation, system)?,
             Source::Existence(path) => system.entry(&system.resolve(path)?)?.is_some().to_string().into(),
             Source::Query(query) => query.read(system, self.fallback.as_ref())?.into(),
             Source::Completion(required) => {
                 required
                     .iter()
-                    .try_for_each(|resource| verify_unchanged(&**resource, system))?;
+                    .try_for_each(|resource| verify_already_applied(&**resource, system))?;
                 return Ok(SecretText::new(Vec::new()));
             }
         };
-        self.convert(&bytes).map(SecretText::new)
+        self.validate_and_normalize(&bytes).map(SecretText::new)
     }
 
     fn read_file(&self, path: &AbsPath, system: &dyn ReadSystem) -> Result<Vec<u8>> {
@@ -129,13 +133,13 @@ impl ValueReader {
         }
     }
 
-    fn run(&self, invocation: &Invocation, system: &dyn ReadSystem) -> Result<Vec<u8>> {
+    fn read_from_command(&self, invocation: &Invocation, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         if let Some(fallback) = &self.fallback
             && !system.has_program(invocation.command.program())?
         {
             return Ok(fallback.clone().into());
         }
-        // Capture one byte more than the limit, so that `convert` can detect output that is too long.
+        // Capture one byte more than the limit, so that `validate_and_normalize` can detect output that is too long.
         let output = system.capture(invocation, MAX_VALUE_BYTES + 1)?;
         match (&self.source, output.ended, &self.fallback) {
             (Source::Success(_), Ended::Exit(status), _) => Ok((status == 0).to_string().into()),
@@ -153,7 +157,7 @@ impl ValueReader {
         }
     }
 
-    fn convert(&self, bytes: &[u8]) -> Result<Vec<u8>> {
+    fn validate_and_normalize(&self, bytes: &[u8]) -> Result<Vec<u8>> {
         let invalid = |reason: &str| Error::message(format!("invalid value: {reason}"));
         if bytes.len() > MAX_VALUE_BYTES {
             return Err(invalid(&format!("it exceeds the limit of {MAX_VALUE_BYTES} bytes")));
@@ -180,7 +184,10 @@ impl ValueReader {
             } else {
                 excerpt(text)
             };
-            Error::message(format!("invalid value {shown}: expected {}", value_type.expected()))
+            Error::message(format!(
+                "invalid value {shown}: expected {}",
+                value_type.describe_valid_values()
+            ))
         })
     }
 }
@@ -193,8 +200,8 @@ pub(super) fn excerpt(text: &str) -> String {
 
 /// Checks that a resource is already in its desired state. If that check needs a guard command that may change the
 /// host, the resource passes unchecked.
-fn verify_unchanged(resource: &dyn Resource, system: &dyn ReadSystem) -> Result<()> {
-    match resource.behavior().check(&ReadOnlyGuards(system)) {
+fn verify_already_applied(resource: &dyn Resource, system: &dyn ReadSystem) -> Result<()> {
+    match resource.behavior().check(&ReadOnlyGuardLayer(system)) {
         Ok(Check::NoChange) | Err(Error::System(SystemError::GuardNotRun { .. })) => Ok(()),
         Ok(Check::Change(_)) => Err(Error::message(format!(
             "{} is not applied, and its host is not selected; add the host to `--limit`",
@@ -204,10 +211,10 @@ fn verify_unchanged(resource: &dyn Resource, system: &dyn ReadSystem) -> Result<
     }
 }
 
-struct ReadOnlyGuards<'s>(&'s dyn ReadSystem);
+struct ReadOnlyGuardLayer<'s>(&'s dyn ReadSystem);
 
-impl Layer for ReadOnlyGuards<'_> {
-    fn below(&self) -> &dyn ReadSystem {
+impl Layer for ReadOnlyGuardLayer<'_> {
+    fn underlying_system(&self) -> &dyn ReadSystem {
         self.0
     }
 

@@ -1,5 +1,5 @@
 use super::error::convert_render_error;
-use super::limits::fuel;
+use super::limits::compute_step_limit;
 use super::secret_guard::Guard;
 use super::source::SourceKey;
 use super::{TemplateError, TemplateSource, filters, render};
@@ -93,7 +93,7 @@ pub(super) fn create_environment(
     let printing = guard_slot.clone();
     environment.set_formatter(move |out, state, value| render::print(&printing.guard(), out, state, value));
     let texts = source.includes.iter().map(|(_, text)| *text);
-    environment.set_fuel(Some(fuel(texts.chain([source.text]))));
+    environment.set_fuel(Some(compute_step_limit(texts.chain([source.text]))));
     for (name, text) in source.includes {
         let added = environment.add_template(name, text);
         added.map_err(|error| convert_render_error(source, &error))?;

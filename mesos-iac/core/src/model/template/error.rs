@@ -1,5 +1,5 @@
 use super::TemplateSource;
-use crate::words::secret::OBSERVED_VALUE;
+use crate::words::secret::OBSERVED_VALUE_PREFIX;
 use minijinja::ErrorKind;
 use std::error::Error;
 
@@ -41,7 +41,7 @@ pub enum TemplateError {
 }
 
 fn hint_for_secret_misuse(reason: &str) -> &'static str {
-    if reason.contains(OBSERVED_VALUE) {
+    if reason.contains(OBSERVED_VALUE_PREFIX) {
         "templates can only print an observed value, because it is unknown until the run; test it with \
          `cx.when_observed`, or transform it in the observed command"
     } else {

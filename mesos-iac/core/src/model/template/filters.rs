@@ -2,7 +2,7 @@
 
 use super::environment::GuardSlot;
 use super::error::StopReason;
-use super::limits::{MAX_ITEMS, is_too_large, text_limit_message};
+use super::limits::{MAX_ITEMS, filter_call_exceeds_limits, text_limit_message};
 use super::secret_guard::Guard;
 use minijinja::value::{Kwargs, Rest, ValueOrKwargs};
 use minijinja::{Environment, Error, State, Value, filters, functions, tests};
@@ -65,7 +65,7 @@ static FILTERS: LazyLock<NamedFunctions> = named! {
     "urlencode" => filters::urlencode, "zip" => filters::zip,
 };
 
-static TESTS: LazyLock<NamedFunctions> = named! {
+static JINJA_TESTS: LazyLock<NamedFunctions> = named! {
     "!=" => tests::is_ne, "<" => tests::is_lt, "<=" => tests::is_le, "==" => tests::is_eq, ">" => tests::is_gt,
     ">=" => tests::is_ge, "boolean" => tests::is_boolean, "defined" => tests::is_defined,
     "divisibleby" => tests::is_divisibleby, "endingwith" => tests::is_endingwith, "eq" => tests::is_eq,
@@ -92,7 +92,7 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
         };
         environment.add_filter(*name, call_kind);
     }
-    for (name, test) in TESTS.iter() {
+    for (name, test) in JINJA_TESTS.iter() {
         let guard_slot = guard_slot.clone();
         let call_kind = move |state: &mut State<'_, '_>, arguments: Rest<ValueOrKwargs>| {
             let (guard, arguments) = (guard_slot.guard(), arguments.into_values());
@@ -101,7 +101,7 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
             {
                 return Err(guard.stop(StopReason::Secret(format!("test `{name}` is applied to {secret}"))));
             }
-            guard.check_growth()?;
+            guard.check_namespace_size()?;
             test.call(state, &arguments)
         };
         environment.add_test(*name, call_kind);
@@ -110,7 +110,7 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
     let range_slot = guard_slot.clone();
     environment.add_function("range", move |state: &mut State<'_, '_>, arguments: Rest<Value>| {
         let range = Value::from_function(functions::range).call(state, &arguments)?;
-        Ok::<_, Error>(range_slot.guard().list(range.try_iter()?.collect()))
+        Ok::<_, Error>(range_slot.guard().wrap_list(range.try_iter()?.collect()))
     });
     let namespace_slot = guard_slot.clone();
     environment.add_function(
@@ -128,8 +128,8 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
 /// # Errors
 /// The filter would process a secret or exceed a limit.
 fn check_filter_call(guard: &Guard, name: &str, state: &mut State<'_, '_>, arguments: &[Value]) -> Result<(), Error> {
-    guard.check_growth()?;
-    if is_too_large(name, arguments) {
+    guard.check_namespace_size()?;
+    if filter_call_exceeds_limits(name, arguments) {
         let reason = format!(
             "{} or {MAX_ITEMS} list items",
             text_limit_message(&format!("filter `{name}` processes"))

@@ -11,7 +11,7 @@ pub(super) const MAX_TEXT_BYTES: usize = 64 << 20;
 pub(super) const MAX_ITEMS: usize = 1_000_000;
 
 /// The limit in bytes on all static text that a template prints in loops. The output of a `set` block can't be measured
-/// while it grows, so [`fuel`] enforces this limit by capping the number of evaluation steps.
+/// while it grows, so [`compute_step_limit`] enforces this limit by capping the number of evaluation steps.
 const MAX_REPEATED_BYTES: usize = 1 << 30;
 
 /// Returns the error message for exceeding [`MAX_TEXT_BYTES`]. `action` starts the message, such as
@@ -23,7 +23,7 @@ pub(super) fn text_limit_message(action: &str) -> String {
 /// Returns the maximum number of evaluation steps (minijinja's fuel) for these templates. The limit allows files of
 /// several megabytes, but stops endless loops. Templates with long static text get fewer steps, because each step can
 /// print that text.
-pub(super) fn fuel<'t>(texts: impl Iterator<Item = &'t str>) -> u64 {
+pub(super) fn compute_step_limit<'t>(texts: impl Iterator<Item = &'t str>) -> u64 {
     let longest = texts.map(longest_static_text_length).max().unwrap_or_default();
     let steps = MAX_REPEATED_BYTES / longest.max(1);
     u64::try_from(steps.clamp(1_000_000, 50_000_000)).unwrap_or(u64::MAX)
@@ -44,7 +44,7 @@ fn longest_static_text_length(text: &str) -> usize {
 
 /// Returns whether a filter would process or create a string or list that exceeds the size limits. The estimate of the
 /// size may be too high.
-pub(super) fn is_too_large(filter: &str, arguments: &[Value]) -> bool {
+pub(super) fn filter_call_exceeds_limits(filter: &str, arguments: &[Value]) -> bool {
     if arguments
         .iter()
         .any(|value| text_length(value) > MAX_TEXT_BYTES || count_items(value) > MAX_ITEMS)

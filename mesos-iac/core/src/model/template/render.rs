@@ -2,11 +2,11 @@ use super::environment::with_environment;
 use super::error::{StopReason, convert_render_error};
 use super::limits::{MAX_TEXT_BYTES, text_length, text_limit_message};
 use super::secret_guard::{Guard, PrintableSecret};
-use super::stand_ins::{numeric_stand_ins, stand_ins};
+use super::stand_ins::{numeric_stand_ins, string_stand_ins};
 use super::{TemplateError, TemplateSource};
 use crate::model::secret_form::FORMS_FIELD;
 use crate::model::{Content, FormedSecret, observed_references};
-use crate::words::secret::OBSERVED_VALUE;
+use crate::words::secret::OBSERVED_VALUE_PREFIX;
 use crate::words::{SECRET_FIELD, Secret};
 use minijinja::value::ValueKind;
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, Output, State, Value};
@@ -70,10 +70,10 @@ pub(super) fn render(
     let content = guard
         .split_at_secrets(&text)
         .map_err(|stop| stop.into_error(source, None))?;
-    let texts = stand_ins(source, context).into_iter().map(Value::from);
+    let texts = string_stand_ins(source, context).into_iter().map(Value::from);
     for stand_in in texts.chain(numeric_stand_ins(source, context)) {
         let is_text = stand_in.kind() == ValueKind::String;
-        let expected = content.with_secrets_as(&stand_in.to_string());
+        let expected = content.text_with_secrets_replaced(&stand_in.to_string());
         // The loop replaces the secrets with one test value at a time. Skip a test value that makes the output so long
         // that rendering could hit the size limit.
         if expected.len() > MAX_TEXT_BYTES / 4 {
@@ -86,7 +86,7 @@ pub(super) fn render(
         {
             let is_observed = |(_, json): &(_, _)| observed_references(json).next().is_some();
             let subject = match context.iter().any(is_observed) {
-                true => format!("{OBSERVED_VALUE} or secret that the template gets"),
+                true => format!("{OBSERVED_VALUE_PREFIX} or secret that the template gets"),
                 false => "the value of a secret".to_owned(),
             };
             let reason = format!("the output depends on {subject}: it is compared, tested or split");
@@ -185,13 +185,13 @@ fn convert_json(json: &serde_json::Value, guard: &Arc<Guard>) -> Value {
     match json {
         serde_json::Value::Object(map) if map.contains_key(SECRET_FIELD) => {
             match serde_json::from_value::<Secret>(json.clone()) {
-                Ok(secret) => guard.secret(PrintableSecret::Plain(secret.source().clone())),
+                Ok(secret) => guard.wrap_secret(PrintableSecret::Plain(secret.source().clone())),
                 Err(_) => Value::UNDEFINED,
             }
         }
         serde_json::Value::Object(map) if map.contains_key(FORMS_FIELD) => {
             match serde_json::from_value::<FormedSecret>(json.clone()) {
-                Ok(secret) => guard.secret(PrintableSecret::Formed(secret)),
+                Ok(secret) => guard.wrap_secret(PrintableSecret::Formed(secret)),
                 Err(_) => Value::UNDEFINED,
             }
         }
@@ -199,7 +199,9 @@ fn convert_json(json: &serde_json::Value, guard: &Arc<Guard>) -> Value {
             map.iter()
                 .map(|(name, json)| (name.as_str(), convert_json(json, guard))),
         ),
-        serde_json::Value::Array(items) => guard.list(items.iter().map(|json| convert_json(json, guard)).collect()),
+        serde_json::Value::Array(items) => {
+            guard.wrap_list(items.iter().map(|json| convert_json(json, guard)).collect())
+        }
         serde_json::Value::String(text) => Value::from(text.as_str()),
         serde_json::Value::Bool(truth) => Value::from(*truth),
         serde_json::Value::Number(number) => {
@@ -302,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_comparisons_with_numbers_and_booleans() {
+    fn secret_cannot_be_compared_with_number_or_bool() {
         let context = || serde_json::json!({ "p": Secret::from_env("PORT"), "limit": 7 });
         for text in [
             "{% if p > 1024 %}high{% endif %}",
@@ -334,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_can_be_printed_passed_on_and_joined() {
+    fn secrets_survive_allowed_operations() {
         for (text, expected) in [
             ("{{ p }}", "«env:DB»"),
             ("{{ 'a' ~ p ~ 'b' }}", "a«env:DB»b"),
@@ -516,7 +518,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_the_size_of_output_and_texts() {
+    fn rejects_oversized_output_and_strings() {
         for text in [
             "{{ 'a'|indent(1000000000000) }}",
             "{{ 'a\nb'|indent(width=1000000000000, first=true) }}",

@@ -80,7 +80,7 @@ impl Guard {
     }
 
     /// Returns the template value that represents a secret.
-    pub(super) fn secret(self: &Arc<Self>, secret: PrintableSecret) -> Value {
+    pub(super) fn wrap_secret(self: &Arc<Self>, secret: PrintableSecret) -> Value {
         match &self.stand_in {
             Some(value) => value.clone(),
             None => Value::from_object(SecretReference {
@@ -91,7 +91,7 @@ impl Guard {
     }
 
     /// Wraps items in a template list that checks the size limits whenever an item is read.
-    pub(super) fn list(self: &Arc<Self>, items: Vec<Value>) -> Value {
+    pub(super) fn wrap_list(self: &Arc<Self>, items: Vec<Value>) -> Value {
         Value::from_object(GuardedList {
             items,
             guard: Arc::clone(self),
@@ -141,14 +141,14 @@ impl Guard {
         if before.saturating_add(bytes) > MAX_TEXT_BYTES {
             return Err(self.stop(StopReason::Limit(text_limit_message("the template prints"))));
         }
-        self.check_growth()
+        self.check_namespace_size()
     }
 
     /// Checks the total length of the strings in all tracked namespaces against the size limit.
     ///
     /// # Errors
     /// The limit is exceeded.
-    pub(super) fn check_growth(&self) -> Result<(), Error> {
+    pub(super) fn check_namespace_size(&self) -> Result<(), Error> {
         let mut bytes = 0_usize;
         for namespace in lock(&self.namespaces).iter() {
             for key in namespace.try_iter()? {
@@ -164,7 +164,9 @@ impl Guard {
 
     /// Searches a value, including its nested lists and maps, for a secret. Returns a description of the first secret.
     pub(super) fn find_secret_in(&self, value: &Value) -> Option<String> {
-        self.holds_secrets.then(|| self.find_secret(value, MAX_DEPTH)).flatten()
+        self.holds_secrets
+            .then(|| self.find_secret_within_depth(value, MAX_DEPTH))
+            .flatten()
     }
 
     /// Returns a description if the value is a secret, or a string that contains one. Does not search lists and maps.
@@ -176,7 +178,7 @@ impl Guard {
         holds.then(|| "a text that contains a secret".to_owned())
     }
 
-    fn find_secret(&self, value: &Value, depth: usize) -> Option<String> {
+    fn find_secret_within_depth(&self, value: &Value, depth: usize) -> Option<String> {
         if let Some(secret) = self.describe_if_secret(value) {
             return Some(secret);
         }
@@ -189,8 +191,8 @@ impl Guard {
         }
         value.try_iter().ok()?.find_map(|item| {
             let item_value = is_map.then(|| value.get_item(&item).ok()).flatten();
-            self.find_secret(&item, deeper)
-                .or_else(|| self.find_secret(&item_value?, deeper))
+            self.find_secret_within_depth(&item, deeper)
+                .or_else(|| self.find_secret_within_depth(&item_value?, deeper))
         })
     }
 
@@ -230,7 +232,7 @@ impl Guard {
             found[number] = true;
             match marked[number].clone() {
                 PrintableSecret::Plain(source) => content.push_secret(source),
-                PrintableSecret::Formed(secret) => content.push_formed(secret),
+                PrintableSecret::Formed(secret) => content.push_formed_secret(secret),
             }
         }
         if parts % 2 == 0 {
@@ -321,7 +323,7 @@ impl Object for GuardedList {
 
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
         let item = self.items.get(key.as_usize()?)?;
-        Some(match self.guard.check_growth() {
+        Some(match self.guard.check_namespace_size() {
             Ok(()) => item.clone(),
             Err(error) => Value::from(error),
         })

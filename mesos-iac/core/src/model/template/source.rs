@@ -28,7 +28,8 @@ impl TemplateSource {
     }
 }
 
-/// A struct whose fields are the variables of a template. Implemented by `#[derive(Template)] #[template("zoo.cfg.j2")]`.
+/// A struct whose fields are the variables of a template. Implemented by
+/// `#[derive(Template)] #[template("zoo.cfg.j2")]`.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a template context",
     label = "not a template context",

@@ -13,10 +13,13 @@ const MAX_STAND_INS: usize = 100;
 /// The result includes an empty string, a long string that sorts last, the strings in `context`, and the template's
 /// string literals. If one literal is a prefix or suffix of another, the result also includes the remainder of the
 /// longer literal.
-pub(super) fn stand_ins(source: &TemplateSource, context: &[(&'static str, serde_json::Value)]) -> BTreeSet<String> {
+pub(super) fn string_stand_ins(
+    source: &TemplateSource,
+    context: &[(&'static str, serde_json::Value)],
+) -> BTreeSet<String> {
     let mut quoted = BTreeSet::new();
     for text in source.includes.iter().map(|(_, text)| *text).chain([source.text]) {
-        quoted.extend(tag_contents(text).flat_map(quoted_texts));
+        quoted.extend(tag_contents(text).flat_map(string_literals));
     }
     let remainders = quoted.iter().flat_map(|text| {
         quoted
@@ -63,7 +66,7 @@ fn tag_contents(text: &str) -> impl Iterator<Item = &str> {
     opened.filter_map(|part| part.split("}}").next()?.split("%}").next())
 }
 
-fn quoted_texts(tag: &str) -> impl Iterator<Item = &str> {
+fn string_literals(tag: &str) -> impl Iterator<Item = &str> {
     let between = |quote: char| tag.split(quote).skip(1).step_by(2);
     between('\'').chain(between('"'))
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 /// The package repositories of a fake host.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct FakeRepository(BTreeMap<String, Candidate>);
+pub(super) struct FakeRepository(BTreeMap<String, AvailablePackage>);
 
 #[derive(Debug, Clone, PartialEq)]
-struct Candidate {
+struct AvailablePackage {
     version: String,
     /// Names of the package's dependencies.
     dependencies: Vec<String>,
@@ -26,7 +26,7 @@ impl FakeRepository {
     }
 
     pub(super) fn add(&mut self, name: &str, version: &str, dependencies: &[&str]) {
-        let candidate = Candidate {
+        let candidate = AvailablePackage {
             version: version.to_owned(),
             dependencies: dependencies.iter().map(|dependency| (*dependency).to_owned()).collect(),
         };

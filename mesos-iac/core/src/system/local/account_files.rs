@@ -75,7 +75,7 @@ pub(super) type Passwd = Entries<User>;
 pub(super) type Groups = Entries<Group>;
 
 impl<T> Entries<T> {
-    fn read(content: &[u8], parse: fn(&str) -> Option<T>, keys: fn(&T) -> (&str, u32)) -> Self {
+    fn parse_and_index(content: &[u8], parse: fn(&str) -> Option<T>, keys: fn(&T) -> (&str, u32)) -> Self {
         let text = String::from_utf8_lossy(content);
         let all: Vec<T> = text.lines().filter_map(parse).collect();
         let mut names = HashMap::with_capacity(all.len());
@@ -92,24 +92,24 @@ impl<T> Entries<T> {
         self.names.get(name).and_then(|index| self.all.get(*index))
     }
 
-    pub(super) fn by_number(&self, number: u32) -> Option<&T> {
+    pub(super) fn by_id(&self, number: u32) -> Option<&T> {
         self.numbers.get(&number).and_then(|index| self.all.get(*index))
     }
 }
 
 impl Entries<User> {
     pub(super) fn parse(content: &[u8]) -> Self {
-        Self::read(content, User::parse, |user| (&user.name, user.uid))
+        Self::parse_and_index(content, User::parse, |user| (&user.name, user.uid))
     }
 }
 
 impl Entries<Group> {
     pub(super) fn parse(content: &[u8]) -> Self {
-        Self::read(content, Group::parse, |group| (&group.name, group.gid))
+        Self::parse_and_index(content, Group::parse, |group| (&group.name, group.gid))
     }
 
     /// Returns the sorted names of the groups that list a user as a member.
-    pub(super) fn with_member(&self, user: &str) -> Vec<String> {
+    pub(super) fn names_of_groups_with_member(&self, user: &str) -> Vec<String> {
         let groups = self
             .all
             .iter()
@@ -123,11 +123,11 @@ impl Entries<Group> {
 
 /// Sources of users and groups in `/etc/nsswitch.conf`.
 #[derive(Debug, Default)]
-pub(super) struct Sources {
+pub(super) struct NsswitchSources {
     external_databases: Vec<String>,
 }
 
-impl Sources {
+impl NsswitchSources {
     /// Sources that add no permanent accounts beyond those in the local files. The source `systemd` provides only the
     /// dynamic users of running units.
     const LOCAL_SOURCES: [&'static str; 3] = ["files", "compat", "systemd"];
@@ -165,7 +165,7 @@ mod tests {
                     zookeeper:x:110:116:ZooKeeper,,,:/var/lib/zookeeper:/usr/sbin/nologin\ntoor:x:0:0::/root:\n";
         let passwd = Passwd::parse(text.as_bytes());
         assert_eq!(passwd.all.len(), 3);
-        assert_eq!(passwd.by_number(0).unwrap().name, "root");
+        assert_eq!(passwd.by_id(0).unwrap().name, "root");
         let user = passwd.by_name("zookeeper").unwrap();
         assert_eq!((user.uid, user.gid, user.comment.as_str()), (110, 116, "ZooKeeper,,,"));
         assert_eq!(
@@ -179,15 +179,15 @@ mod tests {
     fn finds_the_groups_of_a_member() {
         let groups = Groups::parse(b"root:x:0:\nwheel:x:10:bob,alice\nadm:x:4:alice\n");
         assert_eq!(groups.by_name("wheel").unwrap().members, ["bob", "alice"]);
-        assert_eq!(groups.with_member("alice"), ["adm", "wheel"]);
-        assert!(groups.with_member("root").is_empty());
+        assert_eq!(groups.names_of_groups_with_member("alice"), ["adm", "wheel"]);
+        assert!(groups.names_of_groups_with_member("root").is_empty());
     }
 
     #[test]
     fn finds_sources_other_than_files() {
-        let sources = Sources::parse(b"# x\npasswd: files systemd # sss\ngroup: files [!UNAVAIL=return] sss\n");
+        let sources = NsswitchSources::parse(b"# x\npasswd: files systemd # sss\ngroup: files [!UNAVAIL=return] sss\n");
         assert!(!sources.is_external("passwd"));
         assert!(sources.is_external("group"));
-        assert!(!Sources::parse(b"").is_external("passwd"));
+        assert!(!NsswitchSources::parse(b"").is_external("passwd"));
     }
 }

@@ -13,7 +13,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 
 /// Time limit for a tool such as `useradd`. The limit is long, because creating a home directory copies files, and
 /// changing a user ID changes the owner of every file in the home directory.
-const TIME_OUT: Duration = Duration::from_secs(600);
+const TOOL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Serializes account changes, because the tools wait only briefly for each other's file locks.
 static CHANGE_LOCK: Mutex<()> = Mutex::new(());
@@ -26,14 +26,14 @@ pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChang
     if change.group.is_none() {
         // If a group with the user's name exists, select it with `--gid`, because useradd would reject `--user-group`.
         match accounts.group(name)? {
-            Some(_) => tool.option("--gid", name),
-            None => tool.flag("--user-group"),
+            Some(_) => tool.add_option("--gid", name),
+            None => tool.add_flag("--user-group"),
         }
     }
     if change.system {
-        tool.flag("--system");
+        tool.add_flag("--system");
     }
-    tool.flag(if change.create_home {
+    tool.add_flag(if change.create_home {
         "--create-home"
     } else {
         "--no-create-home"
@@ -64,19 +64,19 @@ pub(super) fn create_group(name: &str, gid: Option<u32>, system: bool) -> Result
     check_name("group", name)?;
     let mut tool = ToolCommand::new("groupadd");
     if let Some(gid) = gid {
-        tool.option("--gid", &gid.to_string());
+        tool.add_option("--gid", &gid.to_string());
     }
     if system {
-        tool.flag("--system");
+        tool.add_flag("--system");
     }
     tool.run(name)
 }
 
 /// Changes the ID of a group.
-pub(super) fn change_group(name: &str, gid: u32) -> Result<()> {
+pub(super) fn change_group_id(name: &str, gid: u32) -> Result<()> {
     check_name("group", name)?;
     let mut tool = ToolCommand::new("groupmod");
-    tool.option("--gid", &gid.to_string());
+    tool.add_option("--gid", &gid.to_string());
     tool.run(name)
 }
 
@@ -98,37 +98,37 @@ impl ToolCommand {
         Self(vec![tool.to_owned()])
     }
 
-    fn flag(&mut self, name: &str) {
+    fn add_flag(&mut self, name: &str) {
         self.0.push(name.to_owned());
     }
 
-    fn option(&mut self, name: &str, value: &str) {
+    fn add_option(&mut self, name: &str, value: &str) {
         // Join name and value into one argument, so that the value can't be mistaken for an option.
         self.0.push(format!("{name}={value}"));
     }
 
     fn add_account_options(&mut self, change: &AccountChange) -> Result<()> {
         if let Some(uid) = change.uid {
-            self.option("--uid", &uid.to_string());
+            self.add_option("--uid", &uid.to_string());
         }
         if let Some(group) = &change.group {
             check_name("group", group)?;
-            self.option("--gid", group);
+            self.add_option("--gid", group);
         }
         if let Some(comment) = &change.comment {
-            self.option("--comment", check_field("full name", comment)?);
+            self.add_option("--comment", check_field("full name", comment)?);
         }
         if let Some(home) = &change.home {
-            self.option("--home-dir", check_field("home directory", home.as_str())?);
+            self.add_option("--home-dir", check_field("home directory", home.as_str())?);
         }
         if let Some(shell) = &change.shell {
-            self.option("--shell", check_field("login shell", shell.as_str())?);
+            self.add_option("--shell", check_field("login shell", shell.as_str())?);
         }
         if let Some(groups) = &change.groups {
             for group in groups {
                 check_name("group", group)?;
             }
-            self.option("--groups", &groups.join(","));
+            self.add_option("--groups", &groups.join(","));
         }
         Ok(())
     }
@@ -145,7 +145,7 @@ impl ToolCommand {
         self.0.extend(["--".to_owned(), name.to_owned()]);
         let command = command(self.0)?;
         let guard = CHANGE_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
-        let result = Call::new(&command, TIME_OUT).run_checked().map(drop);
+        let result = Call::new(&command, TOOL_TIMEOUT).run_checked().map(drop);
         drop(guard);
         result
     }

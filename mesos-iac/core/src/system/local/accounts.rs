@@ -1,7 +1,7 @@
 //! Looks up users and groups in `/etc/passwd` and `/etc/group`, and in directory services if the host uses any.
 
-use super::account_files::{Group, Groups, Passwd, Sources, User};
-use super::cache::Parsed;
+use super::account_files::{Group, Groups, NsswitchSources, Passwd, User};
+use super::cache::ParsedFileCache;
 use super::convert::command;
 use super::process::{Call, Login};
 use super::root::Root;
@@ -13,7 +13,7 @@ use std::time::Duration;
 type Result<T> = std::result::Result<T, SystemError>;
 
 /// Time limit for a lookup in a directory service, such as LDAP.
-const GETENT_TIME_OUT: Duration = Duration::from_secs(30);
+const GETENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The users and groups of a file system.
 ///
@@ -22,9 +22,9 @@ const GETENT_TIME_OUT: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub(super) struct Accounts {
     root: Arc<Root>,
-    passwd: Parsed<Passwd>,
-    groups: Parsed<Groups>,
-    sources: Parsed<Sources>,
+    passwd: ParsedFileCache<Passwd>,
+    groups: ParsedFileCache<Groups>,
+    sources: ParsedFileCache<NsswitchSources>,
     answers: Mutex<HashMap<(Database, String), Option<String>>>,
 }
 
@@ -38,9 +38,9 @@ impl Accounts {
     pub(super) fn new(root: Arc<Root>) -> Self {
         Self {
             root,
-            passwd: Parsed::new("/etc/passwd", Passwd::parse),
-            groups: Parsed::new("/etc/group", Groups::parse),
-            sources: Parsed::new("/etc/nsswitch.conf", Sources::parse),
+            passwd: ParsedFileCache::new("/etc/passwd", Passwd::parse),
+            groups: ParsedFileCache::new("/etc/group", Groups::parse),
+            sources: ParsedFileCache::new("/etc/nsswitch.conf", NsswitchSources::parse),
             answers: Mutex::default(),
         }
     }
@@ -55,7 +55,7 @@ impl Accounts {
             uid: user.uid,
             gid: user.gid,
             group: self.group_name(user.gid)?,
-            groups: groups.with_member(name),
+            groups: groups.names_of_groups_with_member(name),
             comment: user.comment,
             home: user.home,
             shell: user.shell,
@@ -76,8 +76,8 @@ impl Accounts {
     ///
     /// # Errors
     /// The user doesn't exist.
-    pub(super) fn login(&self, name: &str) -> Result<Login> {
-        let user = self.find_user(name)?.ok_or_else(|| missing("user", name))?;
+    pub(super) fn login_details(&self, name: &str) -> Result<Login> {
+        let user = self.find_user(name)?.ok_or_else(|| missing_error("user", name))?;
         Ok(Login {
             name: user.name,
             uid: user.uid,
@@ -93,7 +93,7 @@ impl Accounts {
     pub(super) fn uid(&self, name: &str) -> Result<u32> {
         match self.find_user(name)? {
             Some(user) => Ok(user.uid),
-            None => parse_id(name).ok_or_else(|| missing("user", name)),
+            None => parse_id(name).ok_or_else(|| missing_error("user", name)),
         }
     }
 
@@ -104,14 +104,14 @@ impl Accounts {
     pub(super) fn gid(&self, name: &str) -> Result<u32> {
         match self.find_group(name)? {
             Some(group) => Ok(group.gid),
-            None => parse_id(name).ok_or_else(|| missing("group", name)),
+            None => parse_id(name).ok_or_else(|| missing_error("group", name)),
         }
     }
 
     /// Returns the name of a user, or the numeric ID if the user has no name.
     pub(super) fn user_name(&self, uid: u32) -> Result<String> {
         let passwd = self.passwd.get(&self.root)?;
-        if let Some(user) = passwd.by_number(uid) {
+        if let Some(user) = passwd.by_id(uid) {
             return Ok(user.name.clone());
         }
         let answer = self.look_up_externally(Database::Passwd, &uid.to_string())?;
@@ -123,7 +123,7 @@ impl Accounts {
     /// Returns the name of a group, or the numeric ID if the group has no name.
     pub(super) fn group_name(&self, gid: u32) -> Result<String> {
         let groups = self.groups.get(&self.root)?;
-        if let Some(group) = groups.by_number(gid) {
+        if let Some(group) = groups.by_id(gid) {
             return Ok(group.name.clone());
         }
         let answer = self.look_up_externally(Database::Group, &gid.to_string())?;
@@ -180,7 +180,7 @@ impl Database {
 
 fn getent(database: &str, key: &str) -> Result<Option<String>> {
     let command = command(["getent", "--", database, key])?;
-    let call = Call::new(&command, GETENT_TIME_OUT);
+    let call = Call::new(&command, GETENT_TIMEOUT);
     let output = call.run()?;
     match output.ended {
         Ended::Exit(0) => Ok(String::from_utf8_lossy(&output.stdout)
@@ -188,7 +188,7 @@ fn getent(database: &str, key: &str) -> Result<Option<String>> {
             .next()
             .map(str::to_owned)),
         Ended::Exit(2) => Ok(None),
-        _ => Err(call.failed(&output)),
+        _ => Err(call.exit_error(&output)),
     }
 }
 
@@ -201,7 +201,7 @@ fn parse_id(name: &str) -> Option<u32> {
         .filter(|number| *number != u32::MAX)
 }
 
-pub(super) fn missing(what: &str, name: &str) -> SystemError {
+pub(super) fn missing_error(what: &str, name: &str) -> SystemError {
     SystemError::Missing {
         what: what.to_owned(),
         name: name.to_owned(),

@@ -1,7 +1,8 @@
 use super::apt_source;
 use super::apt_text::{
-    changed_holds, download_errors, is_locked, madison_versions, may_be_stale, missing_versions, operand,
-    parse_simulation, plain_operand, stderr_with_summary, unmet_dependencies, virtual_packages,
+    download_errors, held_packages_to_change, is_lock_failure, lists_may_be_stale, name_operand, package_operand,
+    packages_with_missing_version, parse_madison_versions, parse_simulation, stderr_with_summary,
+    unmet_dependency_words, virtual_packages,
 };
 use super::convert::command;
 use super::debian_version;
@@ -9,8 +10,8 @@ use super::dpkg::Dpkg;
 use super::dpkg_status::PackageState;
 use super::files::Files;
 use super::process::Call;
-use super::proxies::proxies;
-use super::services_denied::{Denied, ServicesDenied};
+use super::proxies::read_proxy_variables;
+use super::services_denied::{DeniedActions, ServicePolicyGuard};
 use crate::model::{Ended, Output, PackageChange, PackageOptions, PackageRequest, PackageSource, SystemError};
 use crate::words::CommandLine;
 use std::cmp::Ordering;
@@ -21,15 +22,15 @@ type Result<T> = std::result::Result<T, SystemError>;
 
 /// Time limit for a transaction, including its downloads. The limit is long, because killing dpkg leaves packages half
 /// installed.
-const TIME_OUT: Duration = Duration::from_secs(2 * 3600);
+const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 
 /// Maximum time to keep retrying while the package lists or archives are locked. The dpkg lock needs no retries:
 /// apt-get itself waits for it, with the same time limit.
-const LOCK_TIME_OUT: Duration = Duration::from_secs(600);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time limit for reading package lists and package marks, such as holds.
-const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum number of available package versions to list in an error message.
 const MAX_SHOWN_VERSIONS: usize = 5;
@@ -40,7 +41,7 @@ const MAX_OUTPUT_BYTES: usize = 8 * 1024 * 1024;
 
 /// Options for every apt-get call. They make apt-get ask no questions, keep edited configuration files, remove or purge
 /// only the requested packages, and treat names literally instead of as patterns.
-const OPTIONS: [&str; 16] = [
+const COMMON_OPTIONS: [&str; 16] = [
     "-y",
     "-q",
     "-o",
@@ -89,15 +90,15 @@ impl Apt {
             return Ok(());
         }
         let mut has_updated = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        let denied = ServicesDenied::begin(files, Denied::Everything)?;
+        let denied = ServicePolicyGuard::begin(files, DeniedActions::Everything)?;
         finish_interrupted_transaction(&denied, dpkg)?;
         let arguments = install_arguments(dpkg, packages, &operands, options)?;
-        let command = denied.apt_get(&arguments)?;
-        let mut output = run(&command, &denied)?;
-        if output.ended != Ended::Exit(0) && may_be_stale(&output) && !*has_updated {
-            let download_errors = update(&denied, &["update"])?;
+        let command = denied.apt_get_command(&arguments)?;
+        let mut output = run_with_lock_retries(&command, &denied)?;
+        if output.ended != Ended::Exit(0) && lists_may_be_stale(&output) && !*has_updated {
+            let download_errors = download_lists(&denied, &["update"])?;
             *has_updated = download_errors.is_empty();
-            output = run(&command, &denied)?;
+            output = run_with_lock_retries(&command, &denied)?;
             // Append the download errors, because the missing package may be in a repository that couldn't be read.
             output.stderr.extend(
                 download_errors
@@ -117,11 +118,11 @@ impl Apt {
     }
 
     /// Updates the package lists of a repository.
-    pub(super) fn read(&self, files: &Files, source: &PackageSource) -> Result<()> {
+    pub(super) fn update_source_lists(&self, files: &Files, source: &PackageSource) -> Result<()> {
         let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        let denied = ServicesDenied::begin(files, Denied::Everything)?;
-        let arguments = apt_source::arguments(source);
-        let read = update(&denied, &arguments.iter().map(String::as_str).collect::<Vec<_>>());
+        let denied = ServicePolicyGuard::begin(files, DeniedActions::Everything)?;
+        let arguments = apt_source::update_arguments(source);
+        let read = download_lists(&denied, &arguments.iter().map(String::as_str).collect::<Vec<_>>());
         let cleanup = denied.end();
         drop(transaction);
         let download_errors = read?;
@@ -139,8 +140,8 @@ impl Apt {
     /// Updates the package lists of all repositories.
     pub(super) fn update_all_lists(&self, files: &Files) -> Result<()> {
         let mut has_updated = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        let denied = ServicesDenied::begin(files, Denied::Everything)?;
-        let errors = update(&denied, &["-o", "APT::Update::Error-Mode=any", "update"])?;
+        let denied = ServicePolicyGuard::begin(files, DeniedActions::Everything)?;
+        let errors = download_lists(&denied, &["-o", "APT::Update::Error-Mode=any", "update"])?;
         *has_updated = errors.is_empty();
         denied.end()?;
         drop(has_updated);
@@ -156,21 +157,21 @@ impl Apt {
     /// Removes the given packages and no others. A package keeps its configuration files unless `options` requests a
     /// purge.
     pub(super) fn remove(&self, files: &Files, dpkg: &Dpkg, names: &[String], options: &PackageOptions) -> Result<()> {
-        self.remove_with(
+        self.remove_or_purge(
             files,
             dpkg,
             "remove",
-            &select(names, |name| is_installed(dpkg, name))?,
+            &filter_names(names, |name| is_installed(dpkg, name))?,
             options,
         )?;
         // Purge separately, because apt-get cannot remove some packages and purge others in one call.
-        let purged = select(names, |name| {
+        let purged = filter_names(names, |name| {
             Ok(options.purged.contains(name) && dpkg.has_leftovers(name)?)
         })?;
-        self.remove_with(files, dpkg, "purge", &purged, options)
+        self.remove_or_purge(files, dpkg, "purge", &purged, options)
     }
 
-    fn remove_with(
+    fn remove_or_purge(
         &self,
         files: &Files,
         dpkg: &Dpkg,
@@ -181,7 +182,7 @@ impl Apt {
         if names.is_empty() {
             return Ok(());
         }
-        self.transact(files, dpkg, Denied::AllButStop, || {
+        self.run_transaction(files, dpkg, DeniedActions::AllButStop, || {
             let arguments = removal_arguments(dpkg, verb, names, options)?;
             reject_other_changes(names, simulate(&as_str_slices(&arguments))?)?;
             Ok(arguments)
@@ -198,19 +199,19 @@ impl Apt {
 
     /// Finishes any interrupted transaction, and then runs apt-get with the arguments that the closure `arguments`
     /// returns.
-    pub(super) fn transact(
+    pub(super) fn run_transaction(
         &self,
         files: &Files,
         dpkg: &Dpkg,
-        denied: Denied,
+        denied: DeniedActions,
         arguments: impl FnOnce() -> Result<Vec<String>>,
     ) -> Result<()> {
         let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        let denied = ServicesDenied::begin(files, denied)?;
+        let denied = ServicePolicyGuard::begin(files, denied)?;
         finish_interrupted_transaction(&denied, dpkg)?;
         let arguments = arguments()?;
         let arguments = as_str_slices(&arguments);
-        let output = run(&denied.apt_get(&arguments)?, &denied)?;
+        let output = run_with_lock_retries(&denied.apt_get_command(&arguments)?, &denied)?;
         let result = if output.ended == Ended::Exit(0) {
             Ok(())
         } else {
@@ -222,13 +223,13 @@ impl Apt {
     }
 
     /// Holds a package if `is_held` is true, and releases the hold otherwise.
-    pub(super) fn hold(&self, files: &Files, name: &str, is_held: bool) -> Result<()> {
+    pub(super) fn set_hold(&self, files: &Files, name: &str, is_held: bool) -> Result<()> {
         let verb = if is_held { "hold" } else { "unhold" };
-        let command = command(["apt-mark", verb, "--", &plain_operand(name)?])?;
+        let command = command(["apt-mark", verb, "--", &name_operand(name)?])?;
         let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        // apt-mark does not wait for dpkg's lock. So first call `ServicesDenied::begin`, which waits for that lock.
-        let denied = ServicesDenied::begin(files, Denied::Everything)?;
-        let result = Call::new(&command, QUERY_TIME_OUT).run_checked();
+        // apt-mark does not wait for dpkg's lock. So first call `ServicePolicyGuard::begin`, which waits for that lock.
+        let denied = ServicePolicyGuard::begin(files, DeniedActions::Everything)?;
+        let result = Call::new(&command, QUERY_TIMEOUT).run_checked();
         let cleanup = denied.end();
         drop(transaction);
         result.and(cleanup)
@@ -236,7 +237,7 @@ impl Apt {
 }
 
 /// Returns the names that satisfy the predicate `test`.
-pub(super) fn select(names: &[String], test: impl Fn(&str) -> Result<bool>) -> Result<Vec<&str>> {
+pub(super) fn filter_names(names: &[String], test: impl Fn(&str) -> Result<bool>) -> Result<Vec<&str>> {
     let names = names.iter().map(String::as_str);
     names
         .filter_map(|name| test(name).map(|passes| passes.then_some(name)).transpose())
@@ -254,49 +255,51 @@ pub(super) fn removal_arguments(
     names: &[&str],
     options: &PackageOptions,
 ) -> Result<Vec<String>> {
-    let words = hold_override(dpkg, names, options)?.into_iter().chain([verb, "--"]);
+    let words = hold_override_option(dpkg, names, options)?
+        .into_iter()
+        .chain([verb, "--"]);
     let words = words.map(|word| Ok(word.to_owned()));
-    words.chain(names.iter().map(|name| plain_operand(name))).collect()
+    words.chain(names.iter().map(|name| name_operand(name))).collect()
 }
 
 /// Runs a command that reads package lists or files, and returns its output.
 pub(super) fn read_output(words: &[&str]) -> Result<String> {
     let command = command(words.iter().copied())?;
-    let mut call = Call::new(&command, QUERY_TIME_OUT);
+    let mut call = Call::new(&command, QUERY_TIMEOUT);
     call.kept = MAX_OUTPUT_BYTES;
     Ok(String::from_utf8_lossy(&call.run_checked()?.stdout).into_owned())
 }
 
 impl Apt {
     /// Marks a package as manually installed, to protect it from `apt-get autoremove`.
-    pub(super) fn keep(&self, name: &str) -> Result<()> {
-        let command = command(["apt-mark", "manual", "--", &plain_operand(name)?])?;
+    pub(super) fn mark_as_manual(&self, name: &str) -> Result<()> {
+        let command = command(["apt-mark", "manual", "--", &name_operand(name)?])?;
         let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        let result = Call::new(&command, QUERY_TIME_OUT).run_checked();
+        let result = Call::new(&command, QUERY_TIMEOUT).run_checked();
         drop(transaction);
         result.map(drop)
     }
 }
 
-impl ServicesDenied<'_> {
+impl ServicePolicyGuard<'_> {
     /// Returns an apt-get command line, wrapped so that packages cannot start services.
-    fn apt_get(&self, arguments: &[&str]) -> Result<CommandLine> {
-        command(self.wrap(apt_get(arguments)))
+    fn apt_get_command(&self, arguments: &[&str]) -> Result<CommandLine> {
+        command(self.wrap(apt_get_words(arguments)))
     }
 }
 
-fn apt_get(arguments: &[&str]) -> Vec<String> {
+fn apt_get_words(arguments: &[&str]) -> Vec<String> {
     std::iter::once("apt-get")
-        .chain(OPTIONS)
+        .chain(COMMON_OPTIONS)
         .chain(arguments.iter().copied())
         .map(str::to_owned)
         .collect()
 }
 
 /// Runs apt-get or dpkg. Retries the command while it fails because another program holds a lock.
-fn run(command: &CommandLine, denied: &ServicesDenied<'_>) -> Result<Output> {
-    let proxies = proxies(denied.files().root())?;
-    let mut call = Call::new(command, TIME_OUT);
+fn run_with_lock_retries(command: &CommandLine, denied: &ServicePolicyGuard<'_>) -> Result<Output> {
+    let proxies = read_proxy_variables(denied.files().root())?;
+    let mut call = Call::new(command, TRANSACTION_TIMEOUT);
     call.environment.extend(ENVIRONMENT);
     let proxies = proxies.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     call.environment.extend(proxies);
@@ -305,7 +308,7 @@ fn run(command: &CommandLine, denied: &ServicesDenied<'_>) -> Result<Output> {
     let started = Instant::now();
     loop {
         let output = call.run()?;
-        if output.ended == Ended::Exit(0) || !is_locked(&output) || started.elapsed() >= LOCK_TIME_OUT {
+        if output.ended == Ended::Exit(0) || !is_lock_failure(&output) || started.elapsed() >= LOCK_TIMEOUT {
             return Ok(output);
         }
         std::thread::sleep(LOCK_RETRY_INTERVAL);
@@ -331,8 +334,8 @@ fn tool_error(arguments: &[&str], output: &Output) -> SystemError {
 /// Returns hints on how to fix the errors in the output of apt-get.
 fn suggest_remedies(output: &Output) -> Vec<String> {
     let mut remedies = Vec::new();
-    for name in missing_versions(output) {
-        let mut versions = madison_versions(&query(&["apt-cache", "madison", "--", &name]));
+    for name in packages_with_missing_version(output) {
+        let mut versions = parse_madison_versions(&output_or_empty(&["apt-cache", "madison", "--", &name]));
         if versions.len() > MAX_SHOWN_VERSIONS {
             versions.truncate(MAX_SHOWN_VERSIONS);
             versions.push("…".to_owned());
@@ -347,10 +350,10 @@ fn suggest_remedies(output: &Output) -> Vec<String> {
             providers.join(", ")
         ));
     }
-    let mut held = changed_holds(output);
-    let unmet = unmet_dependencies(output);
+    let mut held = held_packages_to_change(output);
+    let unmet = unmet_dependency_words(output);
     if !unmet.is_empty() {
-        let holds = query(&["apt-mark", "showhold"]);
+        let holds = output_or_empty(&["apt-mark", "showhold"]);
         let holds = String::from_utf8_lossy(&holds).into_owned();
         held.extend(
             holds
@@ -368,14 +371,14 @@ fn suggest_remedies(output: &Output) -> Vec<String> {
 
 /// Runs a command that gathers details for an error message, and returns its output. The output is empty if the command
 /// cannot be run.
-fn query(words: &[&str]) -> Vec<u8> {
-    let output = command(words.iter().copied()).and_then(|command| Call::new(&command, QUERY_TIME_OUT).run());
+fn output_or_empty(words: &[&str]) -> Vec<u8> {
+    let output = command(words.iter().copied()).and_then(|command| Call::new(&command, QUERY_TIMEOUT).run());
     output.map(|output| output.stdout).unwrap_or_default()
 }
 
 /// Returns whether the repositories have a real (not virtual) package with this name.
 pub(super) fn is_offered(name: &str) -> bool {
-    let policy = query(&["apt-cache", "policy", "--", name]);
+    let policy = output_or_empty(&["apt-cache", "policy", "--", name]);
     let policy = String::from_utf8_lossy(&policy);
     let mut candidates = policy
         .lines()
@@ -387,7 +390,7 @@ pub(super) fn is_offered(name: &str) -> bool {
 /// between sources, because apt then reads only that repository's source file.
 fn check_sources(source: &PackageSource) -> Result<()> {
     let command = command(["apt-get", "indextargets", "--format", "$(SITE)"])?;
-    let output = Call::new(&command, QUERY_TIME_OUT).run()?;
+    let output = Call::new(&command, QUERY_TIMEOUT).run()?;
     if output.ended == Ended::Exit(0) {
         return Ok(());
     }
@@ -399,35 +402,39 @@ fn check_sources(source: &PackageSource) -> Result<()> {
 }
 
 /// Finishes an interrupted dpkg transaction, which would otherwise block apt-get.
-fn finish_interrupted_transaction(denied: &ServicesDenied<'_>, dpkg: &Dpkg) -> Result<()> {
-    if dpkg.unfinished()?.is_empty() {
+fn finish_interrupted_transaction(denied: &ServicePolicyGuard<'_>, dpkg: &Dpkg) -> Result<()> {
+    if dpkg.unfinished_packages()?.is_empty() {
         return Ok(());
     }
     let arguments = ["dpkg", "--force-confdef", "--force-confold", "--configure", "-a"];
     let command = command(denied.wrap(arguments.into_iter().map(str::to_owned).collect()))?;
     // Ignore the exit status: the following apt-get call either fixes or reports any remaining problem.
-    run(&command, denied).map(drop)
+    run_with_lock_retries(&command, denied).map(drop)
 }
 
 /// Downloads the package lists and returns any download errors. These errors may be harmless if another repository has
 /// the required packages.
-fn update(denied: &ServicesDenied<'_>, arguments: &[&str]) -> Result<Vec<String>> {
-    let command = command(apt_get(arguments))?;
-    Ok(download_errors(&run(&command, denied)?))
+fn download_lists(denied: &ServicePolicyGuard<'_>, arguments: &[&str]) -> Result<Vec<String>> {
+    let command = command(apt_get_words(arguments))?;
+    Ok(download_errors(&run_with_lock_retries(&command, denied)?))
 }
 
 /// Returns the apt-get argument for each package: either the path of its file, or its name and version.
 pub(super) fn install_operands(packages: &[PackageRequest], options: &PackageOptions) -> Result<Vec<String>> {
     let operands = packages.iter().map(|package| match options.files.get(&package.name) {
         Some(file) => Ok(file.to_string()),
-        None => operand(package),
+        None => package_operand(package),
     });
     operands.collect()
 }
 
 /// Returns the option that lets apt-get change held packages. Returns `None` if no package in `names` is held, or if
 /// any of these packages has a hold that the definition does not manage.
-pub(super) fn hold_override(dpkg: &Dpkg, names: &[&str], options: &PackageOptions) -> Result<Option<&'static str>> {
+pub(super) fn hold_override_option(
+    dpkg: &Dpkg,
+    names: &[&str],
+    options: &PackageOptions,
+) -> Result<Option<&'static str>> {
     let mut option = None;
     for name in names {
         match (dpkg.is_held(name)?, options.holds.contains_key(*name)) {
@@ -456,7 +463,7 @@ pub(super) fn install_arguments<'a>(
             }),
     );
     let names: Vec<&str> = packages.iter().map(|package| package.name.as_str()).collect();
-    arguments.extend(hold_override(dpkg, &names, options)?);
+    arguments.extend(hold_override_option(dpkg, &names, options)?);
     if needs_downgrade(dpkg, packages)? {
         arguments.push("--allow-downgrades");
     }
@@ -485,8 +492,8 @@ pub(super) fn reject_other_changes(requested: &[&str], changes: Vec<PackageChang
 pub(super) fn simulate(arguments: &[&str]) -> Result<Vec<PackageChange>> {
     let simulation = ["--simulate", "-o", "Debug::NoLocking=true"];
     let all: Vec<&str> = simulation.iter().chain(arguments).copied().collect();
-    let command = command(apt_get(&all))?;
-    let mut call = Call::new(&command, TIME_OUT);
+    let command = command(apt_get_words(&all))?;
+    let mut call = Call::new(&command, TRANSACTION_TIMEOUT);
     call.environment.extend(ENVIRONMENT);
     call.kept = MAX_OUTPUT_BYTES;
     let output = call.run()?;
@@ -565,12 +572,12 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn installs_without_questions_and_removals() {
+    fn install_is_unattended_and_removes_nothing() {
         let directory = tempfile::tempdir().unwrap();
         let root = crate::system::local::Root::below(directory.path()).unwrap();
         let dpkg = Dpkg::new(std::sync::Arc::new(root));
         let operands = ["mesos=1.9.0".to_owned(), "marathon".to_owned()];
-        let arguments = apt_get(&install_arguments(&dpkg, &[], &operands, PackageOptions::NONE).unwrap());
+        let arguments = apt_get_words(&install_arguments(&dpkg, &[], &operands, PackageOptions::DEFAULTS).unwrap());
         // Expect a single transaction, with `--` before the package names.
         assert!(
             arguments.ends_with(&["install", "--", "mesos=1.9.0", "marathon"].map(str::to_owned)),
@@ -611,13 +618,13 @@ mod tests {
 
     /// Runs simulations with the real apt-get. The test does nothing if apt-get is not installed.
     #[test]
-    fn does_not_read_package_names_as_options() {
+    fn trailing_sign_is_part_of_the_package_name() {
         if !Path::new("/usr/bin/apt-get").exists() {
             return;
         }
         // apt-get must not read the trailing `+` or `-` as a request to install or remove `dpkg`.
         for name in ["dpkg+", "dpkg-"] {
-            let operand = plain_operand(name).unwrap();
+            let operand = name_operand(name).unwrap();
             for verb in ["install", "remove"] {
                 let error = simulate(&[verb, "--", &operand]).unwrap_err().to_string();
                 assert!(

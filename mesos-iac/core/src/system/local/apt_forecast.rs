@@ -1,8 +1,8 @@
 //! Predicts the effects of a package transaction with apt-get.
 
 use super::apt::{
-    as_str_slices, install_arguments, install_operands, is_installed, reject_other_changes, removal_arguments, select,
-    simulate,
+    as_str_slices, filter_names, install_arguments, install_operands, is_installed, reject_other_changes,
+    removal_arguments, simulate,
 };
 use super::dpkg::Dpkg;
 use super::root::Root;
@@ -25,7 +25,7 @@ pub(super) fn forecast(
         has_lists: has_lists(root),
         ..PackageForecast::default()
     };
-    let present = select(remove, |name| is_installed(dpkg, name))?;
+    let present = filter_names(remove, |name| is_installed(dpkg, name))?;
     forecast.add_simulated_changes(&present, |name| (*name).to_owned(), &|names| {
         let arguments = removal_arguments(dpkg, "remove", names, options)?;
         reject_other_changes(names, simulate(&as_str_slices(&arguments))?)
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn reports_a_broken_package_manager() {
+    fn forecast_fails_if_apt_get_cannot_start() {
         let broken = |_: &[&str]| {
             Err(SystemError::Start {
                 command: CommandLine::new(["apt-get"]).unwrap(),

@@ -1,9 +1,9 @@
 //! Package manager for hosts that use dpkg. It installs and removes packages with apt.
 
 use super::apt::{self, Apt};
-use super::apt_marks::{self, Automatic};
-use super::apt_upgrades::{self, Upgradable};
-use super::cache::Parsed;
+use super::apt_marks::{self, AutomaticPackages};
+use super::apt_upgrades::{self, UpgradablePackages};
+use super::cache::ParsedFileCache;
 use super::dpkg::Dpkg;
 use super::dpkg_status::PackageState;
 use super::files::Files;
@@ -21,8 +21,8 @@ pub(super) struct AptManager {
     files: Files,
     pub(super) dpkg: Dpkg,
     apt: Apt,
-    automatic: Parsed<Automatic>,
-    upgradable: Upgradable,
+    automatic: ParsedFileCache<AutomaticPackages>,
+    upgradable: UpgradablePackages,
 }
 
 impl AptManager {
@@ -31,18 +31,18 @@ impl AptManager {
             files,
             dpkg,
             apt: Apt::default(),
-            automatic: Parsed::new(apt_marks::FILE, Automatic::parse),
-            upgradable: Upgradable::default(),
+            automatic: ParsedFileCache::new(apt_marks::MARKS_FILE, AutomaticPackages::parse),
+            upgradable: UpgradablePackages::default(),
         }
     }
 
-    pub(super) fn knows_source(&self, source: &PackageSource) -> Result<bool> {
+    pub(super) fn has_source_lists(&self, source: &PackageSource) -> Result<bool> {
         let architecture = self.dpkg.architecture()?.unwrap_or_default();
-        apt_source::is_read(self.files.root(), source, &architecture)
+        apt_source::has_downloaded_lists(self.files.root(), source, &architecture)
     }
 
-    pub(super) fn read_source(&self, source: &PackageSource) -> Result<()> {
-        self.apt.read(&self.files, source)
+    pub(super) fn update_source_lists(&self, source: &PackageSource) -> Result<()> {
+        self.apt.update_source_lists(&self.files, source)
     }
 }
 
@@ -65,7 +65,7 @@ impl PackageManager for AptManager {
             _ => record.architecture,
         };
         let name = name.split(':').next().unwrap_or_default();
-        Ok(self.automatic.get(self.files.root())?.has(name, &architecture))
+        Ok(self.automatic.get(self.files.root())?.contains(name, &architecture))
     }
 
     fn provider(&self, package: &PackageRequest) -> Result<Option<String>> {
@@ -89,10 +89,10 @@ impl PackageManager for AptManager {
     }
 
     fn newer_version(&self, name: &str) -> Result<Option<String>> {
-        self.upgradable.version(self.files.root(), &self.dpkg, name)
+        self.upgradable.newer_version(self.files.root(), &self.dpkg, name)
     }
 
-    fn inspect(&self, file: &AbsPath) -> Result<PackageRequest> {
+    fn inspect_package_file(&self, file: &AbsPath) -> Result<PackageRequest> {
         let words = [
             "dpkg-deb",
             "--showformat=${Package} ${Version}",
@@ -123,21 +123,25 @@ impl PackageManager for AptManager {
         self.apt.remove(&self.files, &self.dpkg, names, options)
     }
 
-    fn hold(&self, name: &str, is_held: bool) -> Result<()> {
-        self.apt.hold(&self.files, name, is_held)
+    fn set_hold(&self, name: &str, is_held: bool) -> Result<()> {
+        self.apt.set_hold(&self.files, name, is_held)
     }
 
     fn maintain(&self, maintenance: PackageMaintenance<'_>) -> Result<()> {
-        let arguments = || apt_upgrades::arguments(&self.dpkg, maintenance);
-        self.apt
-            .transact(&self.files, &self.dpkg, apt_upgrades::denied(maintenance), arguments)
+        let arguments = || apt_upgrades::maintenance_arguments(&self.dpkg, maintenance);
+        self.apt.run_transaction(
+            &self.files,
+            &self.dpkg,
+            apt_upgrades::denied_service_actions(maintenance),
+            arguments,
+        )
     }
 
     fn update_lists(&self) -> Result<()> {
         self.apt.update_all_lists(&self.files)
     }
 
-    fn keep(&self, name: &str) -> Result<()> {
-        self.apt.keep(name)
+    fn mark_as_manual(&self, name: &str) -> Result<()> {
+        self.apt.mark_as_manual(name)
     }
 }

@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 
 /// File in which apt marks packages as automatically installed.
-pub(super) const FILE: &str = "/var/lib/apt/extended_states";
+pub(super) const MARKS_FILE: &str = "/var/lib/apt/extended_states";
 
 /// Names and architectures of the packages that are marked as automatically installed.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Automatic(BTreeSet<(String, String)>);
+pub(super) struct AutomaticPackages(BTreeSet<(String, String)>);
 
-impl Automatic {
+impl AutomaticPackages {
     pub(super) fn parse(text: &[u8]) -> Self {
         let text = String::from_utf8_lossy(text);
         let packages = text.split("\n\n").filter_map(|stanza| {
@@ -26,7 +26,7 @@ impl Automatic {
 
     /// Returns whether a package is marked as automatically installed. apt lists `Architecture: all` packages under the
     /// native architecture.
-    pub(super) fn has(&self, name: &str, architecture: &str) -> bool {
+    pub(super) fn contains(&self, name: &str, architecture: &str) -> bool {
         self.0.contains(&(name.to_owned(), architecture.to_owned()))
     }
 }
@@ -39,9 +39,9 @@ mod tests {
     fn reads_marks_of_each_architecture() {
         let text = "Package: libc6\nArchitecture: i386\nAuto-Installed: 1\n\n\
                     Package: jq\nArchitecture: amd64\nAuto-Installed: 0\n\nPackage: damaged\n";
-        let marks = Automatic::parse(text.as_bytes());
-        assert!(marks.has("libc6", "i386"));
-        assert!(!marks.has("libc6", "amd64") && !marks.has("jq", "amd64") && !marks.has("damaged", ""));
-        assert_eq!(Automatic::parse(b""), Automatic::default());
+        let marks = AutomaticPackages::parse(text.as_bytes());
+        assert!(marks.contains("libc6", "i386"));
+        assert!(!marks.contains("libc6", "amd64") && !marks.contains("jq", "amd64") && !marks.contains("damaged", ""));
+        assert_eq!(AutomaticPackages::parse(b""), AutomaticPackages::default());
     }
 }

@@ -7,23 +7,23 @@ use crate::words::AbsPath;
 type Result<T> = std::result::Result<T, SystemError>;
 
 /// Directory of the package lists.
-const LISTS: &str = "/var/lib/apt/lists";
+const LISTS_DIRECTORY: &str = "/var/lib/apt/lists";
 
 /// The variable `$(ARCH)` as written in the names of package lists.
-const ARCHITECTURE: &str = "%24(ARCH)";
+const ENCODED_ARCH_VARIABLE: &str = "%24(ARCH)";
 
 /// File name suffixes of package lists. After an update, each repository has a file with at least one of these
 /// suffixes. An unsigned repository may have only a `Packages` file.
-const SUFFIXES: [&str; 3] = ["InRelease", "Release", "Packages"];
+const LIST_SUFFIXES: [&str; 3] = ["InRelease", "Release", "Packages"];
 
 /// Returns whether apt has downloaded the package lists for every suite of the repository `source`.
 ///
 /// `architecture` replaces the variable `$(ARCH)` in repository URLs.
-pub(super) fn is_read(root: &Root, source: &PackageSource, architecture: &str) -> Result<bool> {
-    let directory = AbsPath::new(LISTS).map_err(|error| SystemError::Other(error.to_string()))?;
+pub(super) fn has_downloaded_lists(root: &Root, source: &PackageSource, architecture: &str) -> Result<bool> {
+    let directory = AbsPath::new(LISTS_DIRECTORY).map_err(|error| SystemError::Other(error.to_string()))?;
     let names = root.list(&directory)?.unwrap_or_default();
     let is_downloaded = |list: &String| {
-        let list = list.replace(ARCHITECTURE, architecture);
+        let list = list.replace(ENCODED_ARCH_VARIABLE, architecture);
         let mut suffixes = names.iter().filter_map(|name| name.strip_prefix(list.as_str()));
         suffixes.any(|rest| {
             // A repository without a `Release` file has only per-component lists, such as `main_binary-amd64_Packages`.
@@ -32,7 +32,7 @@ pub(super) fn is_read(root: &Root, source: &PackageSource, architecture: &str) -
                 _ => rest,
             };
             // Accept any file extension, because `Packages` files may be compressed.
-            SUFFIXES
+            LIST_SUFFIXES
                 .iter()
                 .any(|end| rest == *end || rest.starts_with(&format!("{end}.")))
         })
@@ -42,7 +42,7 @@ pub(super) fn is_read(root: &Root, source: &PackageSource, architecture: &str) -
 
 /// Returns the arguments that make apt-get update only the repository `source`. apt-get then keeps the package lists of
 /// other repositories, and reports all errors.
-pub(super) fn arguments(source: &PackageSource) -> Vec<String> {
+pub(super) fn update_arguments(source: &PackageSource) -> Vec<String> {
     let options = [
         format!("Dir::Etc::sourcelist={}", source.file),
         "Dir::Etc::sourceparts=-".to_owned(),
@@ -76,7 +76,7 @@ mod tests {
                 file: AbsPath::new("/etc/apt/sources.list.d/x.sources").unwrap(),
                 lists: lists.iter().map(|list| (*list).to_owned()).collect(),
             };
-            is_read(&root, &source, "amd64").unwrap()
+            has_downloaded_lists(&root, &source, "amd64").unwrap()
         };
         assert!(is_read(&[
             "h_debian_dists_sid_",

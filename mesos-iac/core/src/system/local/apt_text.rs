@@ -7,8 +7,8 @@ use crate::words::{check_package_name, check_package_version};
 ///
 /// If a version that ends in `+` isn't available, apt-get drops the `+` and installs the resulting version instead.
 /// [`super::apt::Apt::install`] detects the wrong version afterwards.
-pub(super) fn operand(package: &PackageRequest) -> Result<String, SystemError> {
-    let name = plain_operand(&package.name)?;
+pub(super) fn package_operand(package: &PackageRequest) -> Result<String, SystemError> {
+    let name = name_operand(&package.name)?;
     let Some(version) = &package.version else {
         return Ok(name);
     };
@@ -22,7 +22,7 @@ pub(super) fn operand(package: &PackageRequest) -> Result<String, SystemError> {
 ///
 /// Appends `:native` to a name that ends in `+` or `-`. Otherwise, if no package has that name, apt-get would read
 /// `NAME+` as "install `NAME`" and `NAME-` as "remove `NAME`".
-pub(super) fn plain_operand(name: &str) -> Result<String, SystemError> {
+pub(super) fn name_operand(name: &str) -> Result<String, SystemError> {
     check_package_name(name).map_err(|error| SystemError::Other(error.to_string()))?;
     Ok(match name.ends_with(['+', '-']) {
         true => format!("{name}:native"),
@@ -62,8 +62,8 @@ fn parse_simulation_line(line: &str) -> Option<PackageChange> {
 }
 
 /// Returns whether the package lists may be outdated: a package or version is missing, or a file can't be downloaded.
-pub(super) fn may_be_stale(output: &Output) -> bool {
-    const MESSAGES: [&str; 6] = [
+pub(super) fn lists_may_be_stale(output: &Output) -> bool {
+    const STALE_LIST_MESSAGES: [&str; 6] = [
         "Unable to locate package",
         "has no installation candidate",
         "was not found",
@@ -74,12 +74,12 @@ pub(super) fn may_be_stale(output: &Output) -> bool {
     let stderr = String::from_utf8_lossy(&output.stderr);
     stderr
         .lines()
-        .any(|line| line.starts_with("E: ") && MESSAGES.iter().any(|message| line.contains(*message)))
+        .any(|line| line.starts_with("E: ") && STALE_LIST_MESSAGES.iter().any(|message| line.contains(*message)))
 }
 
 /// Returns whether apt-get failed because the package lists or archives are locked. apt-get does not wait for these
 /// locks.
-pub(super) fn is_locked(output: &Output) -> bool {
+pub(super) fn is_lock_failure(output: &Output) -> bool {
     String::from_utf8_lossy(&output.stderr).contains("Could not get lock")
 }
 
@@ -104,7 +104,7 @@ pub(super) fn download_errors(output: &Output) -> Vec<String> {
 }
 
 /// Returns the names of the packages for which apt-get could not find the requested version.
-pub(super) fn missing_versions(output: &Output) -> Vec<String> {
+pub(super) fn packages_with_missing_version(output: &Output) -> Vec<String> {
     let stderr = String::from_utf8_lossy(&output.stderr);
     // Parse lines such as: E: Version '1.0-1' for 'mesos' was not found
     let names = stderr.lines().filter_map(|line| {
@@ -115,7 +115,7 @@ pub(super) fn missing_versions(output: &Output) -> Vec<String> {
 }
 
 /// Returns the versions in the output of `apt-cache madison`, newest first.
-pub(super) fn madison_versions(output: &[u8]) -> Vec<String> {
+pub(super) fn parse_madison_versions(output: &[u8]) -> Vec<String> {
     let text = String::from_utf8_lossy(output);
     let versions = text.lines().filter_map(|line| line.split('|').nth(1));
     let mut versions: Vec<String> = versions.map(|version| version.trim().to_owned()).collect();
@@ -124,7 +124,7 @@ pub(super) fn madison_versions(output: &[u8]) -> Vec<String> {
 }
 
 /// Returns the held packages that apt-get would have to change.
-pub(super) fn changed_holds(output: &Output) -> Vec<String> {
+pub(super) fn held_packages_to_change(output: &Output) -> Vec<String> {
     let stdout = String::from_utf8_lossy(&output.stdout);
     let mut lines = stdout.lines();
     lines.find(|line| *line == "The following held packages will be changed:");
@@ -134,7 +134,7 @@ pub(super) fn changed_holds(output: &Output) -> Vec<String> {
 
 /// Splits apt-get's report of unmet dependencies into words. The result includes package names, versions and other
 /// text.
-pub(super) fn unmet_dependencies(output: &Output) -> Vec<String> {
+pub(super) fn unmet_dependency_words(output: &Output) -> Vec<String> {
     let stdout = String::from_utf8_lossy(&output.stdout);
     let mut lines = stdout.lines();
     lines.find(|line| *line == "The following packages have unmet dependencies:");
@@ -211,28 +211,28 @@ mod tests {
     }
 
     #[test]
-    fn accepts_only_names_and_versions() {
+    fn operand_requires_a_valid_name_and_version() {
         for name in ["libc6:i386", "zookeeperd", "0ad", "lib32gcc-s1", "python3.11"] {
-            assert_eq!(operand(&request(name, None)).unwrap(), name);
+            assert_eq!(package_operand(&request(name, None)).unwrap(), name);
         }
         assert_eq!(
-            operand(&request("mesos", Some("1:1.11.0~rc1-2+b1"))).unwrap(),
+            package_operand(&request("mesos", Some("1:1.11.0~rc1-2+b1"))).unwrap(),
             "mesos=1:1.11.0~rc1-2+b1"
         );
-        let error = operand(&request("a b", None)).unwrap_err().to_string();
+        let error = package_operand(&request("a b", None)).unwrap_err().to_string();
         assert!(error.contains("\"a b\""), "{error}");
-        let error = operand(&request("mesos", Some("1-"))).unwrap_err().to_string();
+        let error = package_operand(&request("mesos", Some("1-"))).unwrap_err().to_string();
         assert!(error.starts_with("invalid version of mesos: "), "{error}");
     }
 
     #[test]
     fn adds_the_architecture_to_ambiguous_names() {
         for name in ["g++", "cron-", "cron+"] {
-            assert_eq!(operand(&request(name, None)).unwrap(), format!("{name}:native"));
-            assert_eq!(plain_operand(name).unwrap(), format!("{name}:native"));
+            assert_eq!(package_operand(&request(name, None)).unwrap(), format!("{name}:native"));
+            assert_eq!(name_operand(name).unwrap(), format!("{name}:native"));
         }
         assert_eq!(
-            operand(&request("g++", Some("4:12.2.0-3"))).unwrap(),
+            package_operand(&request("g++", Some("4:12.2.0-3"))).unwrap(),
             "g++:native=4:12.2.0-3"
         );
     }
@@ -276,7 +276,7 @@ mod tests {
             "dpkg: error processing package x (--configure): installed x package post-installation script subprocess \
              returned error exit status 1"
         );
-        assert!(!may_be_stale(&failed));
+        assert!(!lists_may_be_stale(&failed));
         let unmet = output(
             "The following packages have unmet dependencies:\n a : Depends: b (= 1) but 2 is to be installed\n",
             "E: Unable to correct problems, you have held broken packages.\n",
@@ -298,13 +298,13 @@ mod tests {
             "The following held packages will be changed:\n  libmesos mesos\nThe following packages will be upgraded:\n  x\n",
             "E: Held packages were changed and -y was used without --allow-change-held-packages.\n",
         );
-        assert_eq!(changed_holds(&held), ["libmesos", "mesos"]);
-        assert_eq!(changed_holds(&unmet), [""; 0]);
-        assert!(unmet_dependencies(&unmet).contains(&"b".to_owned()));
+        assert_eq!(held_packages_to_change(&held), ["libmesos", "mesos"]);
+        assert_eq!(held_packages_to_change(&unmet), [""; 0]);
+        assert!(unmet_dependency_words(&unmet).contains(&"b".to_owned()));
         let version = output("", "E: Version '1.0-1' for 'mesos' was not found\n");
-        assert_eq!(missing_versions(&version), ["mesos"]);
+        assert_eq!(packages_with_missing_version(&version), ["mesos"]);
         assert_eq!(
-            madison_versions(
+            parse_madison_versions(
                 b" mesos | 1:2-1 | file:/a ./ Packages\n mesos | 1:2-1 | file:/b ./ Packages\n mesos | 1 | x\n"
             ),
             ["1:2-1", "1"]
@@ -320,6 +320,6 @@ mod tests {
         );
         let unknown = output("", "E: Unable to locate package nosuch\n");
         assert_eq!(summary(&unknown), "Unable to locate package nosuch");
-        assert!(may_be_stale(&unknown));
+        assert!(lists_may_be_stale(&unknown));
     }
 }

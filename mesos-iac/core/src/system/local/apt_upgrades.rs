@@ -1,11 +1,11 @@
 //! Uses apt to find newer versions of installed packages, to upgrade the whole host, and to remove unused packages.
 
 use super::apt::{as_str_slices, read_output, simulate};
-use super::apt_text::operand;
-use super::cache::Derived;
+use super::apt_text::package_operand;
+use super::cache::DerivedCache;
 use super::dpkg::Dpkg;
 use super::root::Root;
-use super::services_denied::Denied;
+use super::services_denied::DeniedActions;
 use crate::model::{PackageChange, PackageMaintenance, PackageRequest, SystemError};
 use std::collections::HashMap;
 
@@ -13,7 +13,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 
 /// Paths that determine which upgrades are available. The files in a listed directory need no entries of their own,
 /// because replacing a file also changes the directory's modification time.
-const INPUTS: [&str; 8] = [
+const UPGRADE_INPUT_PATHS: [&str; 8] = [
     "/var/lib/dpkg/status",
     "/var/lib/apt/lists",
     "/etc/apt/apt.conf",
@@ -27,15 +27,15 @@ const INPUTS: [&str; 8] = [
 /// Cached output of `apt list --upgradable`. It maps each package name to a list of `(new version, architecture)`
 /// pairs.
 #[derive(Debug, Default)]
-pub(super) struct Upgradable(Derived<HashMap<String, Vec<(String, String)>>>);
+pub(super) struct UpgradablePackages(DerivedCache<HashMap<String, Vec<(String, String)>>>);
 
-impl Upgradable {
-    pub(super) fn version(&self, root: &Root, dpkg: &Dpkg, name: &str) -> Result<Option<String>> {
+impl UpgradablePackages {
+    pub(super) fn newer_version(&self, root: &Root, dpkg: &Dpkg, name: &str) -> Result<Option<String>> {
         let Some(record) = dpkg.record(name)? else {
             return Ok(None);
         };
-        let list = || Ok(parse_list(&read_output(&["apt", "list", "--upgradable"])?));
-        let all = self.0.get(root, &INPUTS, list)?;
+        let list = || Ok(parse_upgradable_list(&read_output(&["apt", "list", "--upgradable"])?));
+        let all = self.0.get(root, &UPGRADE_INPUT_PATHS, list)?;
         let mut candidates = all
             .get(name.split(':').next().unwrap_or_default())
             .into_iter()
@@ -50,7 +50,7 @@ impl Upgradable {
 }
 
 /// Parses lines such as `jq/stable 1.6-2.1 amd64 [upgradable from: 1.6-2]`.
-fn parse_list(text: &str) -> HashMap<String, Vec<(String, String)>> {
+fn parse_upgradable_list(text: &str) -> HashMap<String, Vec<(String, String)>> {
     let mut all = HashMap::<_, Vec<_>>::new();
     for line in text.lines() {
         if let [source, version, architecture, ..] = *line.split(' ').collect::<Vec<_>>()
@@ -67,9 +67,9 @@ fn parse_list(text: &str) -> HashMap<String, Vec<(String, String)>> {
 /// Returns the changes that `maintenance` would make. For an upgrade, the result includes the packages of any
 /// interrupted transaction, because a run finishes that transaction first.
 pub(super) fn forecast(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
-    let mut changes = simulate(&as_str_slices(&arguments(dpkg, maintenance)?))?;
+    let mut changes = simulate(&as_str_slices(&maintenance_arguments(dpkg, maintenance)?))?;
     if matches!(maintenance, PackageMaintenance::Upgrade { .. }) {
-        for name in dpkg.unfinished()? {
+        for name in dpkg.unfinished_packages()? {
             if !changes.iter().any(|change| change.name == name) {
                 changes.push(PackageChange {
                     from: Some("partially installed".to_owned()),
@@ -83,7 +83,7 @@ pub(super) fn forecast(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Resu
 }
 
 /// Returns the apt-get arguments that perform `maintenance`.
-pub(super) fn arguments(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Result<Vec<String>> {
+pub(super) fn maintenance_arguments(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Result<Vec<String>> {
     let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
     match maintenance {
         PackageMaintenance::Autoremove { purges: false } => Ok(words("--auto-remove autoremove")),
@@ -96,7 +96,7 @@ pub(super) fn arguments(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Res
                 true => "--only-upgrade dist-upgrade --",
                 false => "--only-upgrade --no-remove --with-new-pkgs upgrade --",
             });
-            if !dpkg.unfinished()?.is_empty() {
+            if !dpkg.unfinished_packages()?.is_empty() {
                 arguments.insert(0, "--fix-broken".to_owned());
             }
             for name in except {
@@ -106,7 +106,7 @@ pub(super) fn arguments(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Res
                     && !dpkg.is_held(name)?
                 {
                     let (name, version) = (name.clone(), Some(version));
-                    arguments.push(operand(&PackageRequest { name, version })?);
+                    arguments.push(package_operand(&PackageRequest { name, version })?);
                 }
             }
             Ok(arguments)
@@ -115,10 +115,10 @@ pub(super) fn arguments(dpkg: &Dpkg, maintenance: PackageMaintenance<'_>) -> Res
 }
 
 /// Returns the service actions that package scripts may not perform during `maintenance`.
-pub(super) const fn denied(maintenance: PackageMaintenance<'_>) -> Denied {
+pub(super) const fn denied_service_actions(maintenance: PackageMaintenance<'_>) -> DeniedActions {
     match maintenance {
-        PackageMaintenance::Upgrade { .. } => Denied::Everything,
-        PackageMaintenance::Autoremove { .. } => Denied::AllButStop,
+        PackageMaintenance::Upgrade { .. } => DeniedActions::Everything,
+        PackageMaintenance::Autoremove { .. } => DeniedActions::AllButStop,
     }
 }
 
@@ -127,8 +127,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_candidates_of_each_architecture() {
-        let all = parse_list(
+    fn parses_upgrades_for_each_architecture() {
+        let all = parse_upgradable_list(
             "Listing...\nlibc6/stable,stable-security 2.36-9 amd64 [upgradable from: 2.36-8]\n\
              libc6/stable 2.36-9 i386 [upgradable from: 2.36-8]\n",
         );

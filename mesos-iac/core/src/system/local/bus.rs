@@ -1,4 +1,4 @@
-use super::bus_message::{Answer, Message, MethodCall, PREAMBLE, Value, decode, length_of_rest};
+use super::bus_message::{Answer, FIXED_HEADER_BYTES, Message, MethodCall, Value, decode, length_after_fixed_header};
 use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
@@ -18,7 +18,7 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Connects directly to a peer such as systemd, without going through a message bus.
-    pub(super) fn to_peer(socket: &Path, time_out: Duration) -> io::Result<Self> {
+    pub(super) fn connect_to_peer(socket: &Path, time_out: Duration) -> io::Result<Self> {
         let stream = UnixStream::connect(socket)?;
         stream.set_write_timeout(Some(time_out))?;
         let mut connection = Self {
@@ -30,8 +30,8 @@ impl Connection {
     }
 
     /// Connects to a bus.
-    pub(super) fn to_bus(socket: &Path, time_out: Duration) -> io::Result<Self> {
-        let mut connection = Self::to_peer(socket, time_out)?;
+    pub(super) fn connect_to_bus(socket: &Path, time_out: Duration) -> io::Result<Self> {
+        let mut connection = Self::connect_to_peer(socket, time_out)?;
         let hello = MethodCall {
             destination: "org.freedesktop.DBus",
             path: "/org/freedesktop/DBus",
@@ -39,7 +39,7 @@ impl Connection {
             member: "Hello",
             arguments: &[],
         };
-        for answer in connection.ask(&[hello], time_out)? {
+        for answer in connection.call_methods(&[hello], time_out)? {
             answer.map_err(|(name, text)| io::Error::other(format!("{name}: {text}")))?;
         }
         Ok(connection)
@@ -73,7 +73,7 @@ impl Connection {
     }
 
     /// Sends all calls at once, and returns the responses in the order of the calls.
-    pub(super) fn ask(
+    pub(super) fn call_methods(
         &mut self,
         calls: &[MethodCall<'_>],
         time_out: Duration,
@@ -101,13 +101,13 @@ impl Connection {
 
     fn receive(&mut self, deadline: Instant) -> io::Result<Message> {
         let invalid = || io::Error::new(io::ErrorKind::InvalidData, "invalid response");
-        let mut message = vec![0; PREAMBLE];
+        let mut message = vec![0; FIXED_HEADER_BYTES];
         self.read_remaining(&mut message, 0, deadline)?;
-        let rest = length_of_rest(&message)
+        let rest = length_after_fixed_header(&message)
             .filter(|length| *length <= MAX_MESSAGE_BYTES)
             .ok_or_else(invalid)?;
-        message.resize(PREAMBLE + rest, 0);
-        self.read_remaining(&mut message, PREAMBLE, deadline)?;
+        message.resize(FIXED_HEADER_BYTES + rest, 0);
+        self.read_remaining(&mut message, FIXED_HEADER_BYTES, deadline)?;
         decode(&message).ok_or_else(invalid)
     }
 
@@ -144,7 +144,7 @@ mod tests {
     use std::os::unix::net::UnixListener;
     use std::thread;
 
-    const LONG: Duration = Duration::from_secs(30);
+    const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 
     /// Starts a fake D-Bus peer that replies to each request with the next item of `answers`.
     fn start_peer(answers: Vec<Vec<u8>>) -> (tempfile::TempDir, std::path::PathBuf) {
@@ -177,16 +177,16 @@ mod tests {
     #[test]
     fn rejects_invalid_peers() {
         let (_directory, socket) = start_peer(vec![b"REJECTED EXTERNAL\r\n".to_vec()]);
-        let error = Connection::to_peer(&socket, LONG).unwrap_err();
+        let error = Connection::connect_to_peer(&socket, LONG_TIMEOUT).unwrap_err();
         assert_eq!(error.to_string(), "authentication rejected: REJECTED EXTERNAL");
         let (_directory, socket) = start_peer(vec![b"OK 0123\r\n".to_vec(), vec![b'x'; 64]]);
-        let mut connection = Connection::to_peer(&socket, LONG).unwrap();
-        let error = connection.ask(&[sample_call()], LONG).unwrap_err();
+        let mut connection = Connection::connect_to_peer(&socket, LONG_TIMEOUT).unwrap();
+        let error = connection.call_methods(&[sample_call()], LONG_TIMEOUT).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
     }
 
     #[test]
-    fn sends_begin_with_the_authentication() {
+    fn sends_begin_and_auth_commands_together() {
         let (client, mut peer) = UnixStream::pair().unwrap();
         let mut connection = Connection {
             stream: BufReader::new(client),
@@ -203,9 +203,11 @@ mod tests {
     #[test]
     fn times_out_without_a_response() {
         let (_directory, socket) = start_peer(vec![b"OK 0123\r\n".to_vec()]);
-        let mut connection = Connection::to_peer(&socket, LONG).unwrap();
+        let mut connection = Connection::connect_to_peer(&socket, LONG_TIMEOUT).unwrap();
         let begun = Instant::now();
-        let error = connection.ask(&[sample_call()], Duration::from_millis(50)).unwrap_err();
+        let error = connection
+            .call_methods(&[sample_call()], Duration::from_millis(50))
+            .unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
         assert!(begun.elapsed() < Duration::from_secs(10));
     }

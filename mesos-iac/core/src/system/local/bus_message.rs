@@ -70,18 +70,18 @@ impl Argument<'_> {
 
 const METHOD_CALL: u8 = 1;
 const METHOD_RETURN: u8 = 2;
-const ERROR: u8 = 3;
+const ERROR_REPLY: u8 = 3;
 
-const PATH: u8 = 1;
-const INTERFACE: u8 = 2;
-const MEMBER: u8 = 3;
-const ERROR_NAME: u8 = 4;
-const REPLY_SERIAL: u8 = 5;
-const DESTINATION: u8 = 6;
-const SIGNATURE: u8 = 8;
+const PATH_FIELD: u8 = 1;
+const INTERFACE_FIELD: u8 = 2;
+const MEMBER_FIELD: u8 = 3;
+const ERROR_NAME_FIELD: u8 = 4;
+const REPLY_SERIAL_FIELD: u8 = 5;
+const DESTINATION_FIELD: u8 = 6;
+const SIGNATURE_FIELD: u8 = 8;
 
 /// Size in bytes of a message's fixed header. This header specifies how many bytes follow it.
-pub(super) const PREAMBLE: usize = 16;
+pub(super) const FIXED_HEADER_BYTES: usize = 16;
 
 impl MethodCall<'_> {
     /// Encodes the message in little-endian order.
@@ -92,12 +92,12 @@ impl MethodCall<'_> {
         }
         let mut fields = Writer(Vec::new());
         let signature: String = self.arguments.iter().map(Argument::signature).collect();
-        fields.write_field(PATH, "o", self.path);
-        fields.write_field(INTERFACE, "s", self.interface);
-        fields.write_field(MEMBER, "s", self.member);
-        fields.write_field(DESTINATION, "s", self.destination);
+        fields.write_field(PATH_FIELD, "o", self.path);
+        fields.write_field(INTERFACE_FIELD, "s", self.interface);
+        fields.write_field(MEMBER_FIELD, "s", self.member);
+        fields.write_field(DESTINATION_FIELD, "s", self.destination);
         if !signature.is_empty() {
-            fields.write_field(SIGNATURE, "g", &signature);
+            fields.write_field(SIGNATURE_FIELD, "g", &signature);
         }
         let mut message = Writer(vec![b'l', METHOD_CALL, 0, 1]);
         message.write_number(body.0.len());
@@ -201,7 +201,7 @@ impl Writer {
 }
 
 /// Returns the number of bytes that follow the fixed header (`preamble`), or `None` if that header is invalid.
-pub(super) fn length_of_rest(preamble: &[u8]) -> Option<usize> {
+pub(super) fn length_after_fixed_header(preamble: &[u8]) -> Option<usize> {
     let mut reader = Reader::new(preamble)?;
     reader.position = 4;
     let body = reader.read_number()?;
@@ -216,20 +216,20 @@ pub(super) fn length_of_rest(preamble: &[u8]) -> Option<usize> {
 /// Decodes a message, or returns `None` if it is invalid.
 pub(super) fn decode(message: &[u8]) -> Option<Message> {
     let kind = *message.get(1)?;
-    if kind != METHOD_RETURN && kind != ERROR {
+    if kind != METHOD_RETURN && kind != ERROR_REPLY {
         return Some(Message::Other);
     }
     let mut reader = Reader::new(message)?;
     reader.position = 12;
-    let fields_end = PREAMBLE.checked_add(usize::try_from(reader.read_number()?).ok()?)?;
+    let fields_end = FIXED_HEADER_BYTES.checked_add(usize::try_from(reader.read_number()?).ok()?)?;
     let (mut to, mut error, mut signature) = (None, String::new(), String::new());
     while reader.position < fields_end {
-        reader.pad(8);
+        reader.skip_padding(8);
         let code = reader.read_byte()?;
         match (code, reader.read_signature()?.as_str()) {
-            (REPLY_SERIAL, "u") => to = Some(reader.read_number()?),
-            (ERROR_NAME, "s") => error = reader.read_text()?,
-            (SIGNATURE, "g") => signature = reader.read_signature()?,
+            (REPLY_SERIAL_FIELD, "u") => to = Some(reader.read_number()?),
+            (ERROR_NAME_FIELD, "s") => error = reader.read_text()?,
+            (SIGNATURE_FIELD, "g") => signature = reader.read_signature()?,
             (_, "s" | "o") => drop(reader.read_text()?),
             (_, "g") => drop(reader.read_signature()?),
             (_, "u") => drop(reader.read_number()?),
@@ -237,8 +237,8 @@ pub(super) fn decode(message: &[u8]) -> Option<Message> {
         }
     }
     reader.position = fields_end;
-    reader.pad(8);
-    let outcome = if kind == ERROR {
+    reader.skip_padding(8);
+    let outcome = if kind == ERROR_REPLY {
         let text = if signature.starts_with('s') {
             reader.read_text()?
         } else {
@@ -271,7 +271,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    const fn pad(&mut self, to: usize) {
+    const fn skip_padding(&mut self, to: usize) {
         self.position = self.position.next_multiple_of(to);
     }
 
@@ -287,7 +287,7 @@ impl<'a> Reader<'a> {
     }
 
     fn read_number(&mut self) -> Option<u32> {
-        self.pad(4);
+        self.skip_padding(4);
         let bytes = self.take(4)?.try_into().ok()?;
         Some(if self.is_little {
             u32::from_le_bytes(bytes)
@@ -314,11 +314,11 @@ impl<'a> Reader<'a> {
     /// Reads an array of strings or string pairs. `alignment` is 4 for strings and 8 for pairs.
     fn read_texts(&mut self, alignment: usize) -> Option<Vec<String>> {
         let length = usize::try_from(self.read_number()?).ok()?;
-        self.pad(alignment);
+        self.skip_padding(alignment);
         let end = self.position.checked_add(length)?;
         let mut texts = Vec::new();
         while self.position < end {
-            self.pad(alignment);
+            self.skip_padding(alignment);
             texts.push(self.read_text()?);
             if alignment == 8 {
                 texts.push(self.read_text()?);
@@ -335,7 +335,7 @@ impl<'a> Reader<'a> {
             "as" => self.read_texts(4).map(Value::Texts),
             "a(ss)" => self.read_texts(8).map(Value::Texts),
             "(ss)" => {
-                self.pad(8);
+                self.skip_padding(8);
                 Some(Value::Texts(vec![self.read_text()?, self.read_text()?]))
             }
             "v" => {
@@ -358,12 +358,12 @@ mod tests {
 
     fn encode_answer(kind: u8, to: u32, signature: &str, error: Option<&str>, body: &[u8]) -> Vec<u8> {
         let mut fields = Writer(Vec::new());
-        fields.0.push(REPLY_SERIAL);
+        fields.0.push(REPLY_SERIAL_FIELD);
         fields.write_signature("u");
         fields.write_number(to as usize);
-        fields.write_field(SIGNATURE, "g", signature);
+        fields.write_field(SIGNATURE_FIELD, "g", signature);
         if let Some(error) = error {
-            fields.write_field(ERROR_NAME, "s", error);
+            fields.write_field(ERROR_NAME_FIELD, "s", error);
         }
         let mut message = Writer(vec![b'l', kind, 0, 1]);
         message.write_number(body.len());
@@ -394,7 +394,10 @@ mod tests {
         let bytes = call.encode(3);
         assert_eq!(&bytes[..12], b"l\x01\x00\x01\x06\x00\x00\x00\x03\x00\x00\x00");
         assert_eq!(&bytes[16..26], b"\x01\x01o\x00\x01\x00\x00\x00/\x00");
-        assert_eq!(bytes.len(), PREAMBLE + length_of_rest(&bytes[..PREAMBLE]).unwrap());
+        assert_eq!(
+            bytes.len(),
+            FIXED_HEADER_BYTES + length_after_fixed_header(&bytes[..FIXED_HEADER_BYTES]).unwrap()
+        );
         assert!(bytes.ends_with(b"\x01\x00\x00\x00x\x00"));
         assert_eq!(decode(&bytes), Some(Message::Other));
     }
@@ -427,7 +430,10 @@ mod tests {
             outcome: Ok(Value::Text("active".into())),
         };
         assert_eq!(decode(&text), Some(Message::Answer(expected)));
-        assert_eq!(text.len(), PREAMBLE + length_of_rest(&text).unwrap());
+        assert_eq!(
+            text.len(),
+            FIXED_HEADER_BYTES + length_after_fixed_header(&text).unwrap()
+        );
         assert_eq!(
             decode_outcome(&encode_answer(
                 METHOD_RETURN,
@@ -439,7 +445,13 @@ mod tests {
             Ok(Value::Flag(true))
         );
         assert_eq!(
-            decode_outcome(&encode_answer(ERROR, 5, "s", Some("a.No"), b"\x02\x00\x00\x00no\x00")),
+            decode_outcome(&encode_answer(
+                ERROR_REPLY,
+                5,
+                "s",
+                Some("a.No"),
+                b"\x02\x00\x00\x00no\x00"
+            )),
             Err(("a.No".into(), "no".into()))
         );
         assert_eq!(
@@ -482,7 +494,7 @@ mod tests {
             let mut damaged = whole.clone();
             damaged[index] ^= 0xff;
             // The result doesn't matter. Decoding must not panic or read out of bounds.
-            let _read = (decode(&damaged), length_of_rest(&damaged));
+            let _read = (decode(&damaged), length_after_fixed_header(&damaged));
         }
     }
 }

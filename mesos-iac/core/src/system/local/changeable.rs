@@ -2,7 +2,7 @@
 
 use super::errors::{kernel_error, path_error};
 use super::files::Files;
-use super::root::{AtEnd, Lookup};
+use super::root::{Lookup, TrailingLink};
 use crate::model::{PathChange, SystemError};
 use crate::words::AbsPath;
 use rustix::fs::{AtFlags, FileType, Mode, OFlags, StatVfsMountFlags, StatxAttributes, StatxFlags};
@@ -67,7 +67,7 @@ impl Files {
     /// # Errors
     /// The path or its directory is immutable, read-only, a mount point or unsafe to change.
     pub fn require_changeable(&self, path: &AbsPath, change: PathChange) -> Result<()> {
-        let Lookup::DirEntry(dir_entry) = self.root().look_up(path, AtEnd::Stay)? else {
+        let Lookup::DirEntry(dir_entry) = self.root().look_up(path, TrailingLink::Stay)? else {
             return Ok(());
         };
         let failed = |error| kernel_error("look up", path, error);

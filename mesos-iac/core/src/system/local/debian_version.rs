@@ -35,7 +35,7 @@ fn compare_part(mut left: &str, mut right: &str) -> Ordering {
             (take_leading_run(&mut left, false), take_leading_run(&mut right, false)),
             (take_leading_run(&mut left, true), take_leading_run(&mut right, true)),
         );
-        let order = compare_words(words.0, words.1).then_with(|| compare_numbers(numbers.0, numbers.1));
+        let order = compare_non_digits(words.0, words.1).then_with(|| compare_numbers(numbers.0, numbers.1));
         if order != Ordering::Equal {
             return order;
         }
@@ -51,7 +51,7 @@ fn take_leading_run<'a>(text: &mut &'a str, digits: bool) -> &'a str {
     front
 }
 
-fn compare_words(left: &str, right: &str) -> Ordering {
+fn compare_non_digits(left: &str, right: &str) -> Ordering {
     // The sort order is: `~`, end of text, letters, all other characters.
     let rank = |c: Option<u8>| match c {
         Some(b'~') => (0, 0),

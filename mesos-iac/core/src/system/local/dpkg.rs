@@ -1,26 +1,26 @@
-use super::cache::{Identity, identity};
+use super::cache::{FileFingerprint, file_fingerprint};
 use super::convert::{join, path};
 use super::dpkg_status::{PackageRecord, PackageState, Packages};
-use super::root::{AtEnd, Root};
+use super::root::{Root, TrailingLink};
 use crate::model::SystemError;
 use crate::words::AbsPath;
 use std::sync::{Arc, Mutex, PoisonError};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-const STATUS: &str = "/var/lib/dpkg/status";
-const JOURNAL: &str = "/var/lib/dpkg/updates";
+const STATUS_FILE: &str = "/var/lib/dpkg/status";
+const JOURNAL_DIRECTORY: &str = "/var/lib/dpkg/updates";
 
 /// A cached view of dpkg's database. The database is read again when it has changed.
 #[derive(Debug)]
 pub(super) struct Dpkg {
     root: Arc<Root>,
-    cached: Mutex<Option<(Stamp, Arc<Packages>)>>,
+    cached: Mutex<Option<(DatabaseFingerprint, Arc<Packages>)>>,
 }
 
 /// Fingerprints of dpkg's status file and journal directory. Each new journal entry changes the directory, because dpkg
 /// renames entries into place.
-type Stamp = (Identity, Identity);
+type DatabaseFingerprint = (FileFingerprint, FileFingerprint);
 
 impl Dpkg {
     pub(super) const fn new(root: Arc<Root>) -> Self {
@@ -61,17 +61,22 @@ impl Dpkg {
 
     /// Returns the native architecture, such as `amd64`.
     pub(super) fn architecture(&self) -> Result<Option<String>> {
-        Ok(self.packages()?.native().map(str::to_owned))
+        Ok(self.packages()?.native_architecture().map(str::to_owned))
     }
 
     /// Returns the sorted names of packages with an interrupted installation.
-    pub(super) fn unfinished(&self) -> Result<Vec<String>> {
-        Ok(self.packages()?.unfinished().into_iter().map(str::to_owned).collect())
+    pub(super) fn unfinished_packages(&self) -> Result<Vec<String>> {
+        Ok(self
+            .packages()?
+            .unfinished_packages()
+            .into_iter()
+            .map(str::to_owned)
+            .collect())
     }
 
     fn packages(&self) -> Result<Arc<Packages>> {
-        let (status, journal) = (path(STATUS)?, path(JOURNAL)?);
-        let stamp = (self.identity(&status)?, self.identity(&journal)?);
+        let (status, journal) = (path(STATUS_FILE)?, path(JOURNAL_DIRECTORY)?);
+        let stamp = (self.fingerprint_of(&status)?, self.fingerprint_of(&journal)?);
         let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((cached_stamp, packages)) = &*cached
             && *cached_stamp == stamp
@@ -93,15 +98,18 @@ impl Dpkg {
             let entry = join(&journal, name)?;
             parts.extend(self.root.read(&entry)?);
         }
-        let packages = Arc::new(Packages::read(parts.iter().map(Vec::as_slice)));
+        let packages = Arc::new(Packages::parse(parts.iter().map(Vec::as_slice)));
         *cached = Some((stamp, Arc::clone(&packages)));
         drop(cached);
         Ok(packages)
     }
 
-    fn identity(&self, path: &AbsPath) -> Result<Identity> {
-        let dir_entry = self.root.look_up_to_read(path, AtEnd::Follow)?;
-        Ok(dir_entry.and_then(|dir_entry| dir_entry.stat).as_ref().map(identity))
+    fn fingerprint_of(&self, path: &AbsPath) -> Result<FileFingerprint> {
+        let dir_entry = self.root.look_up_to_read(path, TrailingLink::Follow)?;
+        Ok(dir_entry
+            .and_then(|dir_entry| dir_entry.stat)
+            .as_ref()
+            .map(file_fingerprint))
     }
 }
 
@@ -124,11 +132,11 @@ mod tests {
         assert_eq!(dpkg.version("mesos").unwrap().as_deref(), Some("1.10"));
         std::fs::write(database.join("status"), stanza("1.11.0", "unpacked")).unwrap();
         assert_eq!(dpkg.version("mesos").unwrap(), None);
-        assert_eq!(dpkg.unfinished().unwrap(), ["mesos"]);
+        assert_eq!(dpkg.unfinished_packages().unwrap(), ["mesos"]);
         std::fs::write(database.join("updates/tmp.i"), "garbage").unwrap();
         std::fs::write(database.join("updates/0001"), stanza("1.11.1", "half-configured")).unwrap();
         std::fs::write(database.join("updates/0002"), stanza("1.11.1", "installed")).unwrap();
         assert_eq!(dpkg.version("mesos").unwrap().as_deref(), Some("1.11.1"));
-        assert!(dpkg.unfinished().unwrap().is_empty());
+        assert!(dpkg.unfinished_packages().unwrap().is_empty());
     }
 }

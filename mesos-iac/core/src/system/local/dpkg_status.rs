@@ -42,7 +42,7 @@ pub(super) struct Packages {
 impl Packages {
     /// Parses `parts`, which holds the status file and then the journal files, oldest first. Later records replace
     /// earlier ones.
-    pub(super) fn read<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Self {
+    pub(super) fn parse<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Self {
         let mut packages = Self::default();
         for part in parts {
             let mut stanza = Stanza::default();
@@ -51,7 +51,7 @@ impl Packages {
                     packages.add(&stanza);
                     stanza = Stanza::default();
                 } else {
-                    stanza.read(line);
+                    stanza.parse_line(line);
                 }
             }
             packages.add(&stanza);
@@ -144,7 +144,7 @@ impl Packages {
     }
 
     /// Returns the native architecture.
-    pub(super) fn native(&self) -> Option<&str> {
+    pub(super) fn native_architecture(&self) -> Option<&str> {
         self.native.as_deref()
     }
 
@@ -153,7 +153,7 @@ impl Packages {
     }
 
     /// Returns the sorted names of packages with an interrupted installation.
-    pub(super) fn unfinished(&self) -> Vec<&str> {
+    pub(super) fn unfinished_packages(&self) -> Vec<&str> {
         let is_unfinished =
             |record: &PackageRecord| matches!(record.state, PackageState::Unfinished | PackageState::Broken);
         let packages = self
@@ -177,7 +177,7 @@ struct Stanza<'a> {
 }
 
 impl<'a> Stanza<'a> {
-    fn read(&mut self, line: &'a [u8]) {
+    fn parse_line(&mut self, line: &'a [u8]) {
         // Match on the first letter, to skip the many irrelevant lines quickly.
         let (field, label): (&mut &[u8], &[u8]) = match line.first() {
             Some(b'P' | b'p') if matches!(line.get(1), Some(b'r' | b'R')) => (&mut self.provides, b"Provides:"),
@@ -212,7 +212,7 @@ fn parse_state(status: &[u8]) -> PackageState {
 mod tests {
     use super::*;
 
-    const STATUS: &str = "\
+    const SAMPLE_STATUS_FILE: &str = "\
 Package: dpkg
 Status: install ok installed
 Priority: required
@@ -264,27 +264,27 @@ Status: install ok installed
 Architecture: i386
 Version: 1:1.0";
 
-    fn lookup(packages: &Packages, name: &str) -> Option<(String, PackageState)> {
+    fn version_and_state(packages: &Packages, name: &str) -> Option<(String, PackageState)> {
         packages.find(name).map(|record| (record.version.clone(), record.state))
     }
 
     #[test]
     fn distinguishes_package_states() {
-        let packages = Packages::read([STATUS.as_bytes()]);
-        let version = |name| lookup(&packages, name).unwrap();
+        let packages = Packages::parse([SAMPLE_STATUS_FILE.as_bytes()]);
+        let version = |name| version_and_state(&packages, name).unwrap();
         assert_eq!(version("mesos"), ("1.11.0-2.0.1".into(), PackageState::Installed));
         assert_eq!(version("gone").1, PackageState::Absent);
         assert_eq!(version("selected").1, PackageState::Absent);
         assert_eq!(version("zookeeperd").1, PackageState::Unfinished);
         assert_eq!(version("broken").1, PackageState::Broken);
-        assert_eq!(packages.unfinished(), ["broken", "zookeeperd"]);
-        assert_eq!(lookup(&packages, "not-a-package"), None);
+        assert_eq!(packages.unfinished_packages(), ["broken", "zookeeperd"]);
+        assert_eq!(version_and_state(&packages, "not-a-package"), None);
     }
 
     #[test]
     fn prefers_the_native_architecture() {
-        let packages = Packages::read([STATUS.as_bytes()]);
-        let version = |name| lookup(&packages, name).map(|(version, _)| version);
+        let packages = Packages::parse([SAMPLE_STATUS_FILE.as_bytes()]);
+        let version = |name| version_and_state(&packages, name).map(|(version, _)| version);
         assert_eq!(version("libc6").as_deref(), Some("2.36-9+deb12u10"));
         assert_eq!(version("libc6:i386").as_deref(), Some("2.36-9+deb12u9"));
         assert_eq!(version("libc6:amd64").as_deref(), Some("2.36-9+deb12u10"));
@@ -297,10 +297,10 @@ Version: 1:1.0";
     fn journal_overrides_the_status_file() {
         let journal =
             "Package: zookeeperd\nStatus: install ok installed\nArchitecture: all\nVersion: 3.8.0-11+deb12u3\n";
-        let packages = Packages::read([STATUS.as_bytes(), journal.as_bytes()]);
-        let (version, state) = lookup(&packages, "zookeeperd").unwrap();
+        let packages = Packages::parse([SAMPLE_STATUS_FILE.as_bytes(), journal.as_bytes()]);
+        let (version, state) = version_and_state(&packages, "zookeeperd").unwrap();
         assert_eq!((version.as_str(), state), ("3.8.0-11+deb12u3", PackageState::Installed));
-        assert_eq!(packages.unfinished(), ["broken"]);
+        assert_eq!(packages.unfinished_packages(), ["broken"]);
     }
 
     #[test]
@@ -312,7 +312,7 @@ Version: 1:1.0";
             )
         };
         let (installed, removed) = (status("installed"), status("config-files"));
-        let packages = Packages::read([installed.as_bytes()]);
+        let packages = Packages::parse([installed.as_bytes()]);
         for (name, version, provider) in [
             ("libcurl4", None, Some("libcurl4t64")),
             ("libcurl4:amd64", None, Some("libcurl4t64")),
@@ -324,7 +324,7 @@ Version: 1:1.0";
         ] {
             assert_eq!(packages.find_provider(name, version), provider, "{name} {version:?}");
         }
-        let packages = Packages::read([installed.as_bytes(), removed.as_bytes()]);
+        let packages = Packages::parse([installed.as_bytes(), removed.as_bytes()]);
         assert_eq!(packages.find_provider("libcurl4", None), None);
     }
 
@@ -337,7 +337,7 @@ Version: 1:1.0";
             "\u{0}\u{1}",
             ": :\nVersion: 1",
         ] {
-            assert!(Packages::read([text.as_bytes()]).names.is_empty(), "{text:?}");
+            assert!(Packages::parse([text.as_bytes()]).names.is_empty(), "{text:?}");
         }
     }
 }

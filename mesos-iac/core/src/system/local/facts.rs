@@ -7,7 +7,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 
 /// Reads the facts of a host. If the host isn't running, reads the facts from its files, and uses the architecture of
 /// the local machine.
-pub(super) fn facts(root: &Root) -> Result<Facts> {
+pub(super) fn read_facts(root: &Root) -> Result<Facts> {
     let uname = rustix::system::uname();
     let text = |path: &str| -> Result<Option<String>> {
         Ok(root

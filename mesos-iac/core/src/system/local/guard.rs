@@ -15,18 +15,18 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 type Result<T> = std::result::Result<T, SystemError>;
 
 /// Path of the unit that reverts an unconfirmed run at boot.
-const UNIT: &str = "/etc/systemd/system/mesos-iac-undo.service";
+const REVERT_UNIT_PATH: &str = "/etc/systemd/system/mesos-iac-undo.service";
 
 /// Symbolic link that enables the revert unit at boot.
 const ENABLED_LINK: &str = "/etc/systemd/system/sysinit.target.wants/mesos-iac-undo.service";
 
-const ENABLED_DIRECTORY: &str = "/etc/systemd/system/sysinit.target.wants";
+const WANTS_DIRECTORY: &str = "/etc/systemd/system/sysinit.target.wants";
 
 /// Lock file of the guard.
-const LOCK: &str = "/var/lib/mesos-iac/undo/waiting";
+const LOCK_FILE: &str = "/var/lib/mesos-iac/undo/waiting";
 
 /// Time limit for starting the guard's transient service.
-const START_TIME_OUT: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts the guard process, and enables the unit that reverts the run at boot.
 pub(super) fn start(files: &Files) -> Result<()> {
@@ -45,7 +45,7 @@ pub(super) fn start(files: &Files) -> Result<()> {
     }
     selinux::allow_as_service(&program)?;
     let attributes = PathAttributes::default();
-    let wants = path(ENABLED_DIRECTORY)?;
+    let wants = path(WANTS_DIRECTORY)?;
     if files.entry(&wants)?.is_none() {
         files.create_directory(&wants, &attributes)?;
     }
@@ -55,11 +55,11 @@ pub(super) fn start(files: &Files) -> Result<()> {
         attributes: &attributes,
         verify: None,
     };
-    let unit = path(UNIT)?;
+    let unit = path(REVERT_UNIT_PATH)?;
     files.write_file(&unit, &write, &|_| {
         Err(path_error("verify", &unit, "unexpected verify command"))
     })?;
-    files.write_symlink(&path(ENABLED_LINK)?, UNIT)?;
+    files.write_symlink(&path(ENABLED_LINK)?, REVERT_UNIT_PATH)?;
     files.sync()?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let name = format!("--unit=mesos-iac-undo-{}-{}", std::process::id(), now.as_micros());
@@ -77,13 +77,13 @@ pub(super) fn start(files: &Files) -> Result<()> {
         &program,
         "guard",
     ])?;
-    match Call::new(&run, START_TIME_OUT).run_checked() {
+    match Call::new(&run, START_TIMEOUT).run_checked() {
         // Before version 236, `systemd-run` rejects some of the options above. On those versions, use a shell loop to
         // restart a failed guard.
         Err(SystemError::Tool { stderr, .. }) if stderr.contains("unrecognized option") => {
             let script = format!("for attempt in 1 2 3 4 5; do {program} guard && break; sleep 1; done");
             let run = command(["systemd-run", &name, description, "--", "/bin/sh", "-c", &script])?;
-            Call::new(&run, START_TIME_OUT).run_checked()?
+            Call::new(&run, START_TIMEOUT).run_checked()?
         }
         result => result?,
     };
@@ -92,26 +92,26 @@ pub(super) fn start(files: &Files) -> Result<()> {
 
 /// Waits until the guard process holds its lock. Other runs detect the guard only by this lock.
 fn wait_until_locked() -> Result<()> {
-    const TIME_OUT: Duration = Duration::from_secs(10);
+    const TIMEOUT: Duration = Duration::from_secs(10);
     const POLL_INTERVAL: Duration = Duration::from_millis(10);
-    let deadline = Instant::now() + TIME_OUT;
+    let deadline = Instant::now() + TIMEOUT;
     while Instant::now() < deadline {
-        let open = File::open(LOCK);
+        let open = File::open(LOCK_FILE);
         if open.is_ok_and(|file| !matches!(FileLock::try_take(file), Ok(Ok(_)))) {
             return Ok(());
         }
         sleep(POLL_INTERVAL);
     }
     Err(SystemError::Other(format!(
-        "cannot start the process that reverts an unconfirmed run: timed out after {TIME_OUT:?}; \
+        "cannot start the process that reverts an unconfirmed run: timed out after {TIMEOUT:?}; \
          see `journalctl -u 'mesos-iac-undo-*'`"
     )))
 }
 
 /// Removes the unit that reverts an unconfirmed run at boot.
-pub(super) fn end(files: &Files) -> Result<()> {
+pub(super) fn remove_revert_unit(files: &Files) -> Result<()> {
     files.remove(&path(ENABLED_LINK)?)?;
-    files.remove(&path(UNIT)?)
+    files.remove(&path(REVERT_UNIT_PATH)?)
 }
 
 fn revert_unit_text(program: &str) -> String {
@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn starts_before_services_that_can_block_access() {
+    fn revert_runs_before_network_and_ssh_start() {
         let text = revert_unit_text("/var/lib/mesos-iac/agents/ab12");
         let before = text.lines().find(|line| line.starts_with("Before=")).unwrap();
         for name in [

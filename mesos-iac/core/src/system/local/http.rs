@@ -16,7 +16,7 @@ const MAX_SHOWN_CHARS: usize = 300;
 ///
 /// # Errors
 /// See [`ReadSystem::http_get`](crate::model::ReadSystem::http_get).
-pub(in crate::system) fn ask(
+pub(in crate::system) fn send_following_redirects(
     question: &HttpQuestion,
     method: &str,
     body: Option<&[u8]>,
@@ -57,7 +57,7 @@ pub(in crate::system) fn ask(
                 status: 301 | 302 | 307 | 308,
                 location: Some(target),
                 ..
-            } => location = location.redirect(&target).map_err(&fail)?,
+            } => location = location.resolve_redirect(&target).map_err(&fail)?,
             Response { status, body, .. } => return Ok(HttpAnswer { status, body }),
         }
     }
@@ -65,7 +65,7 @@ pub(in crate::system) fn ask(
 }
 
 /// Sends a `GET` request that accepts any media type, without following redirects.
-pub(super) fn get_once(question: &HttpQuestion) -> Result<HttpAnswer, SystemError> {
+pub(super) fn get_without_redirects(question: &HttpQuestion) -> Result<HttpAnswer, SystemError> {
     let request = Request {
         address: question.address,
         host: &question.address.to_string(),
@@ -96,7 +96,7 @@ struct Location {
 
 impl Location {
     /// Returns the location that a redirect points to. `header` is the value of the `Location` header.
-    fn redirect(&self, header: &str) -> Result<Self, String> {
+    fn resolve_redirect(&self, header: &str) -> Result<Self, String> {
         if has_space_or_control(header) {
             return Err("invalid redirect: its location contains spaces or control characters".into());
         }

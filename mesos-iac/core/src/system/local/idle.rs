@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// State of a listening socket in `/proc/net/tcp`.
-const LISTEN: &str = "0A";
+const LISTEN_STATE: &str = "0A";
 
 /// The scheduler's counters of a sleeping process. If two snapshots are equal, the process did not run between them.
 #[derive(Debug, PartialEq, Eq)]
@@ -38,14 +38,14 @@ impl Snapshot {
         // executes the service's program.
         let program = fs::read_link(process.join("exe")).ok()?;
         let is_systemd = program.file_name()?.as_encoded_bytes().starts_with(b"systemd");
-        (!is_systemd && only_listens(&process)?).then_some(Self(counters))
+        (!is_systemd && has_only_listening_sockets(&process)?).then_some(Self(counters))
     }
 }
 
 /// Returns whether a process has at least one socket, and all its sockets are TCP listeners. Ignores the standard
 /// streams. A process without a listener may merely be pausing during startup. A process with an open connection may
 /// still exit, for example if the peer rejects its login.
-fn only_listens(process: &Path) -> Option<bool> {
+fn has_only_listening_sockets(process: &Path) -> Option<bool> {
     let mut inodes = Vec::new();
     for descriptor in fs::read_dir(process.join("fd")).ok()? {
         let descriptor = descriptor.ok()?;
@@ -69,7 +69,7 @@ fn only_listens(process: &Path) -> Option<bool> {
 /// Returns the inode from a line of `/proc/net/tcp`, if that socket is listening.
 fn listener_inode(line: &str) -> Option<&str> {
     let mut fields = line.split_whitespace();
-    (fields.nth(3)? == LISTEN).then(|| fields.nth(5))?
+    (fields.nth(3)? == LISTEN_STATE).then(|| fields.nth(5))?
 }
 
 #[cfg(test)]
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn pausing_process_is_not_idle() {
+    fn sleeping_process_without_listener_is_not_idle() {
         assert!(!becomes_idle("echo; exec sleep 60", 10));
     }
 

@@ -5,21 +5,21 @@ use super::artifacts;
 use super::convert::{join, path};
 use super::dpkg::Dpkg;
 use super::dpkg_status::PackageRecord;
-use super::enclosure::Enclosure;
 use super::facts;
 use super::files::{Durability, Files, Ownership};
 use super::guard;
 use super::http;
 use super::package_manager::PackageManager;
-use super::process::{Call, SEARCH_PATH, memory_file};
+use super::process::{Call, SEARCH_PATH, create_memory_file};
 use super::root::Root;
 use super::rpm::{self, Rpm};
+use super::run_cgroup::RunCgroup;
 use super::scope;
 use super::services_denied;
 use super::socket::send_to_socket;
 use super::systemd::{self, Systemd};
 use super::unit_files;
-use super::verdict::rejection;
+use super::verification_error::verification_error;
 use crate::model::{
     Account, AccountChange, COMMAND_TIME_OUT, Ended, Facts, Fetch, FileDraft, FileWrite, GroupEntry, HttpAnswer,
     HttpChange, HttpQuestion, Invocation, MOST_BYTES, Output, PackageForecast, PackageRequest, PackageSource,
@@ -42,8 +42,8 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Access to the host that the program runs on. Alternatively, access to a host that isn't running, whose root file
 /// system is in a local directory.
 ///
-/// Files, package databases, users, groups and systemd units are read without external tools. Tools are only started for
-/// changes.
+/// Files, package databases, users, groups and systemd units are read without external tools. Tools are only started
+/// for changes.
 #[derive(Debug)]
 pub struct LocalSystem {
     files: Files,
@@ -55,7 +55,7 @@ pub struct LocalSystem {
     rpm: Option<Rpm>,
     systemd: Systemd,
     secrets: KnownSecrets,
-    enclosure: Enclosure,
+    enclosure: RunCgroup,
     uploads: Option<Box<dyn Uploads>>,
 }
 
@@ -65,7 +65,7 @@ impl LocalSystem {
     /// # Errors
     /// The root directory can't be opened.
     pub fn new() -> Result<Self> {
-        Ok(Self::on(Root::host()?, Durability::Each))
+        Ok(Self::from_root(Root::host()?, Durability::Each))
     }
 
     /// Opens the file system of a host that isn't running, with `directory` as its root. The host's files can be
@@ -74,10 +74,10 @@ impl LocalSystem {
     /// # Errors
     /// The directory doesn't exist.
     pub fn with_root(directory: &Path) -> Result<Self> {
-        Ok(Self::on(Root::below(directory)?, Durability::Batch))
+        Ok(Self::from_root(Root::below(directory)?, Durability::Batch))
     }
 
-    fn on(root: Root, durability: Durability) -> Self {
+    fn from_root(root: Root, durability: Durability) -> Self {
         let root = Arc::new(root);
         Self {
             files: Files::new(Arc::clone(&root), Ownership::Apply, Durability::Batch),
@@ -89,7 +89,7 @@ impl LocalSystem {
             ),
             systemd: Systemd::default(),
             secrets: KnownSecrets::default(),
-            enclosure: Enclosure::default(),
+            enclosure: RunCgroup::default(),
             uploads: None,
         }
     }
@@ -128,10 +128,10 @@ impl LocalSystem {
     /// # Errors
     /// The package database can't be read.
     pub fn unfinished_packages(&self) -> Result<Vec<String>> {
-        self.apt.dpkg.unfinished()
+        self.apt.dpkg.unfinished_packages()
     }
 
-    fn packages(&self) -> &dyn PackageManager {
+    fn package_manager(&self) -> &dyn PackageManager {
         match &self.rpm {
             Some(rpm) => rpm,
             None => &self.apt,
@@ -140,15 +140,15 @@ impl LocalSystem {
 
     /// Enters the cgroup of the run and returns the package manager. Use this for queries that start an external tool.
     /// Fails if the host isn't running.
-    fn running_package_manager(&self) -> Result<&dyn PackageManager> {
+    fn prepare_package_manager(&self) -> Result<&dyn PackageManager> {
         if self.root().place().is_some() {
             return Err(SystemError::Unknowable {
                 system: "a host that isn't running".into(),
                 what: "the effects of a package transaction".into(),
             });
         }
-        self.enter_enclosure();
-        Ok(self.packages())
+        self.enter_run_cgroup();
+        Ok(self.package_manager())
     }
 
     fn root(&self) -> &Root {
@@ -171,9 +171,9 @@ impl LocalSystem {
     }
 
     /// Creates and enters the cgroup of the run, if necessary.
-    fn enter_enclosure(&self) {
+    fn enter_run_cgroup(&self) {
         self.enclosure.enter(|run| match self.root().place() {
-            None => scope::enclose(&self.systemd, run),
+            None => scope::enter_new_scope(&self.systemd, run),
             Some(_) => Ok(false),
         });
     }
@@ -191,11 +191,11 @@ impl LocalSystem {
         kept: Option<usize>,
     ) -> Result<Output> {
         self.require_running(&format!("run `{}`", invocation.command))?;
-        self.enter_enclosure();
+        self.enter_run_cgroup();
         let login = invocation
             .user
             .as_deref()
-            .map(|user| self.accounts().login(user))
+            .map(|user| self.accounts().login_details(user))
             .transpose()?;
         let HumanDuration(time_out) = invocation.time_out;
         let owner = login.as_ref().map(|login| (login.uid, login.gid));
@@ -231,18 +231,18 @@ impl LocalSystem {
     /// for error messages.
     fn verify(&self, path: &AbsPath, command: &CommandLine) -> Result<()> {
         self.require_running(&format!("run `{command}`"))?;
-        self.enter_enclosure();
+        self.enter_run_cgroup();
         let output = Call::new(command, COMMAND_TIME_OUT).run()?;
         match output.ended {
             Ended::Exit(0) => Ok(()),
-            _ => Err(rejection(path, command, &output)),
+            _ => Err(verification_error(path, command, &output)),
         }
     }
 }
 
 impl ReadSystem for LocalSystem {
     fn facts(&self) -> Result<Facts> {
-        facts::facts(self.root())
+        facts::read_facts(self.root())
     }
 
     fn entry(&self, path: &AbsPath) -> Result<Option<PathEntry>> {
@@ -282,27 +282,27 @@ impl ReadSystem for LocalSystem {
     }
 
     fn package(&self, name: &str) -> Result<Option<String>> {
-        self.packages().version(name)
+        self.package_manager().version(name)
     }
 
     fn package_has_version(&self, name: &str, version: &str) -> Result<bool> {
-        self.packages().has_version(name, version)
+        self.package_manager().has_version(name, version)
     }
 
     fn package_is_unfinished(&self, name: &str) -> Result<bool> {
-        self.packages().is_unfinished(name)
+        self.package_manager().is_unfinished(name)
     }
 
     fn package_is_automatic(&self, name: &str) -> Result<bool> {
-        self.packages().is_automatic(name)
+        self.package_manager().is_automatic(name)
     }
 
     fn package_provider(&self, package: &PackageRequest) -> Result<Option<String>> {
-        self.packages().provider(package)
+        self.package_manager().provider(package)
     }
 
     fn foresee_packages(&self, install: &[PackageRequest], remove: &[String]) -> Result<PackageForecast> {
-        self.foresee_packages_with(install, remove, PackageOptions::NONE)
+        self.foresee_packages_with(install, remove, PackageOptions::DEFAULTS)
     }
 
     fn foresee_packages_with(
@@ -311,37 +311,37 @@ impl ReadSystem for LocalSystem {
         remove: &[String],
         options: &PackageOptions,
     ) -> Result<PackageForecast> {
-        self.running_package_manager()?
+        self.prepare_package_manager()?
             .forecast_groups(install, remove, options)
     }
 
     fn foresee_package_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
-        self.running_package_manager()?.forecast_maintenance(maintenance)
+        self.prepare_package_manager()?.forecast_maintenance(maintenance)
     }
 
     fn package_is_held(&self, name: &str) -> Result<Option<bool>> {
-        self.packages().is_held(name).map(Some)
+        self.package_manager().is_held(name).map(Some)
     }
 
     fn package_has_leftovers(&self, name: &str) -> Result<bool> {
-        self.packages().has_leftovers(name)
+        self.package_manager().has_leftovers(name)
     }
 
     fn newer_package_version(&self, name: &str) -> Result<Option<String>> {
-        self.running_package_manager()?.newer_version(name)
+        self.prepare_package_manager()?.newer_version(name)
     }
 
     fn package_in_file(&self, file: &AbsPath) -> Result<Option<PackageRequest>> {
         if !self.is_file(file)? {
             return Err(super::errors::path_error("read", file, "no such package file"));
         }
-        self.running_package_manager()?.inspect(file).map(Some)
+        self.prepare_package_manager()?.inspect_package_file(file).map(Some)
     }
 
     fn knows_package_source(&self, source: &PackageSource) -> Result<bool> {
         match (rpm::repository_id(&source.file), &self.rpm) {
-            (None, _) => self.apt.knows_source(source),
-            (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.knows_source(source),
+            (None, _) => self.apt.has_source_lists(source),
+            (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.has_source_keys(source),
             (Some(_), _) => Ok(true),
         }
     }
@@ -349,9 +349,9 @@ impl ReadSystem for LocalSystem {
     fn unit(&self, name: &str) -> Result<UnitState> {
         if self.root().place().is_some() {
             systemd::check_name(name)?;
-            return unit_files::unit(self.root(), name);
+            return unit_files::read_unit_state(self.root(), name);
         }
-        self.systemd.unit(self.root(), name)
+        self.systemd.unit_state(self.root(), name)
     }
 
     fn unit_details(&self, name: &str) -> Result<Option<UnitDetails>> {
@@ -371,12 +371,12 @@ impl ReadSystem for LocalSystem {
     }
 
     fn http_get(&self, question: &HttpQuestion) -> Result<HttpAnswer> {
-        http::ask(question, "GET", None)
+        http::send_following_redirects(question, "GET", None)
     }
 
     fn http_get_once(&self, question: &HttpQuestion) -> Option<Result<HttpAnswer>> {
         let is_running = self.require_running(&format!("connect to {}", question.address));
-        Some(is_running.and_then(|()| http::get_once(question)))
+        Some(is_running.and_then(|()| http::get_without_redirects(question)))
     }
 
     fn probe(&self, probe: &Probe) -> Result<bool> {
@@ -436,7 +436,7 @@ impl ReadSystem for LocalSystem {
     }
 
     fn remember(&self, value: &ValueRef, bytes: &SecretText) {
-        self.secrets.remember(value, bytes);
+        self.secrets.add_observed_value(value, bytes);
     }
 
     fn capture(&self, invocation: &Invocation, limit: usize) -> Result<Output> {
@@ -558,50 +558,50 @@ impl System for LocalSystem {
     }
 
     fn install_packages(&self, packages: &[PackageRequest]) -> Result<()> {
-        self.install_packages_with(packages, PackageOptions::NONE)
+        self.install_packages_with(packages, PackageOptions::DEFAULTS)
     }
 
     fn install_packages_with(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
         self.require_running("install packages")?;
-        self.packages().install_groups(packages, options)
+        self.package_manager().install_groups(packages, options)
     }
 
     fn remove_packages(&self, names: &[String]) -> Result<()> {
-        self.remove_packages_with(names, PackageOptions::NONE)
+        self.remove_packages_with(names, PackageOptions::DEFAULTS)
     }
 
     fn remove_packages_with(&self, names: &[String], options: &PackageOptions) -> Result<()> {
         self.require_running("remove packages")?;
-        self.packages().remove(names, options)
+        self.package_manager().remove(names, options)
     }
 
     fn hold_package(&self, name: &str, is_held: bool) -> Result<()> {
         self.require_running("hold a package")?;
-        self.packages().hold(name, is_held)
+        self.package_manager().set_hold(name, is_held)
     }
 
     fn maintain_packages(&self, maintenance: PackageMaintenance<'_>) -> Result<()> {
         self.require_running("change packages")?;
-        self.packages().maintain(maintenance)
+        self.package_manager().maintain(maintenance)
     }
 
     fn update_package_lists(&self) -> Result<()> {
         self.require_running("update package lists")?;
-        self.packages().update_lists()
+        self.package_manager().update_lists()
     }
 
     fn keep_package(&self, name: &str) -> Result<()> {
         self.require_running("mark a package")?;
-        self.packages().keep(name)
+        self.package_manager().mark_as_manual(name)
     }
 
     fn read_package_source(&self, source: &PackageSource) -> Result<()> {
         match (rpm::repository_id(&source.file), &self.rpm) {
             (None, _) => {
                 self.require_running("update package lists")?;
-                self.apt.read_source(source)
+                self.apt.update_source_lists(source)
             }
-            (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.read_source(source),
+            (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.import_keys_and_refresh(source),
             // Skip a yum repository if the host is not running or does not use rpm.
             (Some(_), _) => Ok(()),
         }
@@ -618,7 +618,7 @@ impl System for LocalSystem {
     }
 
     fn load_new_unit(&self, name: &str) -> bool {
-        self.root().place().is_none() && self.systemd.load_new(name)
+        self.root().place().is_none() && self.systemd.load_new_unit(name)
     }
 
     fn reload_units(&self) -> Result<()> {
@@ -628,7 +628,7 @@ impl System for LocalSystem {
 
     fn reload_changed_units(&self) -> Result<()> {
         match self.root().place() {
-            None if systemd::is_running() => self.systemd.reload_changed(false),
+            None if systemd::is_running() => self.systemd.reload_if_changed(false),
             _ => Ok(()),
         }
     }
@@ -655,7 +655,7 @@ impl System for LocalSystem {
 
     fn change_group(&self, name: &str, gid: u32) -> Result<()> {
         self.require_running("change a group")?;
-        account_tools::change_group(name, gid)
+        account_tools::change_group_id(name, gid)
     }
 
     fn remove_group(&self, name: &str) -> Result<()> {
@@ -668,11 +668,11 @@ impl System for LocalSystem {
     }
 
     fn enclose(&self) {
-        self.enter_enclosure();
+        self.enter_run_cgroup();
     }
 
     fn left_running(&self) -> Vec<String> {
-        let entered = self.enclosure.entered();
+        let entered = self.enclosure.entered_run();
         entered.map(|run| scope::other_processes(&run)).unwrap_or_default()
     }
 
@@ -682,7 +682,7 @@ impl System for LocalSystem {
     }
 
     fn end_guard(&self) -> Result<()> {
-        guard::end(&self.single_files)
+        guard::remove_revert_unit(&self.single_files)
     }
 
     fn end_run(&self, run: &str) -> Result<Vec<String>> {
@@ -696,11 +696,11 @@ impl System for LocalSystem {
         let notes = self.files.notes().into_iter().chain(self.single_files.notes());
         let notes = notes.map(|note| format!("{}: {}", note.path, note.text));
         let notes = notes.chain(self.rpm.iter().flat_map(Rpm::take_notes));
-        notes.chain(self.enclosure.notes()).collect()
+        notes.chain(self.enclosure.take_notes()).collect()
     }
 
     fn http_send(&self, question: &HttpQuestion, change: HttpChange, body: &[u8]) -> Result<HttpAnswer> {
-        http::ask(question, change.as_str(), Some(body))
+        http::send_following_redirects(question, change.as_str(), Some(body))
     }
 
     fn run(&self, invocation: &Invocation) -> Result<Output> {
@@ -715,7 +715,7 @@ impl System for LocalSystem {
 /// Creates a file in memory that only the owner can read.
 fn create_private_file(content: &[u8], owner: Option<(u32, u32)>) -> Result<File> {
     let create = || -> std::io::Result<File> {
-        let mut file = memory_file("private")?;
+        let mut file = create_memory_file("private")?;
         file.write_all(content)?;
         // Use mode 0400, because some programs reject secret files that other users can access.
         rustix::fs::fchmod(&file, rustix::fs::Mode::RUSR)?;
@@ -761,7 +761,7 @@ mod tests {
     use crate::model::{invoke, probe};
 
     #[test]
-    fn changes_only_files_if_the_host_is_not_running() {
+    fn stopped_host_allows_only_file_changes() {
         let directory = tempfile::tempdir().unwrap();
         std::fs::create_dir(directory.path().join("etc")).unwrap();
         std::fs::write(
@@ -795,7 +795,7 @@ mod tests {
     }
 
     #[test]
-    fn guards_answer_with_exit_status_0_or_1() {
+    fn probes_must_exit_with_status_0_or_1() {
         let system = LocalSystem::new().unwrap();
         let ask = |script: &str| system.probe(&probe(["sh", "-c", script]).unwrap());
         assert_eq!((ask("exit 0"), ask("exit 1")), (Ok(true), Ok(false)));
@@ -810,7 +810,7 @@ mod tests {
     }
 
     #[test]
-    fn passes_private_data_outside_of_arguments() {
+    fn private_data_stays_off_the_command_line() {
         let system = LocalSystem::new().unwrap();
         let data = PrivateData {
             input: Some(b"in'put".to_vec()),

@@ -18,7 +18,7 @@ pub(super) trait PackageManager {
     fn is_held(&self, name: &str) -> Result<bool>;
     fn has_leftovers(&self, name: &str) -> Result<bool>;
     fn newer_version(&self, name: &str) -> Result<Option<String>>;
-    fn inspect(&self, file: &AbsPath) -> Result<PackageRequest>;
+    fn inspect_package_file(&self, file: &AbsPath) -> Result<PackageRequest>;
     fn forecast(
         &self,
         install: &[PackageRequest],
@@ -28,25 +28,27 @@ pub(super) trait PackageManager {
     fn forecast_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>>;
     fn install(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()>;
     fn remove(&self, names: &[String], options: &PackageOptions) -> Result<()>;
-    fn keep(&self, name: &str) -> Result<()>;
-    fn hold(&self, name: &str, is_held: bool) -> Result<()>;
+    fn mark_as_manual(&self, name: &str) -> Result<()>;
+    fn set_hold(&self, name: &str, is_held: bool) -> Result<()>;
     fn maintain(&self, maintenance: PackageMaintenance<'_>) -> Result<()>;
     fn update_lists(&self) -> Result<()>;
 
-    /// Splits the packages with [`PackageOptions::groups`], and installs each group in its own transaction. Then marks
-    /// the packages as manually installed, and sets their holds.
+    /// Splits the packages with [`PackageOptions::group_by_recommends`], and installs each group in its own
+    /// transaction. Then marks the packages as manually installed, and sets their holds.
     fn install_groups(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
-        let groups = options.groups(packages);
+        let groups = options.group_by_recommends(packages);
         let installed = groups.iter().try_for_each(|group| self.install(group, options));
         // Set the holds even if the installation failed, because the transaction may already have released them.
         let marked = packages.iter().try_for_each(|PackageRequest { name, .. }| {
             // Mark the package as manually installed. If it was first installed as a dependency, an upgrade alone would
             // leave it marked as automatically installed.
             if installed.is_ok() && self.is_automatic(name)? {
-                self.keep(name)?;
+                self.mark_as_manual(name)?;
             }
             match options.holds.get(name) {
-                Some(&hold) if self.version(name)?.is_some() && self.is_held(name)? != hold => self.hold(name, hold),
+                Some(&hold) if self.version(name)?.is_some() && self.is_held(name)? != hold => {
+                    self.set_hold(name, hold)
+                }
                 _ => Ok(()),
             }
         });
@@ -61,7 +63,7 @@ pub(super) trait PackageManager {
         remove: &[String],
         options: &PackageOptions,
     ) -> Result<PackageForecast> {
-        let mut groups = options.groups(install).into_iter();
+        let mut groups = options.group_by_recommends(install).into_iter();
         let mut forecast = self.forecast(&groups.next().unwrap_or_default(), remove, options)?;
         for group in groups {
             // Add the packages of the earlier groups to this simulation, because a real run has installed them by then.
@@ -116,7 +118,9 @@ impl PackageForecast {
             match (simulate_changes(&together), &*group) {
                 (Ok(changes), _) => accepted = (together, changes),
                 (Err(error), _) if !is_rejection(&error) => return Err(error),
-                (Err(error), _) if PackageFailure::of(&error).is_some_and(PackageFailure::affects_all_packages) => {
+                (Err(error), _)
+                    if PackageFailure::from_error(&error).is_some_and(PackageFailure::affects_all_packages) =>
+                {
                     self.refused
                         .extend(group.iter().map(|package| (name(package), error.clone())));
                 }

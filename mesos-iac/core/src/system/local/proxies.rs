@@ -8,7 +8,7 @@ use crate::words::AbsPath;
 ///
 /// # Errors
 /// The proxy file can't be read.
-pub(super) fn proxies(root: &Root) -> Result<Vec<(String, String)>, SystemError> {
+pub(super) fn read_proxy_variables(root: &Root) -> Result<Vec<(String, String)>, SystemError> {
     let path = AbsPath::new(PROXY_FILE).map_err(|error| SystemError::Other(error.to_string()))?;
     let text = root.read(&path)?.unwrap_or_default();
     Ok(parse_proxies(&String::from_utf8_lossy(&text)))

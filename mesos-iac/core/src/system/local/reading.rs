@@ -1,7 +1,7 @@
 //! Reads files and directories below a [`Root`].
 
 use super::errors::{kernel_error, path_error, reason};
-use super::root::{AtEnd, DirEntry, Lookup, Root};
+use super::root::{DirEntry, Lookup, Root, TrailingLink};
 use crate::model::{MOST_BYTES, Sha256Digest, SystemError, check_content_length};
 use crate::words::AbsPath;
 use rustix::fs::{Dir, FileType, Mode, OFlags};
@@ -18,8 +18,8 @@ impl Root {
     /// # Errors
     /// The file can't be read, isn't a regular file, or is larger than [`MOST_BYTES`].
     pub fn read(&self, path: &AbsPath) -> Result<Option<Vec<u8>>> {
-        match self.look_up_to_read(path, AtEnd::Follow)? {
-            Some(dir_entry) => read_at(&dir_entry, path),
+        match self.look_up_to_read(path, TrailingLink::Follow)? {
+            Some(dir_entry) => read_regular_file(&dir_entry, path),
             None => Ok(None),
         }
     }
@@ -35,8 +35,8 @@ impl Root {
 
     /// Opens a regular file for reading, following links. Returns `None` if the file doesn't exist.
     pub(super) fn open_file(&self, path: &AbsPath) -> Result<Option<File>> {
-        match self.look_up_to_read(path, AtEnd::Follow)? {
-            Some(dir_entry) => open_regular(&dir_entry, path),
+        match self.look_up_to_read(path, TrailingLink::Follow)? {
+            Some(dir_entry) => open_regular_file(&dir_entry, path),
             None => Ok(None),
         }
     }
@@ -44,7 +44,7 @@ impl Root {
     /// Returns whether a file exists and is not empty.
     pub(super) fn has_content(&self, path: &str) -> bool {
         let stat = || {
-            self.look_up_to_read(&AbsPath::new(path).ok()?, AtEnd::Follow)
+            self.look_up_to_read(&AbsPath::new(path).ok()?, TrailingLink::Follow)
                 .ok()??
                 .stat
         };
@@ -56,7 +56,7 @@ impl Root {
     /// # Errors
     /// The path can't be read or isn't a directory, or a name in it isn't UTF-8.
     pub fn list(&self, path: &AbsPath) -> Result<Option<Vec<String>>> {
-        let dir_entry = match self.look_up(path, AtEnd::Follow)? {
+        let dir_entry = match self.look_up(path, TrailingLink::Follow)? {
             Lookup::DirEntry(dir_entry) if dir_entry.stat.is_some() => dir_entry,
             _ => return Ok(None),
         };
@@ -99,7 +99,7 @@ pub(super) fn digest_of(mut file: File, path: &AbsPath) -> Result<Sha256Digest> 
 }
 
 /// Opens a regular file, or returns `None` if it was removed after `dir_entry` was looked up.
-fn open_regular(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option<File>> {
+fn open_regular_file(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option<File>> {
     let no_file = || path_error("read", path, "it isn't a regular file");
     // Check the file type first, because opening a pipe or device can have side effects.
     if dir_entry.kind() != Some(FileType::RegularFile) {
@@ -119,8 +119,8 @@ fn open_regular(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option<File>
 }
 
 /// Reads a regular file, or returns `None` if it was removed after `dir_entry` was looked up.
-pub(super) fn read_at(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option<Vec<u8>>> {
-    let Some(file) = open_regular(dir_entry, path)? else {
+pub(super) fn read_regular_file(dir_entry: &DirEntry<'_>, path: &AbsPath) -> Result<Option<Vec<u8>>> {
+    let Some(file) = open_regular_file(dir_entry, path)? else {
         return Ok(None);
     };
     let too_long = |reason| {

@@ -5,7 +5,7 @@
 use super::bus_message::{Argument, MethodCall, Property};
 use super::convert::command;
 use super::process::Call;
-use super::systemd::{MANAGER, Systemd};
+use super::systemd::{SYSTEMD_BUS_NAME, Systemd};
 use crate::model::SystemError;
 use std::fs;
 use std::path::Path;
@@ -29,7 +29,7 @@ const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 pub(super) const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 
 /// Moves this process to a new scope. Returns `false` if systemd isn't running.
-pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
+pub(super) fn enter_new_scope(systemd: &Systemd, run: &str) -> Result<bool> {
     if !Path::new("/run/systemd/system").is_dir() {
         return Ok(false);
     }
@@ -42,7 +42,8 @@ pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
     ];
     // If the call fails, retry without the last property, `CollectMode`, which needs systemd 236.
     let [for_old_systemd @ .., _] = &properties;
-    create(systemd, &name, &properties).or_else(|error| create(systemd, &name, for_old_systemd).map_err(|_| error))?;
+    create_scope(systemd, &name, &properties)
+        .or_else(|error| create_scope(systemd, &name, for_old_systemd).map_err(|_| error))?;
     // Wait until this process is in the scope. systemd's reply confirms only that the job to create the scope has
     // started.
     let deadline = Instant::now() + MOVE_TIME_OUT;
@@ -57,9 +58,9 @@ pub(super) fn enclose(systemd: &Systemd, run: &str) -> Result<bool> {
     Ok(true)
 }
 
-fn create(systemd: &Systemd, name: &str, properties: &[(&str, Property<'_>)]) -> Result<()> {
+fn create_scope(systemd: &Systemd, name: &str, properties: &[(&str, Property<'_>)]) -> Result<()> {
     let call = MethodCall {
-        destination: MANAGER,
+        destination: SYSTEMD_BUS_NAME,
         path: "/org/freedesktop/systemd1",
         interface: "org.freedesktop.systemd1.Manager",
         member: "StartTransientUnit",
@@ -70,7 +71,7 @@ fn create(systemd: &Systemd, name: &str, properties: &[(&str, Property<'_>)]) ->
             Argument::NoUnits,
         ],
     };
-    for reply in systemd.ask(&[call])? {
+    for reply in systemd.send_calls(&[call])? {
         reply.map_err(|(_, text)| SystemError::Other(format!("cannot create the systemd scope {name}: {text}")))?;
     }
     Ok(())

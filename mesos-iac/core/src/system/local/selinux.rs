@@ -1,13 +1,14 @@
 //! Sets the SELinux labels of new files, directories and links.
 //!
-//! The kernel derives the label of a new path from its directory and its name. That label can be wrong, for example because
-//! files are created under temporary names. `matchpathcon` returns the label that the policy defines for the final path.
+//! The kernel derives the label of a new path from its directory and its name. That label can be wrong, for example
+//! because files are created under temporary names. `matchpathcon` returns the label that the policy defines for the
+//! final path.
 
 use super::convert::{self, command};
 use super::errors::{kernel_error, path_error, reason};
 use super::files::Files;
 use super::process::{Call, SEARCH_PATH};
-use super::root::AtEnd;
+use super::root::TrailingLink;
 use crate::model::SystemError;
 use crate::words::AbsPath;
 use rustix::fs::{FileType, Mode, OFlags, XattrFlags};
@@ -19,7 +20,7 @@ use std::time::Duration;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-const ATTRIBUTE: &str = "security.selinux";
+const LABEL_XATTR: &str = "security.selinux";
 
 /// A program that SELinux allows systemd to start. The agent gets the same label as this program.
 const ORDINARY_PROGRAM: &str = "/bin/true";
@@ -69,7 +70,7 @@ impl Label {
 }
 
 fn set_attribute(path: &str, label: &[u8]) -> std::result::Result<(), Errno> {
-    match rustix::fs::setxattr(path, ATTRIBUTE, label, XattrFlags::empty()) {
+    match rustix::fs::setxattr(path, LABEL_XATTR, label, XattrFlags::empty()) {
         // Ignore the error: some file systems, such as FAT, have one label for all their files.
         Err(Errno::NOTSUP) => Ok(()),
         result => result,
@@ -107,7 +108,9 @@ impl Files {
                 let destinations: Vec<_> = batch.iter().map(|entry| &entry.destination).collect();
                 for (entry, label) in batch.iter().zip(look_up_labels(&destinations, kind)?) {
                     let Some(label) = label else { continue };
-                    let dir_entry = self.root().look_up_to_change("label", &entry.temp, AtEnd::Stay)?;
+                    let dir_entry = self
+                        .root()
+                        .look_up_to_change("label", &entry.temp, TrailingLink::Stay)?;
                     label.set_at(&dir_entry, &dir_entry.name)?;
                 }
             }
@@ -118,7 +121,7 @@ impl Files {
     /// Returns whether the host uses SELinux and has `matchpathcon`. A missing `matchpathcon` is not an error, because
     /// the run may have to write files before it can install that program.
     fn can_label(&self, path: &AbsPath) -> bool {
-        static NOTED: Once = Once::new();
+        static MISSING_PROGRAM_NOTE: Once = Once::new();
         if self.root().place().is_some() || !*IS_ENABLED {
             return false;
         }
@@ -127,7 +130,7 @@ impl Files {
         if !has_program {
             let text = "new paths get the SELinux label of their directory, because matchpathcon is missing; install \
                         libselinux-utils (Debian: selinux-utils), and run `restorecon` for them";
-            NOTED.call_once(|| self.note(path, text));
+            MISSING_PROGRAM_NOTE.call_once(|| self.add_note(path, text));
         }
         has_program
     }
@@ -139,7 +142,8 @@ struct TreeEntry {
     kind: FileType,
 }
 
-/// Lists a directory and everything below it. Skips names that are invalid in an [`AbsPath`]; they keep the inherited label.
+/// Lists a directory and everything below it. Skips names that are invalid in an [`AbsPath`]; they keep the inherited
+/// label.
 fn list_tree(temp: &AbsPath, destination: &AbsPath) -> std::io::Result<Vec<TreeEntry>> {
     let mut entries = Vec::new();
     let mut queue = vec![(temp.clone(), destination.clone())];
@@ -203,7 +207,7 @@ pub(super) fn allow_as_service(program: &str) -> Result<()> {
         )
     };
     let mut label = vec![0; 4096];
-    let length = rustix::fs::getxattr(ORDINARY_PROGRAM, ATTRIBUTE, &mut label).map_err(failed)?;
+    let length = rustix::fs::getxattr(ORDINARY_PROGRAM, LABEL_XATTR, &mut label).map_err(failed)?;
     label.truncate(length);
     set_attribute(program.as_str(), &label).map_err(failed)
 }

@@ -19,7 +19,7 @@ use super::convert::{command, path};
 use super::errors::{kernel_error, path_error, reason};
 use super::files::Files;
 use super::process::Call;
-use super::root::AtEnd;
+use super::root::TrailingLink;
 use crate::file_lock::FileLock;
 use crate::model::{Ended, FileWrite, PathAttributes, SystemError};
 use crate::words::{AbsPath, Mode};
@@ -35,15 +35,15 @@ type Result<T> = std::result::Result<T, SystemError>;
 const SCRIPT: &str = include_str!("policy-rc.d");
 
 /// Marker line that identifies a `policy-rc.d` script written by any version of mesos-iac.
-const MARK: &[u8] = b"# mesos-iac: no services during a package transaction";
+const MARKER_LINE: &[u8] = b"# mesos-iac: no services during a package transaction";
 
-const POLICY: &str = "/usr/sbin/policy-rc.d";
+const POLICY_PATH: &str = "/usr/sbin/policy-rc.d";
 
 /// Location of the mesos-iac script if the host already has a `policy-rc.d`. `/run` and `/var` are unsuitable, because
 /// they may be mounted `noexec`.
 const MOUNT_SOURCE: &str = "/usr/sbin/policy-rc.d.mesos-iac";
 
-const LOCK: &str = "/run/mesos-iac.no-services";
+const LOCK_FILE: &str = "/run/mesos-iac.no-services";
 
 /// Time limit for running the host's own `policy-rc.d`, and for `unshare`.
 const SCRIPT_TIME_OUT: Duration = Duration::from_secs(30);
@@ -54,7 +54,7 @@ const TRANSACTION_TIME_OUT: Duration = Duration::from_secs(600);
 
 /// The service actions that maintainer scripts are not allowed to perform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Denied {
+pub(super) enum DeniedActions {
     /// All actions are denied. If stopping were allowed, an upgrade would stop the service and be unable to start it
     /// again.
     Everything,
@@ -64,14 +64,14 @@ pub(super) enum Denied {
 
 /// Prevents maintainer scripts from starting services, as long as this value exists.
 #[derive(Debug)]
-pub(super) struct ServicesDenied<'a> {
+pub(super) struct ServicePolicyGuard<'a> {
     files: &'a Files,
     lock: FileLock,
-    method: Method,
+    method: DenialMethod,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Method {
+enum DenialMethod {
     /// The script is installed as `/usr/sbin/policy-rc.d`.
     Installed,
     /// The script is bind-mounted over the host's existing `policy-rc.d`.
@@ -103,21 +103,21 @@ fn wait_for_other_transaction(files: &Files) -> Result<()> {
     Ok(())
 }
 
-impl<'a> ServicesDenied<'a> {
+impl<'a> ServicePolicyGuard<'a> {
     /// Prevents maintainer scripts from controlling services until the returned value is dropped.
     ///
     /// # Errors
     /// The transaction of an interrupted run doesn't end, or the script can't be written. Also fails if the host has
     /// its own `policy-rc.d` that allows service actions, and mount namespaces are unavailable.
-    pub(super) fn begin(files: &'a Files, denied: Denied) -> Result<Self> {
+    pub(super) fn begin(files: &'a Files, denied: DeniedActions) -> Result<Self> {
         wait_for_other_transaction(files)?;
         let lock = take_lock(files, denied)?;
-        let (policy, mount_source) = (path(POLICY)?, path(MOUNT_SOURCE)?);
+        let (policy, mount_source) = (path(POLICY_PATH)?, path(MOUNT_SOURCE)?);
         let method = match files.root().read(&policy)? {
-            None => Method::Installed,
-            Some(script) if is_own_script(&script) => Method::Installed,
-            Some(_) if can_unshare()? => Method::Mounted,
-            Some(_) if denies_everything(&policy)? => Method::HostScript,
+            None => DenialMethod::Installed,
+            Some(script) if is_own_script(&script) => DenialMethod::Installed,
+            Some(_) if can_unshare()? => DenialMethod::Mounted,
+            Some(_) if denies_everything(&policy)? => DenialMethod::HostScript,
             Some(_) => {
                 let reason = "the host has its own script there, and without mount namespaces, \
                           nothing else can keep services from starting during the installation";
@@ -126,9 +126,9 @@ impl<'a> ServicesDenied<'a> {
         };
         let denied = Self { files, lock, method };
         match method {
-            Method::Installed => denied.write_script(&policy)?,
-            Method::Mounted => denied.write_script(&mount_source)?,
-            Method::HostScript => {}
+            DenialMethod::Installed => denied.write_script(&policy)?,
+            DenialMethod::Mounted => denied.write_script(&mount_source)?,
+            DenialMethod::HostScript => {}
         }
         Ok(denied)
     }
@@ -145,7 +145,7 @@ impl<'a> ServicesDenied<'a> {
 
     /// Wraps a command so that its package scripts cannot control services.
     pub(super) fn wrap(&self, words: Vec<String>) -> Vec<String> {
-        if self.method != Method::Mounted {
+        if self.method != DenialMethod::Mounted {
             return words;
         }
         // With `--propagation slave`, the host's mounts reach the new namespace, but this bind mount does not reach the
@@ -161,7 +161,7 @@ impl<'a> ServicesDenied<'a> {
             script,
             "sh",
             MOUNT_SOURCE,
-            POLICY,
+            POLICY_PATH,
         ];
         wrapper.into_iter().map(str::to_owned).chain(words).collect()
     }
@@ -188,7 +188,7 @@ impl<'a> ServicesDenied<'a> {
     }
 
     fn remove_script(&self) -> Result<()> {
-        for location in [POLICY, MOUNT_SOURCE] {
+        for location in [POLICY_PATH, MOUNT_SOURCE] {
             let location = path(location)?;
             if self
                 .files
@@ -209,28 +209,28 @@ impl<'a> ServicesDenied<'a> {
 /// # Errors
 /// The transaction doesn't end, or the script can't be removed.
 pub(super) fn remove_leftover_policy_script(files: &Files) -> Result<()> {
-    if files.entry(&path(LOCK)?)?.is_none() {
+    if files.entry(&path(LOCK_FILE)?)?.is_none() {
         return Ok(());
     }
-    let lock = take_lock(files, Denied::Everything)?;
-    let leftover = ServicesDenied {
+    let lock = take_lock(files, DeniedActions::Everything)?;
+    let leftover = ServicePolicyGuard {
         files,
         lock,
-        method: Method::Installed,
+        method: DenialMethod::Installed,
     };
     leftover.end()
 }
 
-impl Drop for ServicesDenied<'_> {
+impl Drop for ServicePolicyGuard<'_> {
     fn drop(&mut self) {
         // Ignore an error: a leftover script blocks no services once the lock is released.
         let _removed = self.remove_script();
     }
 }
 
-fn take_lock(files: &Files, denied: Denied) -> Result<FileLock> {
-    let lock_path = path(LOCK)?;
-    let dir_entry = files.root().look_up_to_change("lock", &lock_path, AtEnd::Stay)?;
+fn take_lock(files: &Files, denied: DeniedActions) -> Result<FileLock> {
+    let lock_path = path(LOCK_FILE)?;
+    let dir_entry = files.root().look_up_to_change("lock", &lock_path, TrailingLink::Stay)?;
     let flags = OFlags::RDWR | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let opened = rustix::fs::openat(&dir_entry, &dir_entry.name, flags, Bits::RUSR | Bits::WUSR);
     let mut file = File::from(opened.map_err(|error| kernel_error("lock", &lock_path, error))?);
@@ -253,8 +253,8 @@ fn take_lock(files: &Files, denied: Denied) -> Result<FileLock> {
         }
     };
     let word = match denied {
-        Denied::Everything => "everything\n",
-        Denied::AllButStop => "all-but-stop\n",
+        DeniedActions::Everything => "everything\n",
+        DeniedActions::AllButStop => "all-but-stop\n",
     };
     let mut file = lock.file();
     let written = file.set_len(0).and_then(|()| file.write_all(word.as_bytes()));
@@ -263,7 +263,7 @@ fn take_lock(files: &Files, denied: Denied) -> Result<FileLock> {
 }
 
 fn is_own_script(script: &[u8]) -> bool {
-    script.split(|byte| *byte == b'\n').any(|line| line == MARK)
+    script.split(|byte| *byte == b'\n').any(|line| line == MARKER_LINE)
 }
 
 fn can_unshare() -> Result<bool> {
@@ -288,14 +288,14 @@ mod tests {
     fn recognizes_its_own_script() {
         assert!(is_own_script(SCRIPT.as_bytes()));
         assert!(!is_own_script(b"#!/bin/sh\nexit 101\n"));
-        assert!(SCRIPT.contains(&format!("lock={LOCK}\n")));
+        assert!(SCRIPT.contains(&format!("lock={LOCK_FILE}\n")));
     }
 
     #[test]
     fn denies_only_while_the_lock_is_held() {
         let directory = tempfile::tempdir().unwrap();
         let (script, lock) = (directory.path().join("policy-rc.d"), directory.path().join("lock"));
-        std::fs::write(&script, SCRIPT.replace(LOCK, lock.to_str().unwrap())).unwrap();
+        std::fs::write(&script, SCRIPT.replace(LOCK_FILE, lock.to_str().unwrap())).unwrap();
         std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
         let ask = |arguments: &[&str]| {
             Command::new("sh")

@@ -1,6 +1,6 @@
 //! Reads the state of systemd units over D-Bus, and changes it with `systemctl`.
 
-use super::accounts::missing;
+use super::accounts::missing_error;
 use super::bus::Connection;
 use super::bus_message::{Argument, MethodCall, Value};
 use super::convert::command;
@@ -9,7 +9,7 @@ use super::idle::Snapshot;
 use super::process::Call;
 use super::root::Root;
 use super::unit_files::sysv_is_enabled;
-use super::unit_sources::UnitSources;
+use super::unit_sources::UnitFilesDigest;
 use crate::model::{Ended, Output, SystemError, UnitAction, UnitState};
 use std::fmt::Write as _;
 use std::io;
@@ -47,10 +47,10 @@ const SEE_LOGS_PREFIXES: [&str; 2] = ["See system logs", "See \"systemctl status
 /// State of a failed service that systemd will start again.
 const AUTO_RESTART: &str = "auto-restart";
 
-pub(super) const MANAGER: &str = "org.freedesktop.systemd1";
-const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
-pub(super) const UNIT: &str = "org.freedesktop.systemd1.Unit";
-pub(super) const SERVICE: &str = "org.freedesktop.systemd1.Service";
+pub(super) const SYSTEMD_BUS_NAME: &str = "org.freedesktop.systemd1";
+const PROPERTIES_INTERFACE: &str = "org.freedesktop.DBus.Properties";
+pub(super) const UNIT_INTERFACE: &str = "org.freedesktop.systemd1.Unit";
+pub(super) const SERVICE_INTERFACE: &str = "org.freedesktop.systemd1.Service";
 
 /// Client for systemd on the running host. It connects on first use.
 #[derive(Debug, Default)]
@@ -60,7 +60,7 @@ pub(super) struct Systemd {
 
 impl Systemd {
     /// Returns the state of a unit by its full name. systemd loads the unit if necessary.
-    pub(super) fn unit(&self, root: &Root, name: &str) -> Result<UnitState> {
+    pub(super) fn unit_state(&self, root: &Root, name: &str) -> Result<UnitState> {
         check_name(name)?;
         let path = unit_path(name);
         let names = [
@@ -71,7 +71,8 @@ impl Systemd {
             "NeedDaemonReload",
             "SourcePath",
         ];
-        let [load, active, sub_state, file_state, needs_reload, source] = self.properties(name, &path, names)?;
+        let [load, active, sub_state, file_state, needs_reload, source] =
+            self.required_properties(name, &path, names)?;
         let text = |value: Value| {
             if let Value::Text(text) = value {
                 text
@@ -116,13 +117,13 @@ impl Systemd {
     /// Performs an action on a unit and waits for it to finish. After a start or restart, watches the service for
     /// failures. `watch` overrides the default watch time.
     pub(super) fn control(&self, root: &Root, name: &str, action: UnitAction, watch: Option<Duration>) -> Result<()> {
-        let state = self.unit(root, name)?;
+        let state = self.unit_state(root, name)?;
         if !state.exists && action != UnitAction::Mask {
-            return Err(missing("unit", name));
+            return Err(missing_error("unit", name));
         }
         let is_start = matches!(action, UnitAction::Start | UnitAction::Restart);
         if is_start || action == UnitAction::Reload {
-            self.reload_changed(state.needs_reload)?;
+            self.reload_if_changed(state.needs_reload)?;
         }
         if is_start {
             // Reset the failure count. Otherwise systemd may refuse to start the service even after its configuration
@@ -185,9 +186,15 @@ impl Systemd {
     /// Briefly watches a service that was just started, and returns an error if it fails.
     fn watch(&self, name: &str, has_failed: bool, since: SystemTime, time: Option<Duration>) -> Result<()> {
         let path = unit_path(name);
-        let properties = [(UNIT, "ActiveState"), (UNIT, "SubState"), (SERVICE, "NRestarts")];
-        let [service_type, cgroup, first_count] =
-            self.known_properties(&path, ["Type", "ControlGroup", "NRestarts"].map(|name| (SERVICE, name)))?;
+        let properties = [
+            (UNIT_INTERFACE, "ActiveState"),
+            (UNIT_INTERFACE, "SubState"),
+            (SERVICE_INTERFACE, "NRestarts"),
+        ];
+        let [service_type, cgroup, first_count] = self.optional_properties(
+            &path,
+            ["Type", "ControlGroup", "NRestarts"].map(|name| (SERVICE_INTERFACE, name)),
+        )?;
         let default = match service_type {
             Value::Text(_) if has_failed => WATCH_TIME_AFTER_FAILURE,
             Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => WATCH_TIME,
@@ -208,7 +215,7 @@ impl Systemd {
             let snapshot = cgroup.as_deref().and_then(Snapshot::of_cgroup);
             let is_idle = snapshot.is_some() && snapshot == previous;
             previous = snapshot;
-            let [active, sub_state, count] = self.known_properties(&path, properties)?;
+            let [active, sub_state, count] = self.optional_properties(&path, properties)?;
             let is_waiting = matches!(&sub_state, Value::Text(state) if state.starts_with(AUTO_RESTART));
             if active == Value::Text("failed".to_owned()) || is_waiting || count != first_count {
                 let journal = journal_entries(name, Some(since), 3);
@@ -227,8 +234,8 @@ impl Systemd {
 
     /// Reloads systemd if any unit file has changed since the last reload. `is_outdated` means that systemd has already
     /// reported such a change.
-    pub(super) fn reload_changed(&self, is_outdated: bool) -> Result<()> {
-        match is_outdated || !UnitSources::current().is_loaded() {
+    pub(super) fn reload_if_changed(&self, is_outdated: bool) -> Result<()> {
+        match is_outdated || !UnitFilesDigest::current().is_loaded() {
             true => self.reload(),
             false => Ok(()),
         }
@@ -241,15 +248,18 @@ impl Systemd {
         // avoid these signals.
         *self.connection.lock().unwrap_or_else(PoisonError::into_inner) = None;
         let command = command(["systemctl", "--no-ask-password", "--quiet", "daemon-reload"])?;
-        let sources = UnitSources::current();
+        let sources = UnitFilesDigest::current();
         Call::new(&command, CONTROL_TIME_OUT).run_checked()?;
         sources.record_as_loaded();
         Ok(())
     }
 
-    fn properties<const N: usize>(&self, unit: &str, path: &str, names: [&str; N]) -> Result<[Value; N]> {
+    fn required_properties<const N: usize>(&self, unit: &str, path: &str, names: [&str; N]) -> Result<[Value; N]> {
         let mut values = names.map(|_| Value::Other);
-        for (value, reply) in values.iter_mut().zip(self.get(path, names.map(|name| (UNIT, name)))?) {
+        for (value, reply) in values
+            .iter_mut()
+            .zip(self.request_properties(path, names.map(|name| (UNIT_INTERFACE, name)))?)
+        {
             *value = reply
                 .map_err(|(_, text)| SystemError::Other(format!("cannot read the state of the unit {unit}: {text}")))?;
         }
@@ -257,25 +267,29 @@ impl Systemd {
     }
 
     /// Returns the named properties of a unit. Unsupported properties are returned as [`Value::Other`].
-    pub(super) fn known_properties<const N: usize>(&self, path: &str, names: [(&str, &str); N]) -> Result<[Value; N]> {
+    pub(super) fn optional_properties<const N: usize>(
+        &self,
+        path: &str,
+        names: [(&str, &str); N],
+    ) -> Result<[Value; N]> {
         let mut values = names.map(|_| Value::Other);
-        for (value, reply) in values.iter_mut().zip(self.get(path, names)?) {
+        for (value, reply) in values.iter_mut().zip(self.request_properties(path, names)?) {
             *value = reply.unwrap_or(Value::Other);
         }
         Ok(values)
     }
 
     /// Requests properties of the D-Bus object at `path`. `names` holds the interface and name of each property.
-    fn get<const N: usize>(&self, path: &str, names: [(&str, &str); N]) -> Result<Replies> {
+    fn request_properties<const N: usize>(&self, path: &str, names: [(&str, &str); N]) -> Result<Replies> {
         let arguments = names.map(|(interface, name)| [Argument::Text(interface), Argument::Text(name)]);
         let calls = arguments.each_ref().map(|arguments| MethodCall {
-            destination: MANAGER,
+            destination: SYSTEMD_BUS_NAME,
             path,
-            interface: PROPERTIES,
+            interface: PROPERTIES_INTERFACE,
             member: "Get",
             arguments,
         });
-        self.ask(&calls)
+        self.send_calls(&calls)
     }
 
     /// Asks systemd for the state of a unit file. This is needed because older versions of systemd leave the
@@ -291,20 +305,20 @@ impl Systemd {
     /// Calls a method whose only argument is a unit name. Returns `None` if systemd responds with an error.
     pub(super) fn call_manager(&self, member: &str, name: &str) -> Result<Option<Value>> {
         let call = MethodCall {
-            destination: MANAGER,
+            destination: SYSTEMD_BUS_NAME,
             path: "/org/freedesktop/systemd1",
             interface: "org.freedesktop.systemd1.Manager",
             member,
             arguments: &[Argument::Text(name)],
         };
-        Ok(self.ask(&[call])?.pop().and_then(std::result::Result::ok))
+        Ok(self.send_calls(&[call])?.pop().and_then(std::result::Result::ok))
     }
 
-    pub(super) fn ask(&self, calls: &[MethodCall<'_>]) -> Result<Replies> {
+    pub(super) fn send_calls(&self, calls: &[MethodCall<'_>]) -> Result<Replies> {
         let failed = |error: io::Error| SystemError::Other(format!("cannot query systemd: {}", reason(&error)));
         let mut held = self.connection.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(connection) = held.as_mut() {
-            match connection.ask(calls, RESPONSE_TIME_OUT) {
+            match connection.call_methods(calls, RESPONSE_TIME_OUT) {
                 Ok(replies) => return Ok(replies),
                 // systemd closes its connections when it is upgraded. Reconnect below and send the calls again. Every
                 // call is safe to repeat.
@@ -319,7 +333,7 @@ impl Systemd {
         }
         *held = None;
         let mut connection = connect()?;
-        let replies = connection.ask(calls, RESPONSE_TIME_OUT).map_err(failed)?;
+        let replies = connection.call_methods(calls, RESPONSE_TIME_OUT).map_err(failed)?;
         *held = Some(connection);
         drop(held);
         Ok(replies)
@@ -355,8 +369,8 @@ fn require_systemd() -> Result<()> {
 /// keeps working while the bus restarts.
 fn connect() -> Result<Connection> {
     require_systemd()?;
-    Connection::to_peer(Path::new("/run/systemd/private"), RESPONSE_TIME_OUT)
-        .or_else(|_| Connection::to_bus(Path::new("/run/dbus/system_bus_socket"), RESPONSE_TIME_OUT))
+    Connection::connect_to_peer(Path::new("/run/systemd/private"), RESPONSE_TIME_OUT)
+        .or_else(|_| Connection::connect_to_bus(Path::new("/run/dbus/system_bus_socket"), RESPONSE_TIME_OUT))
         .map_err(|error| SystemError::Other(format!("cannot connect to systemd: {}", reason(&error))))
 }
 

@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_hidden_recognized_and_unique() {
+    fn temp_names_are_unique_dotfiles() {
         let (first, second) = (temp_name("zoo.cfg").unwrap(), temp_name("zoo.cfg").unwrap());
         assert!(first.starts_with(".zoo.cfg.") && first.ends_with('~'), "{first}");
         assert!(is_temp_name(&first) && !is_temp_name("zoo.cfg~"));

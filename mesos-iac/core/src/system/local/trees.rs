@@ -4,9 +4,9 @@
 //! any file name works.
 
 use super::errors::{kernel_error, path_error};
-use super::files::{Files, open_inert};
-use super::root::AtEnd;
-use crate::model::{SystemError, TreeAttributes, TreeCount, child_name};
+use super::files::{Files, open_without_side_effects};
+use super::root::TrailingLink;
+use crate::model::{SystemError, TreeAttributes, TreeCount, join_relative_path};
 use crate::words::AbsPath;
 use rustix::fs::{AtFlags, Dir, FileType, Gid, IFlags, Mode, OFlags, Stat, Uid};
 use rustix::io::Errno;
@@ -19,7 +19,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 const MAX_DEPTH: usize = 256;
 
 /// An entry that a walk visits.
-struct Visited<'a> {
+struct VisitedEntry<'a> {
     directory: BorrowedFd<'a>,
     directory_stat: &'a Stat,
     file_name: &'a CStr,
@@ -28,7 +28,7 @@ struct Visited<'a> {
     stat: &'a Stat,
 }
 
-impl Visited<'_> {
+impl VisitedEntry<'_> {
     fn kind(&self) -> FileType {
         FileType::from_raw_mode(self.stat.st_mode)
     }
@@ -53,11 +53,11 @@ struct Walk<'a> {
     mount_points: Vec<String>,
     first_mount_point: Option<String>,
     is_excluded: &'a dyn Fn(&str) -> bool,
-    visit: &'a mut dyn FnMut(&Visited<'_>) -> Result<()>,
+    visit: &'a mut dyn FnMut(&VisitedEntry<'_>) -> Result<()>,
 }
 
 impl Walk<'_> {
-    fn walk_entry(&mut self, entry: &Visited<'_>, depth: usize) -> Result<()> {
+    fn walk_entry(&mut self, entry: &VisitedEntry<'_>, depth: usize) -> Result<()> {
         if depth > MAX_DEPTH {
             let reason = format!("it has more than {MAX_DEPTH} levels of directories");
             return Err(path_error(self.action, self.top, reason));
@@ -72,10 +72,10 @@ impl Walk<'_> {
         (self.visit)(entry)
     }
 
-    fn walk_children(&mut self, parent: &Visited<'_>, directory: &OwnedFd, depth: usize) -> Result<()> {
+    fn walk_children(&mut self, parent: &VisitedEntry<'_>, directory: &OwnedFd, depth: usize) -> Result<()> {
         let file_names = names_in(directory).map_err(|error| entry_error(self.action, self.top, parent.name, error))?;
         for file_name in file_names {
-            let name = child_name(parent.name, &file_name.to_string_lossy());
+            let name = join_relative_path(parent.name, &file_name.to_string_lossy());
             if (self.is_excluded)(&name) {
                 continue;
             }
@@ -84,7 +84,7 @@ impl Walk<'_> {
                 Err(Errno::NOENT) => continue,
                 Err(error) => return Err(entry_error(self.action, self.top, &name, error)),
             };
-            let entry = Visited {
+            let entry = VisitedEntry {
                 directory: directory.as_fd(),
                 directory_stat: parent.stat,
                 file_name: &file_name,
@@ -138,9 +138,9 @@ impl Files {
         action: &str,
         top: &AbsPath,
         is_excluded: &dyn Fn(&str) -> bool,
-        visit: &mut dyn FnMut(&Visited<'_>) -> Result<()>,
+        visit: &mut dyn FnMut(&VisitedEntry<'_>) -> Result<()>,
     ) -> Result<Option<String>> {
-        let Some(dir_entry) = self.root().look_up_to_read(top, AtEnd::Stay)? else {
+        let Some(dir_entry) = self.root().look_up_to_read(top, TrailingLink::Stay)? else {
             return Ok(None);
         };
         let Some(stat) = &dir_entry.stat else { return Ok(None) };
@@ -156,7 +156,7 @@ impl Files {
             is_excluded,
             visit,
         };
-        let entry = Visited {
+        let entry = VisitedEntry {
             directory: dir_entry.as_fd(),
             directory_stat: &rustix::fs::statat(&dir_entry, "", AtFlags::EMPTY_PATH).map_err(failed)?,
             file_name: &CString::new(dir_entry.name.as_str()).map_err(|_| failed(Errno::INVAL))?,
@@ -174,7 +174,7 @@ impl Files {
         top: &AbsPath,
         desired: &TreeAttributes<'_>,
         (uid, gid): (Option<u32>, Option<u32>),
-        visit: &mut dyn FnMut(&Visited<'_>, AttributeChanges) -> Result<()>,
+        visit: &mut dyn FnMut(&VisitedEntry<'_>, AttributeChanges) -> Result<()>,
     ) -> Result<Option<String>> {
         let action = "set the owner and mode of";
         self.walk_tree(action, top, desired.is_excluded, &mut |entry| {
@@ -206,7 +206,7 @@ impl Files {
 
     pub(super) fn count_tree(&self, top: &AbsPath, unlike: Option<&TreeAttributes<'_>>) -> Result<TreeCount> {
         let mut count = TreeCount::default();
-        let mut add = |entry: &Visited<'_>| {
+        let mut add = |entry: &VisitedEntry<'_>| {
             let is_file = entry.kind() == FileType::RegularFile;
             let bytes = u64::try_from(entry.stat.st_size).ok().filter(|_| is_file);
             count.add(entry.name, entry.kind() == FileType::Directory, bytes.unwrap_or(0));
@@ -234,7 +234,7 @@ impl Files {
     pub(super) fn set_tree_attributes(&self, top: &AbsPath, desired: &TreeAttributes<'_>) -> Result<()> {
         let uid = desired.owner.map(|name| self.accounts().uid(name)).transpose()?;
         let gid = desired.group.map(|name| self.accounts().gid(name)).transpose()?;
-        let set = |entry: &Visited<'_>, (uid, gid, mode): AttributeChanges| {
+        let set = |entry: &VisitedEntry<'_>, (uid, gid, mode): AttributeChanges| {
             let opened = entry.open()?;
             if uid.or(gid).is_some() {
                 rustix::fs::fchown(&opened, uid.map(Uid::from_raw), gid.map(Gid::from_raw))?;
@@ -276,11 +276,11 @@ impl Files {
         path: &AbsPath,
         access: impl FnOnce(OwnedFd) -> std::result::Result<T, Errno>,
     ) -> Result<T> {
-        let dir_entry = self.root().look_up_to_change(action, path, AtEnd::Follow)?;
+        let dir_entry = self.root().look_up_to_change(action, path, TrailingLink::Follow)?;
         if !matches!(dir_entry.kind(), Some(FileType::RegularFile | FileType::Directory)) {
             return Err(path_error(action, path, "expected an existing file or directory"));
         }
-        let accessed = open_inert(&dir_entry, OFlags::empty()).and_then(access);
+        let accessed = open_without_side_effects(&dir_entry, OFlags::empty()).and_then(access);
         accessed.map_err(|error| match error {
             Errno::NOTTY | Errno::NOTSUP => path_error(action, path, "its file system does not support them"),
             error => kernel_error(action, path, error),

@@ -1,7 +1,7 @@
 //! Reads the systemd properties that determine whether a unit can reach and keep its declared state.
 
 use super::bus_message::Value;
-use super::systemd::{SERVICE, Systemd, UNIT, journal_entries, unit_path};
+use super::systemd::{SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries, unit_path};
 use crate::model::{SystemError, UnitDetails, UnitText};
 use crate::words::AbsPath;
 use std::collections::BTreeSet;
@@ -10,56 +10,56 @@ use std::path::Path;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-const SOCKET: &str = "org.freedesktop.systemd1.Socket";
+const SOCKET_INTERFACE: &str = "org.freedesktop.systemd1.Socket";
 
 /// The administrator's unit directory. It holds the unit files that belong to no package, and the links that
 /// `systemctl enable` creates.
-const OWN_UNITS: &str = "/etc/systemd/system";
+const ADMIN_UNIT_DIRECTORY: &str = "/etc/systemd/system";
 
 /// Unit directories of packages. They also hold the links with which packages add units to targets.
-const PACKAGED_UNITS: [&str; 2] = ["/usr/lib/systemd/system", "/lib/systemd/system"];
+const PACKAGE_UNIT_DIRECTORIES: [&str; 2] = ["/usr/lib/systemd/system", "/lib/systemd/system"];
 
 impl Systemd {
     /// Makes systemd read a unit that it has not loaded yet. Returns whether the unit's properties are now up to date.
     ///
-    /// This works only for a unit whose file is in [`OWN_UNITS`] and has an `[Install]` section. The properties of
-    /// other units may depend on generators or on the units that start them, and only a full reload updates such
-    /// properties.
-    pub(super) fn load_new(&self, name: &str) -> bool {
-        let file = format!("{OWN_UNITS}/{name}");
+    /// This works only for a unit whose file is in [`ADMIN_UNIT_DIRECTORY`] and has an `[Install]` section. The
+    /// properties of other units may depend on generators or on the units that start them, and only a full reload
+    /// updates such properties.
+    pub(super) fn load_new_unit(&self, name: &str) -> bool {
+        let file = format!("{ADMIN_UNIT_DIRECTORY}/{name}");
         let has_install_links = read_unit_text(&file, &[])
             .link_directories(name)
             .is_some_and(|links| !links.is_empty());
         if !has_install_links || !matches!(self.call_manager("GetUnit", name), Ok(None)) {
             return false;
         }
-        let loaded = self.known_properties(&unit_path(name), [(UNIT, "FragmentPath")]);
+        let loaded = self.optional_properties(&unit_path(name), [(UNIT_INTERFACE, "FragmentPath")]);
         loaded.is_ok_and(|[fragment]| into_text(fragment) == file)
     }
 
     /// Returns the properties of an existing unit.
     pub(super) fn details(&self, name: &str) -> Result<UnitDetails> {
         let path = unit_path(name);
-        let values = self.known_properties(
+        let values = self.optional_properties(
             &path,
             [
-                (UNIT, "Id"),
-                (UNIT, "LoadState"),
-                (UNIT, "LoadError"),
-                (UNIT, "FragmentPath"),
-                (UNIT, "DropInPaths"),
-                (UNIT, "CanStart"),
-                (UNIT, "CanStop"),
-                (UNIT, "CanReload"),
-                (UNIT, "ConditionResult"),
-                (UNIT, "TriggeredBy"),
-                (UNIT, "WantedBy"),
-                (UNIT, "RequiredBy"),
-                (UNIT, "BoundBy"),
-                (UNIT, "UpheldBy"),
-                (SERVICE, "Type"),
-                (SERVICE, "RemainAfterExit"),
-                (SOCKET, "Listen"),
+                (UNIT_INTERFACE, "Id"),
+                (UNIT_INTERFACE, "LoadState"),
+                (UNIT_INTERFACE, "LoadError"),
+                (UNIT_INTERFACE, "FragmentPath"),
+                (UNIT_INTERFACE, "DropInPaths"),
+                (UNIT_INTERFACE, "CanStart"),
+                (UNIT_INTERFACE, "CanStop"),
+                (UNIT_INTERFACE, "CanReload"),
+                (UNIT_INTERFACE, "ConditionResult"),
+                (UNIT_INTERFACE, "TriggeredBy"),
+                (UNIT_INTERFACE, "WantedBy"),
+                (UNIT_INTERFACE, "RequiredBy"),
+                (UNIT_INTERFACE, "BoundBy"),
+                (UNIT_INTERFACE, "UpheldBy"),
+                (SERVICE_INTERFACE, "Type"),
+                (SERVICE_INTERFACE, "RemainAfterExit"),
+                (SOCKET_INTERFACE, "Listen"),
             ],
         )?;
         let [
@@ -112,7 +112,7 @@ impl Systemd {
                 .filter_map(|directory| Some(directory.rsplit_once('.')?.0.to_owned()))
                 .collect(),
             outdated_links: directories
-                .filter(|_| Path::new(&fragment).parent() == Some(Path::new(OWN_UNITS)))
+                .filter(|_| Path::new(&fragment).parent() == Some(Path::new(ADMIN_UNIT_DIRECTORY)))
                 .map(|directories| find_outdated_links(&name, &directories))
                 .unwrap_or_default(),
             closed_ports: match ports.is_empty() {
@@ -167,7 +167,7 @@ fn explain_load_error(name: &str, load_error: &[String]) -> String {
 }
 
 fn is_linked(directory: &str, unit: &str) -> bool {
-    let parents = std::iter::once(OWN_UNITS).chain(PACKAGED_UNITS);
+    let parents = std::iter::once(ADMIN_UNIT_DIRECTORY).chain(PACKAGE_UNIT_DIRECTORIES);
     parents
         .map(|parent| Path::new(parent).join(directory).join(unit))
         .any(|link| fs::symlink_metadata(link).is_ok())
@@ -176,7 +176,7 @@ fn is_linked(directory: &str, unit: &str) -> bool {
 /// Returns the links to `unit` in all `.wants`, `.requires` and `.upholds` directories, except those named in the
 /// argument `directories`.
 fn find_outdated_links(unit: &str, directories: &[String]) -> Vec<AbsPath> {
-    let names = fs::read_dir(OWN_UNITS)
+    let names = fs::read_dir(ADMIN_UNIT_DIRECTORY)
         .into_iter()
         .flatten()
         .filter_map(std::result::Result::ok);
@@ -186,7 +186,7 @@ fn find_outdated_links(unit: &str, directories: &[String]) -> Vec<AbsPath> {
     let mut links: Vec<AbsPath> = names
         .filter_map(|entry| entry.file_name().into_string().ok())
         .filter(is_outdated)
-        .map(|directory| format!("{OWN_UNITS}/{directory}/{unit}"))
+        .map(|directory| format!("{ADMIN_UNIT_DIRECTORY}/{directory}/{unit}"))
         .filter(|link| fs::symlink_metadata(link).is_ok())
         .filter_map(|link| AbsPath::new(link).ok())
         .collect();
@@ -217,12 +217,14 @@ fn listening_ports() -> BTreeSet<u16> {
 
 /// Returns the port from a line of `/proc/net/tcp` or `/proc/net/tcp6`, if that socket is listening.
 fn parse_listening_port(line: &str) -> Option<u16> {
-    const LISTEN: &str = "0A";
+    const LISTEN_STATE: &str = "0A";
     let mut fields = line.split_whitespace().skip(1);
     let local = fields.next()?;
     let state = fields.nth(1)?;
     let port = local.rsplit(':').next()?;
-    (state == LISTEN).then(|| u16::from_str_radix(port, 16).ok()).flatten()
+    (state == LISTEN_STATE)
+        .then(|| u16::from_str_radix(port, 16).ok())
+        .flatten()
 }
 
 #[cfg(test)]
@@ -230,7 +232,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_ports_of_sockets_and_listeners() {
+    fn parses_configured_and_listening_tcp_ports() {
         let listen = [
             "Stream",
             "[::]:22",

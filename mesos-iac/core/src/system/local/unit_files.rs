@@ -1,7 +1,7 @@
 //! Reads the state of units from files, for hosts that aren't running.
 
 use super::convert::path;
-use super::root::{AtEnd, Root};
+use super::root::{Root, TrailingLink};
 use crate::model::{SystemError, UnitState};
 use crate::words::AbsPath;
 use rustix::fs::FileType;
@@ -18,7 +18,7 @@ const DIRECTORIES: [&str; 5] = [
 ];
 
 /// Returns the state of a unit. The unit is never active, because the host isn't running.
-pub(super) fn unit(root: &Root, name: &str) -> Result<UnitState> {
+pub(super) fn read_unit_state(root: &Root, name: &str) -> Result<UnitState> {
     let state = |file_state: &str| UnitState {
         exists: true,
         file_state: file_state.to_owned(),
@@ -97,7 +97,7 @@ fn has_install_section(unit: &[u8]) -> bool {
 
 fn read_file_type(root: &Root, path: &AbsPath) -> Result<Option<FileType>> {
     Ok(root
-        .look_up_to_read(path, AtEnd::Stay)?
+        .look_up_to_read(path, TrailingLink::Stay)?
         .and_then(|dir_entry| dir_entry.kind()))
 }
 
@@ -148,9 +148,9 @@ mod tests {
             ("old.service", "enabled"),
             ("older.service", "disabled"),
         ] {
-            let actual = unit(&root, name).unwrap();
+            let actual = read_unit_state(&root, name).unwrap();
             assert_eq!((actual.exists, actual.file_state.as_str()), (true, state), "{name}");
         }
-        assert_eq!(unit(&root, "none.service").unwrap(), UnitState::default());
+        assert_eq!(read_unit_state(&root, "none.service").unwrap(), UnitState::default());
     }
 }

@@ -4,7 +4,7 @@
 //! enough. That property misses a unit's first drop-in, and a new unit file that overrides a packaged one. It also
 //! covers only one unit, although starting a unit can start others, such as its requirements or a timer's service.
 
-use super::cache::identity;
+use super::cache::file_fingerprint;
 use crate::model::hex;
 use rustix::fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags, openat, statat};
 use sha2::{Digest as _, Sha256};
@@ -33,9 +33,9 @@ const DIGEST_FILE: &str = "/run/mesos-iac.units";
 
 /// A digest of the metadata of all unit files.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct UnitSources(String);
+pub(super) struct UnitFilesDigest(String);
 
-impl UnitSources {
+impl UnitFilesDigest {
     pub(super) fn current() -> Self {
         let mut digest = Sha256::new();
         // On most systems, `/lib` is a link to `/usr/lib`. In that case, skip the sources in `/lib`, so that no file is
@@ -72,7 +72,7 @@ fn hash_entry(digest: &mut Sha256, parent: BorrowedFd<'_>, name: &OsStr, depth: 
     };
     digest.update(name.as_bytes());
     // Hash only the metadata, because hashing the content of hundreds of files would be slow.
-    identity(&stat)
+    file_fingerprint(&stat)
         .iter()
         .for_each(|field| digest.update(field.to_le_bytes()));
     digest.update(stat.st_ctime.to_le_bytes());
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn digest_changes_with_drop_ins_and_linked_files() {
+    fn drop_ins_and_linked_files_affect_the_digest() {
         let directory = tempfile::tempdir().unwrap();
         let units = directory.path().join("system");
         fs::create_dir(&units).unwrap();

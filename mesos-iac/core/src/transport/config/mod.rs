@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 use super::known_hosts::Place;
 use super::route::Route;
 use super::target::{LoginKeys, SshOptions, Target};
-use crate::words::{NOT_IN_ADDRESSES, NOT_IN_LOGINS, check_command_line_word};
+use crate::words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, check_command_line_word};
 pub use local_user::LocalUser;
-use settings::{Query, Settings};
+use settings::{Settings, SettingsQuery};
 use syntax::{Keyword, Line, expand_tokens};
 
 /// Maximum number of jump hosts on the route to a host.
@@ -116,7 +116,7 @@ impl SshConfig {
     /// # Errors
     /// An invalid or unsupported line applies to the host or to one of its jump hosts.
     pub fn route(&self, target: &Target, options: &SshOptions) -> Result<Route, SshConfigError> {
-        self.route_to(
+        self.build_route(
             &Hop {
                 target,
                 after: &[],
@@ -126,7 +126,7 @@ impl SshConfig {
         )
     }
 
-    fn route_to(&self, hop: &Hop<'_>, options: &SshOptions) -> Result<Route, SshConfigError> {
+    fn build_route(&self, hop: &Hop<'_>, options: &SshOptions) -> Result<Route, SshConfigError> {
         let is_jump_host = hop.depth > 0;
         let has_chosen_keys = !is_jump_host && !options.identities.is_empty();
         let overrides = [
@@ -137,7 +137,7 @@ impl SshConfig {
             (Keyword::UserKnownHostsFile, !options.known_hosts.is_empty()),
             (Keyword::ProxyJump, !hop.after.is_empty()),
         ];
-        let query = Query {
+        let query = SettingsQuery {
             target: hop.target,
             default_login: if is_jump_host {
                 &self.user.name
@@ -157,7 +157,7 @@ impl SshConfig {
         }
         let alias = settings.get(Keyword::HostKeyAlias);
         let alias = alias
-            .map(|line| validate_word(line, line.value(), NOT_IN_ADDRESSES))
+            .map(|line| validate_word(line, line.value(), FORBIDDEN_IN_ADDRESSES))
             .transpose()?;
         let port = target.ssh_port().to_string();
         let tokens = [
@@ -177,7 +177,7 @@ impl SshConfig {
             route.keys = LoginKeys::Named;
         }
         if !has_chosen_keys {
-            route.options.identities = self.identities(&settings, &tokens, &options.identities)?;
+            route.options.identities = self.identity_files(&settings, &tokens, &options.identities)?;
         }
         if options.known_hosts.is_empty() {
             route.options.known_hosts = self.known_hosts(&settings, &tokens)?;
@@ -189,26 +189,30 @@ impl SshConfig {
             route.options.agent_socket = self.agent_socket(line, &tokens)?;
         }
         let jumps = match settings.get(Keyword::ProxyJump) {
-            Some(line) => jump_hosts(line, hop, &tokens)?,
+            Some(line) => parse_jump_hosts(line, hop, &tokens)?,
             None => hop.after.to_vec(),
         };
         if let Some((target, after)) = jumps.split_last() {
             let depth = hop.depth + 1;
-            route.jump = Some(Box::new(self.route_to(&Hop { target, after, depth }, options)?));
+            route.jump = Some(Box::new(self.build_route(&Hop { target, after, depth }, options)?));
         }
         Ok(route)
     }
 
     /// Returns the key files from the configuration, followed by those in `chosen`. If the configuration has no
     /// `IdentityFile` line for the host, also appends the default key files.
-    fn identities(
+    fn identity_files(
         &self,
         settings: &Settings<'_>,
         tokens: &[(char, &str)],
         chosen: &[PathBuf],
     ) -> Result<Vec<PathBuf>, SshConfigError> {
         let mut files = Vec::new();
-        for line in settings.identity_files.iter().filter(|line| !line.is_any_of(&["none"])) {
+        for line in settings
+            .identity_files
+            .iter()
+            .filter(|line| !line.value_is_any_of(&["none"]))
+        {
             files.push(self.user.expand_path(line, line.value(), tokens)?);
         }
         files.extend_from_slice(chosen);
@@ -226,7 +230,7 @@ impl SshConfig {
         let mut files = self.user.default_known_hosts();
         if let Some(line) = settings
             .get(Keyword::UserKnownHostsFile)
-            .filter(|line| !line.is_any_of(&["none"]))
+            .filter(|line| !line.value_is_any_of(&["none"]))
         {
             for argument in &line.arguments {
                 files.push(self.user.expand_path(line, argument, tokens)?);
@@ -247,10 +251,10 @@ impl SshConfig {
 fn configured_target(original: &Target, settings: &Settings<'_>) -> Result<Target, SshConfigError> {
     let mut target = original.clone();
     if let Some(line) = settings.get(Keyword::HostName) {
-        target.address = validate_word(line, &settings.address()?, NOT_IN_ADDRESSES)?;
+        target.address = validate_word(line, &settings.address()?, FORBIDDEN_IN_ADDRESSES)?;
     }
     if let Some(line) = settings.get(Keyword::User) {
-        target.user = Some(validate_word(line, line.value(), NOT_IN_LOGINS)?);
+        target.user = Some(validate_word(line, line.value(), FORBIDDEN_IN_LOGINS)?);
     }
     if let Some(line) = settings.get(Keyword::Port) {
         target.port = Some(parse_port(line, line.value())?);
@@ -259,8 +263,8 @@ fn configured_target(original: &Target, settings: &Settings<'_>) -> Result<Targe
 }
 
 /// Returns the hosts of a `ProxyJump` line in the order in which they are visited.
-fn jump_hosts(line: &Line, hop: &Hop<'_>, tokens: &[(char, &str)]) -> Result<Vec<Target>, SshConfigError> {
-    if line.is_any_of(&["none"]) {
+fn parse_jump_hosts(line: &Line, hop: &Hop<'_>, tokens: &[(char, &str)]) -> Result<Vec<Target>, SshConfigError> {
+    if line.value_is_any_of(&["none"]) {
         return Ok(Vec::new());
     }
     if line.keyword == Keyword::ProxyCommand {
@@ -296,9 +300,11 @@ fn parse_jump_host(line: &Line, text: &str, host: &str) -> Result<Target, SshCon
     };
     Ok(Target {
         host: host.to_owned(),
-        address: validate_word(line, address, NOT_IN_ADDRESSES)?,
+        address: validate_word(line, address, FORBIDDEN_IN_ADDRESSES)?,
         port,
-        user: user.map(|user| validate_word(line, user, NOT_IN_LOGINS)).transpose()?,
+        user: user
+            .map(|user| validate_word(line, user, FORBIDDEN_IN_LOGINS))
+            .transpose()?,
         host_keys: Vec::new(),
     })
 }
@@ -310,8 +316,8 @@ fn parse_port(line: &Line, text: &str) -> Result<u16, SshConfigError> {
 
 fn is_enabled(line: Option<&Line>) -> Result<bool, SshConfigError> {
     match line {
-        Some(line) if line.is_any_of(&["yes", "true"]) => Ok(true),
-        Some(line) if !line.is_any_of(&["no", "false"]) => Err(line.invalid("expected `yes` or `no`")),
+        Some(line) if line.value_is_any_of(&["yes", "true"]) => Ok(true),
+        Some(line) if !line.value_is_any_of(&["no", "false"]) => Err(line.invalid("expected `yes` or `no`")),
         _ => Ok(false),
     }
 }

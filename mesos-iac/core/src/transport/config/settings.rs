@@ -9,7 +9,7 @@ use super::SshConfigError;
 use super::syntax::{Keyword, Line, expand_tokens};
 
 /// Input for looking up the settings of one host.
-pub(super) struct Query<'q> {
+pub(super) struct SettingsQuery<'q> {
     pub(super) target: &'q Target,
     pub(super) default_login: &'q str,
     pub(super) local_user: &'q str,
@@ -20,7 +20,7 @@ pub(super) struct Query<'q> {
 /// The configuration lines that apply to a host. For each keyword, only the first line counts. The exception is
 /// `IdentityFile`, whose lines accumulate.
 pub(super) struct Settings<'c> {
-    query: Query<'c>,
+    query: SettingsQuery<'c>,
     first: BTreeMap<Keyword, &'c Line>,
     pub(super) identity_files: Vec<&'c Line>,
     needs_final_pass: bool,
@@ -39,7 +39,7 @@ enum BlockMatch<'c> {
 }
 
 impl BlockMatch<'_> {
-    const fn when(condition: bool) -> Self {
+    const fn from_bool(condition: bool) -> Self {
         if condition { Self::Yes } else { Self::No }
     }
 
@@ -52,7 +52,7 @@ impl BlockMatch<'_> {
 }
 
 impl<'c> Settings<'c> {
-    pub(super) fn select(lines: &'c [Line], query: Query<'c>) -> Result<Self, SshConfigError> {
+    pub(super) fn select(lines: &'c [Line], query: SettingsQuery<'c>) -> Result<Self, SshConfigError> {
         let mut settings = Self {
             query,
             first: BTreeMap::new(),
@@ -63,10 +63,10 @@ impl<'c> Settings<'c> {
         settings.add_file(lines, BlockMatch::Yes)?;
         let address = settings.address()?;
         let canonicalize = settings.get(Keyword::CanonicalizeHostname);
-        let is_canonicalized = canonicalize.is_some_and(|line| !line.is_any_of(&["no", "false"]));
+        let is_canonicalized = canonicalize.is_some_and(|line| !line.value_is_any_of(&["no", "false"]));
         if let Some(domains) = settings.get(Keyword::CanonicalDomains)
             && is_canonicalized
-            && !domains.is_any_of(&["none"])
+            && !domains.value_is_any_of(&["none"])
             && address.parse::<IpAddr>().is_err()
         {
             return Err(domains.unsupported("CanonicalDomains"));
@@ -114,7 +114,7 @@ impl<'c> Settings<'c> {
                 Keyword::Host => {
                     let name = self.final_address.as_ref().unwrap_or(&self.query.target.address);
                     let patterns = line.arguments.iter().map(String::as_str);
-                    applies = outer.and(BlockMatch::when(matches_patterns(patterns, name, u8::eq)));
+                    applies = outer.and(BlockMatch::from_bool(matches_patterns(patterns, name, u8::eq)));
                 }
                 Keyword::Match => applies = outer.and(self.evaluate_match_line(line)?),
                 Keyword::Include => {
@@ -181,7 +181,7 @@ impl<'c> Settings<'c> {
                     continue;
                 }
             };
-            applies = applies.and(BlockMatch::when(is_met != word.starts_with('!')));
+            applies = applies.and(BlockMatch::from_bool(is_met != word.starts_with('!')));
         }
         Ok(applies)
     }

@@ -8,7 +8,7 @@ use super::super::known_hosts::{Place, read_bounded};
 use super::{LocalUser, SshConfigError};
 
 /// Maximum depth of `Include`, as in OpenSSH.
-const MAX_DEPTH: usize = 16;
+const MAX_INCLUDE_DEPTH: usize = 16;
 
 /// A keyword that affects the built-in client. Lines with other keywords are skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,7 +81,7 @@ impl Line {
         self.arguments.first().map_or("", String::as_str)
     }
 
-    pub(super) fn is_any_of(&self, values: &[&str]) -> bool {
+    pub(super) fn value_is_any_of(&self, values: &[&str]) -> bool {
         values.iter().any(|value| self.value().eq_ignore_ascii_case(value))
     }
 
@@ -151,9 +151,9 @@ fn read_unless_world_writable(file: &Path) -> io::Result<Vec<u8>> {
 }
 
 fn read_included_files(line: &Line, user: &LocalUser, depth: usize) -> Result<Vec<Vec<Line>>, SshConfigError> {
-    if depth > MAX_DEPTH {
+    if depth > MAX_INCLUDE_DEPTH {
         return Err(line.invalid(format!(
-            "more than {MAX_DEPTH} nested files; does a file include itself?"
+            "more than {MAX_INCLUDE_DEPTH} nested files; does a file include itself?"
         )));
     }
     let options = glob::MatchOptions {

@@ -11,7 +11,7 @@ use crate::roles::flags::{
 use crate::roles::mesos::{Attributes, MasterUrl, Resources, RoleName};
 use std::net::{IpAddr, Ipv6Addr};
 
-const EXTERNAL_REMOVED: &str = "the external containerizer was removed in 1.1";
+const EXTERNAL_CONTAINERIZER_REMOVED: &str = "the external containerizer was removed in 1.1";
 
 flags! {
     Agent;
@@ -163,7 +163,7 @@ flags! {
     /// Containerizers, in the order in which they are tried. `external` is accepted before 1.1.
     CONTAINERIZERS: List = "containerizers" in "0.20..", default("mesos"), members(&["mesos", "docker"]),
         special_items(&[("external", "0.20..1.1", ItemMeaning::Member),
-            ("external", "1.1..", ItemMeaning::Removed(EXTERNAL_REMOVED))]);
+            ("external", "1.1..", ItemMeaning::Removed(EXTERNAL_CONTAINERIZER_REMOVED))]);
     /// Directory with the configuration of CSI plugins.
     CSI_PLUGIN_CONFIG_DIR: FlagPath = "csi_plugin_config_dir" in "1.11..";
     /// Default DNS settings for containers on CNI and Docker networks. A container's own settings override them.
@@ -252,7 +252,8 @@ flags! {
     FETCHER_STALL_TIMEOUT: MesosDuration = "fetcher_stall_timeout" in "1.4.3..1.5 1.5.2..", default("1mins");
     /// Prefix for relative URIs of executors.
     FRAMEWORKS_HOME: String = "frameworks_home" in "0.19..", default("");
-    /// Maximum time that old sandboxes are kept. They are deleted earlier when disk space is low; see [`GC_DISK_HEADROOM`].
+    /// Maximum time that old sandboxes are kept. They are deleted earlier when disk space is low; see
+    /// [`GC_DISK_HEADROOM`].
     GC_DELAY: MesosDuration = "gc_delay" in "0.19..", default("1weeks");
     /// Fraction of the disk to keep free. With less free space, sandboxes are deleted before [`GC_DELAY`] has passed.
     GC_DISK_HEADROOM: f64 = "gc_disk_headroom" in "0.22..", default("0.1"), min("0.0"), max("1.0");
@@ -288,7 +289,7 @@ flags! {
             ("cgroups", "0.19..", ItemMeaning::AliasOf("cgroups/cpu,cgroups/mem")),
             ("external", "0.19..0.20", ItemMeaning::Member),
             ("external", "0.20..1.1", ItemMeaning::ReplacedBy("--containerizers=external")),
-            ("external", "1.1..", ItemMeaning::Removed(EXTERNAL_REMOVED))]);
+            ("external", "1.1..", ItemMeaning::Removed(EXTERNAL_CONTAINERIZER_REMOVED))]);
     /// File with the key that signs the tokens of executors and resource providers.
     JWT_SECRET_KEY: FlagPath = "jwt_secret_key" in "1.5..", formerly("executor_secret_key", "1.3..1.5"),
         alias("executor_secret_key", "1.5.."), needs_build("USE_SSL_SOCKET");

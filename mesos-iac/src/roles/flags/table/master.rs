@@ -59,7 +59,8 @@ flags! {
         default("15secs");
     /// Authenticator for agents and for frameworks that use the v0 API.
     AUTHENTICATORS: List = "authenticators" in "0.21..", default("crammd5");
-    /// Authorizer to use: `local` or the name of a module. The flag accepts only one authorizer, despite its plural name.
+    /// Authorizer to use: `local` or the name of a module. The flag accepts only one authorizer, despite its plural
+    /// name.
     AUTHORIZERS: String = "authorizers" in "0.24..", default("local");
     /// Display name of the cluster.
     CLUSTER: String = "cluster" in "0.19..";

@@ -26,7 +26,7 @@ pub(crate) enum CommandRunner {
 
 impl HostCommand<'_> {
     /// Returns the program and its arguments, without wrappers such as `sudo`.
-    pub(crate) fn program(&self) -> &[String] {
+    pub(crate) fn program_and_arguments(&self) -> &[String] {
         shell::skip_wrappers(&self.words)
     }
 }
@@ -44,7 +44,7 @@ pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
         }));
     };
     for file in host.files() {
-        let Some(table) = CronTable::from_path(file.path) else {
+        let Some(table) = CronTableKind::from_path(file.path) else {
             continue;
         };
         for (index, line) in file.text.lines().enumerate() {
@@ -107,13 +107,13 @@ pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
 }
 
 #[derive(Clone, Copy)]
-enum CronTable {
+enum CronTableKind {
     /// System-wide table, in which each line also names the user who runs the job.
     System,
     User,
 }
 
-impl CronTable {
+impl CronTableKind {
     fn from_path(path: &str) -> Option<Self> {
         if path == "/etc/crontab" || path.starts_with("/etc/cron.d/") {
             Some(Self::System)
@@ -126,7 +126,7 @@ impl CronTable {
 }
 
 /// Returns the command in a line of a cron table. Returns `None` for comments and variables.
-fn cron_command(line: &str, table: CronTable) -> Option<&str> {
+fn cron_command(line: &str, table: CronTableKind) -> Option<&str> {
     let line = line.trim();
     let time_fields = match line.chars().next()? {
         '@' => 1,
@@ -134,8 +134,8 @@ fn cron_command(line: &str, table: CronTable) -> Option<&str> {
         _ => return None,
     };
     let fields = match table {
-        CronTable::System => time_fields + 1,
-        CronTable::User => time_fields,
+        CronTableKind::System => time_fields + 1,
+        CronTableKind::User => time_fields,
     };
     let mut rest = line;
     for _ in 0..fields {
@@ -165,11 +165,11 @@ mod tests {
 
     #[test]
     fn finds_the_command_of_a_cron_job() {
-        assert_eq!(cron_command("* * * * * root a  b", CronTable::System), Some("a  b"));
-        assert_eq!(cron_command("@reboot root a b", CronTable::System), Some("a b"));
-        assert_eq!(cron_command("*/5 0 * * 1 a b", CronTable::User), Some("a b"));
-        assert_eq!(cron_command("# * * * * * root a", CronTable::System), None);
-        assert_eq!(cron_command("MAILTO=root", CronTable::System), None);
+        assert_eq!(cron_command("* * * * * root a  b", CronTableKind::System), Some("a  b"));
+        assert_eq!(cron_command("@reboot root a b", CronTableKind::System), Some("a b"));
+        assert_eq!(cron_command("*/5 0 * * 1 a b", CronTableKind::User), Some("a b"));
+        assert_eq!(cron_command("# * * * * * root a", CronTableKind::System), None);
+        assert_eq!(cron_command("MAILTO=root", CronTableKind::System), None);
     }
 
     #[test]

@@ -40,10 +40,10 @@ impl<'c> Firewall<'c> {
     pub(crate) fn read(host: &LintHost<'c>, commands: &[HostCommand<'c>]) -> Option<Self> {
         let mut rules: Vec<(&ResourceId, RuleEffect)> = Vec::new();
         for command in commands {
-            if let [program, arguments @ ..] = command.program() {
+            if let [program, arguments @ ..] = command.program_and_arguments() {
                 let effect = match shell::program_name(program) {
-                    "iptables" => read_iptables(arguments),
-                    "ufw" => read_ufw(arguments),
+                    "iptables" => parse_iptables_rule(arguments),
+                    "ufw" => parse_ufw_rule(arguments),
                     _ => RuleEffect::Nothing,
                 };
                 rules.push((command.id, effect));
@@ -62,7 +62,7 @@ impl<'c> Firewall<'c> {
                 .filter(|rule| rule.accepts_incoming())
             {
                 let words: Vec<String> = std::iter::once("allow".to_owned()).chain(rule.ports()).collect();
-                rules.push((&entry.id, read_ufw(&words)));
+                rules.push((&entry.id, parse_ufw_rule(&words)));
             }
         }
         for file in RULE_FILES.into_iter().filter_map(|path| host.file(path)) {
@@ -70,7 +70,7 @@ impl<'c> Firewall<'c> {
             for line in file.text.lines() {
                 match line.trim().strip_prefix('*') {
                     Some(table) => is_filter = table == "filter",
-                    None if is_filter => rules.push((file.id, read_iptables(&shell::words(line)))),
+                    None if is_filter => rules.push((file.id, parse_iptables_rule(&shell::words(line)))),
                     None => {}
                 }
             }
@@ -93,7 +93,9 @@ impl<'c> Firewall<'c> {
     /// ports are uncertain, for example because a script calls `firewall-cmd`.
     pub(crate) fn read_firewalld(host: &LintHost<'c>, commands: &[HostCommand<'c>]) -> Option<Self> {
         let is_started = host.get::<Service>("firewalld")?.is_running() == Some(true);
-        let mut programs = commands.iter().filter_map(|command| command.program().first());
+        let mut programs = commands
+            .iter()
+            .filter_map(|command| command.program_and_arguments().first());
         if !is_started || programs.any(|program| shell::program_name(program).starts_with("firewall-")) {
             return None;
         }
@@ -122,14 +124,14 @@ impl<'c> Firewall<'c> {
     }
 
     /// Returns whether the firewall accepts connections to all of these ports.
-    pub(crate) fn opens(&self, ports: &RangeInclusive<u16>) -> bool {
+    pub(crate) fn allows_ports(&self, ports: &RangeInclusive<u16>) -> bool {
         ports
             .clone()
             .all(|port| self.open.iter().any(|open| open.contains(&port)))
     }
 }
 
-fn read_iptables(arguments: &[String]) -> RuleEffect {
+fn parse_iptables_rule(arguments: &[String]) -> RuleEffect {
     let after = |names: &[&str]| {
         let index = arguments
             .iter()
@@ -188,7 +190,7 @@ fn read_iptables(arguments: &[String]) -> RuleEffect {
     }
 }
 
-fn read_ufw(arguments: &[String]) -> RuleEffect {
+fn parse_ufw_rule(arguments: &[String]) -> RuleEffect {
     let words: Vec<&str> = arguments
         .iter()
         .map(String::as_str)
@@ -233,12 +235,12 @@ mod tests {
             id: &ResourceId::new("core.command", "firewall").unwrap(),
             open: vec![10..=19, 20..=29],
         };
-        assert!(firewall.opens(&(15..=25)) && !firewall.opens(&(25..=30)));
+        assert!(firewall.allows_ports(&(15..=25)) && !firewall.allows_ports(&(25..=30)));
     }
 
     #[test]
     fn ufw_application_profile_has_unknown_effect() {
-        assert_eq!(read_ufw(&shell::words("allow Mesos")), RuleEffect::Unknown);
+        assert_eq!(parse_ufw_rule(&shell::words("allow Mesos")), RuleEffect::Unknown);
     }
 
     #[test]
@@ -268,10 +270,16 @@ mod tests {
             ("-t nat -A INPUT -j ACCEPT", RuleEffect::Nothing),
             ("-A FORWARD -j DROP", RuleEffect::Nothing),
         ] {
-            assert_eq!(read_iptables(&shell::words(line)), expected, "{line}");
+            assert_eq!(parse_iptables_rule(&shell::words(line)), expected, "{line}");
         }
-        assert_eq!(read_ufw(&shell::words("allow 8080/tcp")), opens(&[8080..=8080]));
-        assert_eq!(read_ufw(&shell::words("allow from 10.0.0.0/8")), RuleEffect::Unknown);
-        assert_eq!(read_ufw(&shell::words("--force enable")), RuleEffect::DropsByDefault);
+        assert_eq!(parse_ufw_rule(&shell::words("allow 8080/tcp")), opens(&[8080..=8080]));
+        assert_eq!(
+            parse_ufw_rule(&shell::words("allow from 10.0.0.0/8")),
+            RuleEffect::Unknown
+        );
+        assert_eq!(
+            parse_ufw_rule(&shell::words("--force enable")),
+            RuleEffect::DropsByDefault
+        );
     }
 }

@@ -80,7 +80,7 @@ fn parse_sections(text: &str) -> Vec<Section> {
 
 impl Section {
     /// Returns each line that begins with `keyword`, together with the words after the keyword.
-    pub(crate) fn lines_with<'a>(&'a self, keyword: &'a str) -> impl Iterator<Item = (&'a Line, &'a [String])> {
+    pub(crate) fn lines_with_keyword<'a>(&'a self, keyword: &'a str) -> impl Iterator<Item = (&'a Line, &'a [String])> {
         self.lines.iter().filter_map(move |line| {
             let (first, rest) = line.words.split_first()?;
             (first == keyword).then_some((line, rest))
@@ -88,15 +88,15 @@ impl Section {
     }
 
     /// Returns whether any line of the section begins with `words`.
-    pub(crate) fn has(&self, words: &[&str]) -> bool {
+    pub(crate) fn has_line_starting_with(&self, words: &[&str]) -> bool {
         let matches =
             |line: &Line| line.words.len() >= words.len() && line.words.iter().zip(words).all(|(a, b)| a == b);
         self.lines.iter().any(matches)
     }
 
     /// Returns the address and the port range of each `bind` line. The address may be `*` or empty.
-    pub(crate) fn binds(&self) -> impl Iterator<Item = (&Line, &str, RangeInclusive<u16>)> {
-        self.lines_with("bind").flat_map(|(line, rest)| {
+    pub(crate) fn bind_addresses(&self) -> impl Iterator<Item = (&Line, &str, RangeInclusive<u16>)> {
+        self.lines_with_keyword("bind").flat_map(|(line, rest)| {
             let addresses = rest.first().map_or("", String::as_str).split(',');
             addresses.filter_map(move |address| {
                 let (host, ports) = address.rsplit_once(':')?;
@@ -142,10 +142,10 @@ mod tests {
             "global\n  daemon # yes\n\nlisten web-80\n  bind 0.0.0.0:80,:8000-8001\n  server a\\ b 1.2.3.4:1 check\n";
         let sections = parse_sections(text);
         assert_eq!(sections.len(), 2);
-        assert!(sections[0].has(&["daemon"]));
+        assert!(sections[0].has_line_starting_with(&["daemon"]));
         assert_eq!((sections[1].name.as_str(), sections[1].line), ("web-80", 4));
         let binds: Vec<_> = sections[1]
-            .binds()
+            .bind_addresses()
             .map(|(line, host, port)| (line.number, host, port))
             .collect();
         assert_eq!(binds, [(5, "0.0.0.0", 80..=80), (5, "", 8000..=8001)]);
@@ -155,7 +155,10 @@ mod tests {
     #[test]
     fn address_in_section_header_counts_as_bind() {
         let sections = parse_sections("listen stats 127.0.0.1:9090\n");
-        let binds: Vec<_> = sections[0].binds().map(|(_, host, port)| (host, port)).collect();
+        let binds: Vec<_> = sections[0]
+            .bind_addresses()
+            .map(|(_, host, port)| (host, port))
+            .collect();
         assert_eq!(binds, [("127.0.0.1", 9090..=9090)]);
     }
 }

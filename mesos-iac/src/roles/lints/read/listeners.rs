@@ -72,7 +72,7 @@ pub(crate) fn listeners<'c>(host: &LintHost<'c>) -> Vec<Listener<'c>> {
     }
     for (file, sections) in haproxy::configs(host) {
         for section in &sections {
-            listeners.extend(section.binds().map(|(line, address, ports)| Listener {
+            listeners.extend(section.bind_addresses().map(|(line, address, ports)| Listener {
                 ports,
                 address: (!matches!(address, "" | "*" | "0.0.0.0" | "::" | "[::]")).then(|| address.to_owned()),
                 description: format!("HAProxy (line {} of {})", line.number, file.path),

@@ -117,7 +117,7 @@ impl<'c> Marathon<'c> {
 
     /// Returns whether the start script falls back to `/etc/mesos/zk`. The script derives both `--master` and `--zk`
     /// from that file.
-    pub(crate) fn reads_mesos_zk(&self) -> bool {
+    pub(crate) fn reads_mesos_zk_file(&self) -> bool {
         start_script_reads_files(self.release)
     }
 
@@ -127,8 +127,9 @@ impl<'c> Marathon<'c> {
         if let Some(setting) = self.get(name) {
             return (setting.channel == FlagChannel::CommandLine).then(|| setting.clone());
         }
-        let derives_flags =
-            self.uses_start_script && self.reads_mesos_zk() && !self.release.is_some_and(passes_files_as_variables);
+        let derives_flags = self.uses_start_script
+            && self.reads_mesos_zk_file()
+            && !self.release.is_some_and(passes_files_as_variables);
         let file = host
             .file("/etc/mesos/zk")
             .filter(|_| derives_flags && matches!(name, "master" | "zk"))?;

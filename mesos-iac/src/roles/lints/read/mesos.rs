@@ -71,7 +71,7 @@ impl Daemon {
     pub(crate) const BOTH: [Self; 2] = [Self::Master, Self::Agent];
 
     /// Returns the possible names of the daemon's systemd unit, without `.service`.
-    pub(crate) const fn units(self) -> &'static [&'static str] {
+    pub(crate) const fn unit_names(self) -> &'static [&'static str] {
         match self {
             Self::Master => &["mesos-master"],
             Self::Agent => &["mesos-slave", "mesos-agent"],
@@ -95,8 +95,8 @@ impl Daemon {
 
     /// Returns `true` if the definition starts the daemon, `false` if it stops the daemon, and `None` if it does
     /// neither.
-    pub(crate) fn declared_state(self, host: &LintHost<'_>) -> Option<bool> {
-        let services = self.units().iter().filter_map(|unit| host.get::<Service>(unit));
+    pub(crate) fn is_declared_running(self, host: &LintHost<'_>) -> Option<bool> {
+        let services = self.unit_names().iter().filter_map(|unit| host.get::<Service>(unit));
         let states = services.filter_map(|service| match (service.is_running(), service.is_enabled()) {
             (Some(true), _) | (None, Some(true)) => Some(true),
             (Some(false), _) | (None, Some(false)) => Some(false),
@@ -112,7 +112,7 @@ impl Daemon {
                 || host.file(&job).is_some_and(|file| !starts_automatically(&file.text))
                 || host.get::<File>(&job).is_some_and(|file| !file.is_present())
         };
-        self.units().iter().any(is_disabled_in_upstart).then_some(false)
+        self.unit_names().iter().any(is_disabled_in_upstart).then_some(false)
     }
 
     /// Finds a flag by its current or former name.
@@ -183,8 +183,8 @@ pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Meso
         daemon.script_arguments().iter().find(|known| *known == role)
     });
     let role_of_files = daemon.script_arguments().iter().find(has_files);
-    let is_running = daemon.declared_state(host).unwrap_or_else(|| {
-        let runs_other = daemon.other().declared_state(host) == Some(true);
+    let is_running = daemon.is_declared_running(host).unwrap_or_else(|| {
+        let runs_other = daemon.other().is_declared_running(host) == Some(true);
         program.is_some() || (role_of_files.is_some() && !runs_other)
     });
     if !is_running {
@@ -280,7 +280,7 @@ impl<'c> Mesos<'c> {
 
     /// Returns the flag through which the daemon finds ZooKeeper: `--zk` of a master, or `--master` of an agent. An
     /// agent's flag may instead contain the address of a single master.
-    pub(crate) fn zk(&self) -> Option<&Setting<'c>> {
+    pub(crate) fn zk_setting(&self) -> Option<&Setting<'c>> {
         self.get(match self.daemon {
             Daemon::Master => "zk",
             Daemon::Agent => "master",
@@ -301,7 +301,7 @@ impl<'c> Mesos<'c> {
     }
 
     /// Returns the directory that contains the daemon's flag files, such as `/etc/mesos-master`.
-    pub(crate) fn directory(&self) -> String {
+    pub(crate) fn flag_directory(&self) -> String {
         format!("/etc/mesos-{}", self.role)
     }
 
@@ -365,7 +365,7 @@ impl<'c> Mesos<'c> {
                     _ => continue,
                 };
                 flag.clone_into(&mut setting.name);
-                setting.resolve_cat(host);
+                setting.resolve_cat_command(host);
             }
             self.settings.push(setting);
         }
@@ -374,7 +374,7 @@ impl<'c> Mesos<'c> {
     /// Reads the daemon's flag directory, which has one file per flag. The files in the subdirectories `attributes` and
     /// `resources` are combined into the flags `--attributes` and `--resources`.
     fn read_flag_files(&mut self, host: &LintHost<'c>) {
-        let directory = self.directory();
+        let directory = self.flag_directory();
         let packaged: &[(&str, &str)] = match self.role {
             "master" => &[("quorum", "1"), ("work_dir", "/var/lib/mesos")],
             "slave" => &[("work_dir", "/var/lib/mesos")],
@@ -451,7 +451,7 @@ impl<'c> Mesos<'c> {
             Some(name) == unit_of_program
                 || self
                     .daemon
-                    .units()
+                    .unit_names()
                     .iter()
                     .any(|unit| name.strip_suffix(".service") == Some(unit))
         };
@@ -515,7 +515,7 @@ impl<'c> Setting<'c> {
 
     /// Returns a copy of the setting. If the value is `file://PATH` and the definition contains that file, the copy has
     /// the file's content as its value.
-    pub(crate) fn resolve_file(&self, host: &LintHost<'c>) -> Self {
+    pub(crate) fn resolve_file_url(&self, host: &LintHost<'c>) -> Self {
         let path = self.value.trim().strip_prefix("file://");
         let Some(file) = path.and_then(|path| host.file(path)) else {
             return self.clone();
@@ -529,7 +529,7 @@ impl<'c> Setting<'c> {
     }
 
     /// Replaces a value of the form `` `cat FILE` `` with the content of the file, if the content is known.
-    fn resolve_cat(&mut self, host: &LintHost<'c>) {
+    fn resolve_cat_command(&mut self, host: &LintHost<'c>) {
         let value = self.value.as_str();
         let command = value.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
         let command = command.or_else(|| value.strip_prefix("$(").and_then(|rest| rest.strip_suffix(')')));

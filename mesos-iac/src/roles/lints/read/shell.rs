@@ -6,7 +6,7 @@
 /// backticks remain part of their word. The operator of a redirection (`>`, `2>>`) is a separate word, followed by its
 /// target.
 pub(crate) fn commands(text: &str) -> Vec<Vec<String>> {
-    let mut splitter = Splitter::default();
+    let mut splitter = CommandSplitter::default();
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
         match c {
@@ -134,13 +134,13 @@ fn is_variable_name(name: &str) -> bool {
 }
 
 #[derive(Default)]
-struct Splitter {
+struct CommandSplitter {
     word: Option<String>,
     words: Vec<String>,
     commands: Vec<Vec<String>>,
 }
 
-impl Splitter {
+impl CommandSplitter {
     /// Starts a word without adding a character. This lets empty quotes (`""`) produce an empty word.
     fn start_word(&mut self) {
         self.word.get_or_insert_default();
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_variables() {
+    fn parses_variable_assignments() {
         let text =
             "# PORT=1\nPORT=5050\nexport ULIMIT=\"-n 8192\"\nZK=`cat /etc/mesos/zk`\nX='a b' # c\n[ -z $Y ] && Y=1\n";
         let result: Vec<_> = variables(text).map(|v| (v.name, v.value)).collect();

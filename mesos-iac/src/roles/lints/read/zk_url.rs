@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn parse_drops_password_from_url_and_errors() {
+    fn parsing_never_exposes_the_password() {
         for text in [
             "zk://u:p@a:2181/x/y",
             "zk://u:p@q@a:2181/x/y",

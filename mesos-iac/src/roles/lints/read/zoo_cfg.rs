@@ -77,7 +77,7 @@ impl<'a, 'c> ZooCfg<'a, 'c> {
     }
 
     /// Returns the value of a numeric setting. Returns `None` if it is missing or invalid.
-    pub(crate) fn number(&self, name: &str) -> Option<u64> {
+    pub(crate) fn get_number(&self, name: &str) -> Option<u64> {
         self.get(name)?.0.parse().ok()
     }
 

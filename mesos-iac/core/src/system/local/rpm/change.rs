@@ -1,7 +1,7 @@
 //! Represents the package changes in a transaction and rejects unwanted changes.
 
 use super::database::{Package, is_named};
-use super::output::{Action, Item};
+use super::output::{Action, DryRunItem};
 use super::tool::{Operation, Verb};
 use super::{Result, version};
 use crate::model::{PackageChange, PackageRequest, SystemError};
@@ -22,10 +22,11 @@ pub(super) struct Change {
 
 impl Change {
     /// Converts the items of a dry run to changes. The old version of each replaced package comes from `installed`.
-    pub(super) fn from_dry_run(items: &[Item], installed: &[Package], requests: &[PackageRequest]) -> Vec<Self> {
+    pub(super) fn from_dry_run(items: &[DryRunItem], installed: &[Package], requests: &[PackageRequest]) -> Vec<Self> {
         // Skip the old version of an upgraded package, which dnf 5 lists as a removal.
-        let is_old_version = |old: &Item| {
-            let replaces = |new: &Item| new.action == Action::Replace && is_same_package(&new.package, &old.package);
+        let is_old_version = |old: &DryRunItem| {
+            let replaces =
+                |new: &DryRunItem| new.action == Action::Replace && is_same_package(&new.package, &old.package);
             old.action == Action::Remove && items.iter().any(replaces)
         };
         let changes = items.iter().filter(|item| !is_old_version(item)).map(|item| {
@@ -63,7 +64,7 @@ impl Change {
     }
 
     /// Converts the change to its representation in a plan.
-    pub(super) fn to_planned(&self) -> PackageChange {
+    pub(super) fn to_planned_change(&self) -> PackageChange {
         let name = match &self.requested_as {
             Some(name) => name.clone(),
             None if self.is_multilib() => self.name_and_arch(),
@@ -120,7 +121,7 @@ pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) 
     Err(SystemError::Other(format!(
         "cannot {} {}: that would {}, which the definition does not request; to allow this, declare each of these \
          packages with `.absent()` or `.version(…)`",
-        operation.verb.word(),
+        operation.verb.subcommand(),
         names.join(", "),
         side_effects.join(", ")
     )))
@@ -160,7 +161,7 @@ mod tests {
     use super::super::tool::Tool;
     use super::*;
 
-    fn install(tool: Tool, stdout: &str, name: &str, library: &str) -> Result<Vec<String>> {
+    fn simulate_install(tool: Tool, stdout: &str, name: &str, library: &str) -> Result<Vec<String>> {
         let packages = &[PackageRequest {
             name: name.to_owned(),
             version: None,
@@ -168,15 +169,18 @@ mod tests {
         let installed = [Package::new("library", "x86_64", library)];
         let changes = Change::from_dry_run(&parse_dry_run(tool, stdout).unwrap(), &installed, packages);
         reject_side_effects(
-            Operation::new(Verb::Install, packages, crate::model::PackageOptions::NONE),
+            Operation::new(Verb::Install, packages, crate::model::PackageOptions::DEFAULTS),
             &changes,
         )?;
-        Ok(changes.iter().map(|change| change.to_planned().to_string()).collect())
+        Ok(changes
+            .iter()
+            .map(|change| change.to_planned_change().to_string())
+            .collect())
     }
 
     #[test]
     fn dnf5_upgrade_is_not_parsed_as_removal() {
-        let changes = install(Tool::Dnf5, include_str!("samples/dnf5.txt"), "library", "1.0-1.fc41");
+        let changes = simulate_install(Tool::Dnf5, include_str!("samples/dnf5.txt"), "library", "1.0-1.fc41");
         assert_eq!(
             changes.unwrap(),
             ["library 1.0-1.fc41 → 2.0-1.fc41", "data 2:1.5-1.fc41"]
@@ -185,7 +189,11 @@ mod tests {
 
     #[test]
     fn side_effects_in_samples_are_rejected() {
-        let error = |tool, stdout| install(tool, stdout, "new-name", "1:2.0-1").unwrap_err().to_string();
+        let error = |tool, stdout| {
+            simulate_install(tool, stdout, "new-name", "1:2.0-1")
+                .unwrap_err()
+                .to_string()
+        };
         assert!(error(Tool::Yum, include_str!("samples/yum.txt")).contains("would remove old-name, which"));
         let expected = "would downgrade library to 1:1.0-1.ph5, remove old-name, which";
         assert!(error(Tool::Tdnf, include_str!("samples/tdnf.txt")).contains(expected));

@@ -1,21 +1,21 @@
 //! Queries rpm's database of installed packages.
 
-use super::sqlite::{Row, Sqlite, big_endian};
+use super::sqlite::{Row, Sqlite, read_big_endian};
 use super::{Result, version};
 use crate::model::{Ended, Output, PackageRequest, SystemError};
-use crate::system::local::cache::Derived;
+use crate::system::local::cache::DerivedCache;
 use crate::system::local::convert::{command, path};
 use crate::system::local::process::Call;
-use crate::system::local::proxies::proxies;
+use crate::system::local::proxies::read_proxy_variables;
 use crate::system::local::root::Root;
 use std::sync::Arc;
 use std::time::Duration;
 
-const DIRECTORIES: [&str; 3] = ["/usr/lib/sysimage/rpm", "/var/lib/rpm", "/usr/share/rpm"];
+const DATABASE_DIRECTORIES: [&str; 3] = ["/usr/lib/sysimage/rpm", "/var/lib/rpm", "/usr/share/rpm"];
 
 /// The name of the main database file in each format: `SQLite`, ndb and Berkeley DB.
-const FILES: [&str; 3] = [SQLITE, "Packages.db", "Packages"];
-const SQLITE: &str = "rpmdb.sqlite";
+const DATABASE_FILES: [&str; 3] = [SQLITE_FILE, "Packages.db", "Packages"];
+const SQLITE_FILE: &str = "rpmdb.sqlite";
 
 /// Number of bytes to read from a package header. This nearly always covers the name, version and architecture.
 const HEADER_START_BYTES: usize = 4096;
@@ -37,20 +37,20 @@ pub(super) struct Package {
 pub(super) struct Database {
     root: Arc<Root>,
     file: String,
-    packages: Derived<Vec<Package>>,
+    packages: DerivedCache<Vec<Package>>,
     /// Cached rpm output. Each line has a capability, its version, and the package that provides the capability.
-    capabilities: Derived<String>,
+    capabilities: DerivedCache<String>,
 }
 
 impl Database {
     /// Locates the host's rpm database, if it exists.
     pub(super) fn find(root: &Arc<Root>) -> Option<Self> {
-        let candidates = FILES.map(|file| DIRECTORIES.map(|directory| format!("{directory}/{file}")));
+        let candidates = DATABASE_FILES.map(|file| DATABASE_DIRECTORIES.map(|directory| format!("{directory}/{file}")));
         Some(Self {
             file: candidates.into_iter().flatten().find(|file| root.has_content(file))?,
             root: Arc::clone(root),
-            packages: Derived::default(),
-            capabilities: Derived::default(),
+            packages: DerivedCache::default(),
+            capabilities: DerivedCache::default(),
         })
     }
 
@@ -72,7 +72,7 @@ impl Database {
     }
 
     /// Returns whether a package is installed under exactly this name, and in the requested version.
-    pub(super) fn has(&self, name: &str, requested: Option<&str>) -> Result<bool> {
+    pub(super) fn is_installed(&self, name: &str, requested: Option<&str>) -> Result<bool> {
         Ok(self
             .versions(name)?
             .iter()
@@ -87,7 +87,7 @@ impl Database {
             let output = self.run_rpm(&["--query", "--queryformat", "%{NAME}\n", "--whatprovides", &request.name])?;
             let names = String::from_utf8_lossy(&output.stdout);
             return Ok(match names.lines().next().filter(|_| output.ended == Ended::Exit(0)) {
-                Some(name) if self.has(name, requested)? => Some(name.to_owned()),
+                Some(name) if self.is_installed(name, requested)? => Some(name.to_owned()),
                 _ => None,
             });
         }
@@ -134,7 +134,7 @@ impl Database {
 
     fn capabilities(&self) -> Result<Arc<String>> {
         let format = "[%{PROVIDENAME}\t%{PROVIDEVERSION}\t%{=NAME}\n]";
-        let read = || self.rpm(&["--query", "--all", "--queryformat", format]);
+        let read = || self.run_rpm_checked(&["--query", "--all", "--queryformat", format]);
         self.capabilities
             .get(&self.root, &database_and_log_paths(&self.file), read)
     }
@@ -144,12 +144,12 @@ impl Database {
     pub(super) fn files(&self, selection: &str, names: &[String]) -> Result<Vec<String>> {
         let mut arguments = vec!["--query", selection];
         for name in names {
-            arguments.extend(self.has(name, None)?.then_some(name.as_str()));
+            arguments.extend(self.is_installed(name, None)?.then_some(name.as_str()));
         }
         if arguments.last() == Some(&selection) {
             return Ok(Vec::new());
         }
-        let listing = self.rpm(&arguments)?;
+        let listing = self.run_rpm_checked(&arguments)?;
         Ok(listing
             .lines()
             .filter(|line| line.starts_with('/'))
@@ -158,13 +158,13 @@ impl Database {
     }
 
     /// Runs rpm, requires success, and returns its output.
-    pub(super) fn rpm(&self, arguments: &[&str]) -> Result<String> {
+    pub(super) fn run_rpm_checked(&self, arguments: &[&str]) -> Result<String> {
         let output = self.run_rpm(arguments)?;
         // rpm exits with 0 even if it cannot open the database. So the call also counts as failed if rpm prints an
         // error and no regular output.
         if output.ended != Ended::Exit(0) || output.stdout.is_empty() && output.stderr.starts_with(b"error:") {
             let command = command(["rpm"].iter().chain(arguments.iter().take(2)).copied())?;
-            return Err(Call::new(&command, TIMEOUT).failed(&output));
+            return Err(Call::new(&command, TIMEOUT).exit_error(&output));
         }
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
@@ -181,7 +181,7 @@ impl Database {
             .iter()
             .filter(|_| arguments.contains(&"--query"));
         let command = command(["rpm"].iter().chain(unverified).chain(arguments).copied())?;
-        let proxies = proxies(&self.root)?;
+        let proxies = read_proxy_variables(&self.root)?;
         let mut call = Call::new(&command, TIMEOUT);
         call.environment
             .extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));
@@ -197,7 +197,7 @@ impl Database {
 
     fn list_with_rpm(&self) -> Result<Vec<Package>> {
         let format = "%{NAME} %{ARCH} %|EPOCH?{%{EPOCH}:}|%{VERSION}-%{RELEASE}\n";
-        let listing = self.rpm(&["--query", "--all", "--queryformat", format])?;
+        let listing = self.run_rpm_checked(&["--query", "--all", "--queryformat", format])?;
         let packages = listing.lines().filter_map(|line| {
             let mut words = line.split(' ');
             Some(Package::new(words.next()?, words.next()?, words.next()?))
@@ -234,18 +234,20 @@ pub(super) fn open_sqlite(root: &Root, file: &str) -> Option<Sqlite> {
 
 /// Parses a package header, which consists of two 4-byte counts, an index with 16 bytes per tag, and the tags' values.
 fn parse_header(row: &Row) -> Option<Package> {
-    const NAME: usize = 1000;
-    const VERSION: usize = 1001;
-    const RELEASE: usize = 1002;
-    const EPOCH: usize = 1003;
-    const ARCH: usize = 1022;
+    const NAME_TAG: usize = 1000;
+    const VERSION_TAG: usize = 1001;
+    const RELEASE_TAG: usize = 1002;
+    const EPOCH_TAG: usize = 1003;
+    const ARCH_TAG: usize = 1022;
     let header = row.bytes(1)?;
     let (index, values) = header
         .get(8..)?
-        .split_at_checked(big_endian(header, 0, 4)?.checked_mul(16)?)?;
+        .split_at_checked(read_big_endian(header, 0, 4)?.checked_mul(16)?)?;
     let offset = |tag| {
-        let entry = index.chunks(16).find(|entry| big_endian(entry, 0, 4) == Some(tag))?;
-        big_endian(entry, 8, 4)
+        let entry = index
+            .chunks(16)
+            .find(|entry| read_big_endian(entry, 0, 4) == Some(tag))?;
+        read_big_endian(entry, 8, 4)
     };
     let text_at = |offset: usize| {
         std::ffi::CStr::from_bytes_until_nul(values.get(offset..)?)
@@ -253,9 +255,13 @@ fn parse_header(row: &Row) -> Option<Package> {
             .to_str()
             .ok()
     };
-    let epoch = offset(EPOCH).map_or(Some(0), |offset| big_endian(values, offset, 4))?;
-    let version = format!("{epoch}:{}-{}", text_at(offset(VERSION)?)?, text_at(offset(RELEASE)?)?);
+    let epoch = offset(EPOCH_TAG).map_or(Some(0), |offset| read_big_endian(values, offset, 4))?;
+    let version = format!(
+        "{epoch}:{}-{}",
+        text_at(offset(VERSION_TAG)?)?,
+        text_at(offset(RELEASE_TAG)?)?
+    );
     // Signing keys are stored as packages without an architecture.
-    let arch = offset(ARCH).map_or(Some("(none)"), text_at)?;
-    Some(Package::new(text_at(offset(NAME)?)?, arch, &version))
+    let arch = offset(ARCH_TAG).map_or(Some("(none)"), text_at)?;
+    Some(Package::new(text_at(offset(NAME_TAG)?)?, arch, &version))
 }

@@ -131,7 +131,7 @@ pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
 
 /// Returns the lines of `messages` that describe `cause`, together with their indented continuation lines. If `cause`
 /// is `None`, returns the last lines.
-pub(super) fn details(messages: &[String], cause: Option<PackageFailure>) -> String {
+pub(super) fn extract_details(messages: &[String], cause: Option<PackageFailure>) -> String {
     let mut lines: Vec<&str> = Vec::new();
     match PHRASES.iter().find(|(known, _)| Some(*known) == cause) {
         Some((_, phrases)) => {
@@ -234,7 +234,7 @@ mod tests {
         let text = "Loaded plugins: x\nError: Package: web-1-1 (base)\n    Requires: data\nUploading report";
         let messages: Vec<String> = text.lines().map(str::to_owned).collect();
         assert_eq!(
-            details(&messages, classify(&messages)),
+            extract_details(&messages, classify(&messages)),
             "Package: web-1-1 (base); Requires: data"
         );
     }

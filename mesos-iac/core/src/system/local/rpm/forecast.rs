@@ -52,19 +52,24 @@ impl Rpm {
             }
             Ok(changes)
         })?;
-        forecast.changes.extend(interrupted.iter().map(Change::to_planned));
+        forecast
+            .changes
+            .extend(interrupted.iter().map(Change::to_planned_change));
         Ok(forecast)
     }
 
     /// Predicts the package changes of an operation, assuming that the packages in `removed` are already gone.
     fn predict_operation(&self, operation: Operation<'_>, removed: &[String]) -> Result<Vec<PackageChange>> {
         let changes = match self.retry(|| self.simulate(operation, Mode::DryRun, removed)) {
-            Err(error) if !removed.is_empty() && PackageFailure::of(&error) == Some(PackageFailure::Conflict) => self
-                .simulate(operation, Mode::DryRunWithRemovals, removed)
-                .map_err(|_| error)?,
+            Err(error)
+                if !removed.is_empty() && PackageFailure::from_error(&error) == Some(PackageFailure::Conflict) =>
+            {
+                self.simulate(operation, Mode::DryRunWithRemovals, removed)
+                    .map_err(|_| error)?
+            }
             result => result?,
         };
-        Ok(changes.iter().map(Change::to_planned).collect())
+        Ok(changes.iter().map(Change::to_planned_change).collect())
     }
 
     /// Returns the changes that an operation would make, except removals of the packages in `removed`. Fails if the
@@ -90,7 +95,7 @@ impl Rpm {
         }
         let tool = self.tool()?;
         let output = self.run(self.change_command(operation, mode)?, None)?;
-        let messages = output::messages(tool, &output);
+        let messages = output::extract_messages(tool, &output);
         let was_declined = output::was_declined(&messages);
         // yum and tdnf may skip a package that they cannot find, and still succeed. So check for a "not found" message
         // even after a success.
@@ -117,8 +122,8 @@ impl Rpm {
     pub(super) fn filter_missing(&self, requests: &[PackageRequest]) -> Result<Vec<PackageRequest>> {
         let mut missing = Vec::new();
         for request in requests {
-            let is_satisfied = match self.database.has(&request.name, None)? {
-                true => self.database.has(&request.name, request.version.as_deref())?,
+            let is_satisfied = match self.database.is_installed(&request.name, None)? {
+                true => self.database.is_installed(&request.name, request.version.as_deref())?,
                 false => self.database.provider(request)?.is_some(),
             };
             missing.extend((!is_satisfied).then(|| request.clone()));
@@ -129,7 +134,7 @@ impl Rpm {
     pub(super) fn filter_installed(&self, names: &[String]) -> Result<Vec<PackageRequest>> {
         let mut installed = Vec::new();
         for name in names {
-            if self.database.has(name, None)? {
+            if self.database.is_installed(name, None)? {
                 installed.push(PackageRequest {
                     name: name.clone(),
                     version: None,

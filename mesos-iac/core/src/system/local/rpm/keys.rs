@@ -1,7 +1,7 @@
 //! Imports, checks and removes the signing keys in rpm's database.
 
 use super::runner::retry_while_locked;
-use super::sqlite::big_endian;
+use super::sqlite::read_big_endian;
 use super::{Result, Rpm};
 use crate::model::{SystemError, hex};
 use base64::Engine as _;
@@ -27,7 +27,7 @@ impl Rpm {
     /// Imports the keys from a file or URL.
     pub(super) fn import_keys(&self, location: &str) -> Result<()> {
         let is_remote = location.contains("://") && !location.starts_with("file://");
-        match retry_while_locked(|| self.database.rpm(&["--import", location])) {
+        match retry_while_locked(|| self.database.run_rpm_checked(&["--import", location])) {
             // rpm prints the same message whether the download failed or curl is not installed. So the hint names both
             // causes.
             Err(error) if is_remote && error.to_string().contains("import read failed") => {
@@ -42,7 +42,10 @@ impl Rpm {
 
     pub(super) fn remove_keys_except(&self, kept: &[String]) -> Result<()> {
         for version in self.imported_keys()?.iter().filter(|version| !kept.contains(version)) {
-            retry_while_locked(|| self.database.rpm(&["--erase", &format!("{KEY_PACKAGE}-{version}")]))?;
+            retry_while_locked(|| {
+                self.database
+                    .run_rpm_checked(&["--erase", &format!("{KEY_PACKAGE}-{version}")])
+            })?;
         }
         Ok(())
     }
@@ -69,10 +72,10 @@ fn fingerprints(text: &str) -> Vec<String> {
 /// packet lengths are encoded.
 fn parse_first_key(packets: &[u8]) -> Option<&[u8]> {
     let (start, length) = match packets {
-        [0x98, ..] | [0xc6, 0..192, ..] => (2, big_endian(packets, 1, 1)?),
-        [0x99, ..] => (3, big_endian(packets, 1, 2)?),
-        [0xc6, 192..224, ..] => (3, big_endian(packets, 1, 2)? - (192 << 8) + 192),
-        [0xc6, 255, ..] => (6, big_endian(packets, 2, 4)?),
+        [0x98, ..] | [0xc6, 0..192, ..] => (2, read_big_endian(packets, 1, 1)?),
+        [0x99, ..] => (3, read_big_endian(packets, 1, 2)?),
+        [0xc6, 192..224, ..] => (3, read_big_endian(packets, 1, 2)? - (192 << 8) + 192),
+        [0xc6, 255, ..] => (6, read_big_endian(packets, 2, 4)?),
         _ => return None,
     };
     packets.get(start..)?.get(..length)

@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_names_in_lock_files() {
+    fn parses_package_names_from_lock_files() {
         for (tool, line, name) in [
             (Tool::Dnf4, "httpd-core-0:2.4.57-5.el9.*", Some("httpd-core")),
             (Tool::Dnf4, "!httpd-0:2.4.57-5.el9.*", None),

@@ -11,7 +11,7 @@ use std::collections::{BTreeSet, HashMap};
 
 const DNF4_HISTORY: &str = "/var/lib/dnf/history.sqlite";
 const DNF5_PACKAGES: &str = "/usr/lib/sysimage/libdnf5/packages.toml";
-const ZYPPER_AUTOMATIC: &str = "/var/lib/zypp/AutoInstalled";
+const ZYPPER_AUTO_INSTALLED: &str = "/var/lib/zypp/AutoInstalled";
 
 /// The packages that are marked as dependencies. Each entry is `NAME.ARCH`, or just `NAME` with zypper.
 pub(super) type Dependencies = BTreeSet<String>;
@@ -23,14 +23,18 @@ impl Rpm {
             Some(Tool::Dnf4) => self.dependencies.get(root, &database_and_log_paths(DNF4_HISTORY), || {
                 Ok(open_sqlite(root, DNF4_HISTORY)
                     .as_ref()
-                    .and_then(read_dnf4)
+                    .and_then(read_dnf4_dependencies)
                     .unwrap_or_default())
             }),
             Some(Tool::Dnf5) => self.dependencies.get(root, &[DNF5_PACKAGES], || {
-                Ok(parse_dnf5(&self.read_text(DNF5_PACKAGES)?))
+                Ok(parse_dnf5_dependencies(&self.read_text(DNF5_PACKAGES)?))
             }),
-            Some(Tool::Zypper) => self.dependencies.get(root, &[ZYPPER_AUTOMATIC], || {
-                Ok(self.read_text(ZYPPER_AUTOMATIC)?.lines().map(str::to_owned).collect())
+            Some(Tool::Zypper) => self.dependencies.get(root, &[ZYPPER_AUTO_INSTALLED], || {
+                Ok(self
+                    .read_text(ZYPPER_AUTO_INSTALLED)?
+                    .lines()
+                    .map(str::to_owned)
+                    .collect())
             }),
             _ => return Ok(false),
         }?;
@@ -47,14 +51,14 @@ impl Rpm {
         let tool = self.tool()?;
         if tool == Tool::Zypper {
             // Edit the file directly, because zypper has no command to change the mark.
-            let (text, packages) = (self.read_text(ZYPPER_AUTOMATIC)?, self.database.packages()?);
+            let (text, packages) = (self.read_text(ZYPPER_AUTO_INSTALLED)?, self.database.packages()?);
             let package = packages
                 .iter()
                 .find(|package| is_named(&package.name, &package.arch, name));
             let is_other = |line: &&str| package.is_none_or(|package| package.name != line.trim());
             let others: String = text.split_inclusive('\n').filter(is_other).collect();
             return self.files.write_file(
-                &path(ZYPPER_AUTOMATIC)?,
+                &path(ZYPPER_AUTO_INSTALLED)?,
                 &FileWrite::new(others.as_bytes()),
                 &|_| Ok(()),
             );
@@ -67,11 +71,11 @@ impl Rpm {
 
 /// Returns the packages that dnf 4's history marks as dependencies. For each package, the last successful transaction
 /// decides.
-fn read_dnf4(history: &Sqlite) -> Option<Dependencies> {
-    const SUCCEEDED: usize = 1;
-    const REMOVED: usize = 8;
+fn read_dnf4_dependencies(history: &Sqlite) -> Option<Dependencies> {
+    const STATE_SUCCEEDED: usize = 1;
+    const ACTION_REMOVED: usize = 8;
     /// Action codes for a replaced version: downgraded, obsoleted, upgraded and reinstalled.
-    const REPLACED: [usize; 4] = [3, 5, 7, 10];
+    const REPLACED_ACTIONS: [usize; 4] = [3, 5, 7, 10];
     /// Reason codes for required and weak dependencies.
     const DEPENDENCY_REASONS: [usize; 2] = [1, 4];
     let states = history.rows("trans", usize::MAX, |row| Some((row.id, row.number(8)?)))?;
@@ -84,11 +88,11 @@ fn read_dnf4(history: &Sqlite) -> Option<Dependencies> {
     let (states, names): (HashMap<_, _>, HashMap<_, _>) = (states.into_iter().collect(), names.into_iter().collect());
     let mut dependencies = Dependencies::new();
     for (transaction, item, action, reason) in items {
-        let is_relevant = states.get(&transaction) == Some(&SUCCEEDED) && !REPLACED.contains(&action);
+        let is_relevant = states.get(&transaction) == Some(&STATE_SUCCEEDED) && !REPLACED_ACTIONS.contains(&action);
         let Some(name) = names.get(&item).filter(|_| is_relevant) else {
             continue;
         };
-        match action != REMOVED && DEPENDENCY_REASONS.contains(&reason) {
+        match action != ACTION_REMOVED && DEPENDENCY_REASONS.contains(&reason) {
             true => dependencies.insert(name.clone()),
             false => dependencies.remove(name),
         };
@@ -98,7 +102,7 @@ fn read_dnf4(history: &Sqlite) -> Option<Dependencies> {
 
 /// Returns the packages that dnf 5 marks as dependencies. Accepts both inline entries, such as
 /// `"NAME.ARCH" = {reason = "Dependency"}`, and a separate TOML table for each package.
-fn parse_dnf5(text: &str) -> Dependencies {
+fn parse_dnf5_dependencies(text: &str) -> Dependencies {
     let strings = text.split('"').skip(1).step_by(2);
     let pairs = strings.clone().zip(strings.skip(1));
     let dependencies = pairs.filter(|(_, reason)| matches!(*reason, "Dependency" | "Weak Dependency"));
@@ -110,9 +114,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_both_layouts_of_dnf5() {
+    fn parses_inline_and_separate_dnf5_tables() {
         let text = "version = \"1.0\"\n[packages]\n\"a.noarch\" = {reason=\"User\"}\n\"b.x86_64\" = {reason=\"Dependency\"}\n\
                     [packages.\"c.noarch\"]\nreason = \"Weak Dependency\"\n";
-        assert_eq!(Vec::from_iter(parse_dnf5(text)), ["b.x86_64", "c.noarch"]);
+        assert_eq!(Vec::from_iter(parse_dnf5_dependencies(text)), ["b.x86_64", "c.noarch"]);
     }
 }

@@ -23,7 +23,7 @@ mod version;
 
 pub(super) use repositories::repository_id;
 
-use super::cache::Derived;
+use super::cache::DerivedCache;
 use super::convert::path;
 use super::files::{Durability, Files, Ownership};
 use super::root::Root;
@@ -42,7 +42,7 @@ pub(super) struct Rpm {
     files: Files,
     database: Database,
     tool: Option<Tool>,
-    dependencies: Derived<marks::Dependencies>,
+    dependencies: DerivedCache<marks::Dependencies>,
     /// Output of the metadata download for all repositories. A run downloads this metadata at most once.
     refresh_messages: OnceLock<Vec<String>>,
     notes: Mutex<Vec<String>>,
@@ -60,7 +60,7 @@ impl Rpm {
             database: Database::find(root)?,
             files: Files::new(Arc::clone(root), Ownership::Apply, Durability::Each),
             tool: Tool::find(root),
-            dependencies: Derived::default(),
+            dependencies: DerivedCache::default(),
             refresh_messages: OnceLock::new(),
             notes: Mutex::default(),
         })
@@ -83,7 +83,7 @@ impl Rpm {
         std::mem::take(&mut self.notes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn note(&self, text: String) {
+    fn add_note(&self, text: String) {
         self.notes.lock().unwrap_or_else(PoisonError::into_inner).push(text);
     }
 
@@ -101,7 +101,7 @@ impl Rpm {
     }
 }
 
-fn cannot_purge() -> SystemError {
+fn purge_unsupported_error() -> SystemError {
     SystemError::Unsupported {
         what: "purging".into(),
         why: "rpm always deletes unchanged configuration files, and renames edited ones to `.rpmsave`".into(),
@@ -118,7 +118,7 @@ impl super::package_manager::PackageManager for Rpm {
     }
 
     fn has_version(&self, name: &str, version: &str) -> Result<bool> {
-        Ok(self.database.has(name, Some(version))? && !self.is_unfinished(name)?)
+        Ok(self.database.is_installed(name, Some(version))? && !self.is_unfinished(name)?)
     }
 
     fn is_unfinished(&self, name: &str) -> Result<bool> {
@@ -141,16 +141,16 @@ impl super::package_manager::PackageManager for Rpm {
     }
 
     fn has_leftovers(&self, _: &str) -> Result<bool> {
-        Err(cannot_purge())
+        Err(purge_unsupported_error())
     }
 
     fn newer_version(&self, name: &str) -> Result<Option<String>> {
-        self.upgrade_of(name)
+        self.find_upgrade_version(name)
     }
 
-    fn inspect(&self, file: &AbsPath) -> Result<PackageRequest> {
+    fn inspect_package_file(&self, file: &AbsPath) -> Result<PackageRequest> {
         let format = "%{NAME} %|EPOCH?{%{EPOCH}:}|%{VERSION}-%{RELEASE}";
-        let output = self.database.rpm(&[
+        let output = self.database.run_rpm_checked(&[
             "--query",
             "--package",
             "--nomanifest",
@@ -176,7 +176,7 @@ impl super::package_manager::PackageManager for Rpm {
         self.predict_maintenance(maintenance)
     }
 
-    fn hold(&self, name: &str, is_held: bool) -> Result<()> {
+    fn set_hold(&self, name: &str, is_held: bool) -> Result<()> {
         let _lock = journal::lock()?;
         self.set_lock(name, is_held)
     }
@@ -197,7 +197,7 @@ impl super::package_manager::PackageManager for Rpm {
         self.recover(&lock)?;
         self.unlock(packages.iter().map(|package| &package.name), options)?;
         for (verb, packages) in self.group_by_verb(&self.filter_missing(packages)?)? {
-            self.transact(Operation::new(verb, &packages, options), &lock)?;
+            self.run_transaction(Operation::new(verb, &packages, options), &lock)?;
         }
         match self.filter_missing(packages)?.first() {
             None => Ok(()),
@@ -209,14 +209,14 @@ impl super::package_manager::PackageManager for Rpm {
 
     fn remove(&self, names: &[String], options: &PackageOptions) -> Result<()> {
         if !options.purged.is_empty() {
-            return Err(cannot_purge());
+            return Err(purge_unsupported_error());
         }
         let lock = journal::lock()?;
         self.recover(&lock)?;
         self.unlock(names, options)?;
         let packages = &self.filter_installed(names)?;
         if !packages.is_empty() {
-            self.transact(Operation::new(Verb::Remove, packages, options), &lock)?;
+            self.run_transaction(Operation::new(Verb::Remove, packages, options), &lock)?;
         }
         match self.filter_installed(names)?.first() {
             None => Ok(()),
@@ -226,7 +226,7 @@ impl super::package_manager::PackageManager for Rpm {
         }
     }
 
-    fn keep(&self, name: &str) -> Result<()> {
+    fn mark_as_manual(&self, name: &str) -> Result<()> {
         let _lock = journal::lock()?;
         self.mark_as_manual(name)
     }

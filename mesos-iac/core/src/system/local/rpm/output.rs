@@ -16,14 +16,14 @@ pub(super) enum Action {
 
 /// A package in the output of a dry run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Item {
+pub(super) struct DryRunItem {
     pub(super) action: Action,
     pub(super) package: Package,
     pub(super) repository: String,
 }
 
 /// Parses a dry run. Returns `None` if a row has an unknown format.
-pub(super) fn parse_dry_run(tool: Tool, stdout: &str) -> Option<Vec<Item>> {
+pub(super) fn parse_dry_run(tool: Tool, stdout: &str) -> Option<Vec<DryRunItem>> {
     match tool {
         Tool::Zypper => parse_xml_transaction(stdout),
         _ => table_rows(stdout)
@@ -41,7 +41,7 @@ pub(super) fn was_declined(messages: &[String]) -> bool {
 }
 
 /// Extracts the human-readable messages from a tool's output.
-pub(super) fn messages(tool: Tool, output: &Output) -> Vec<String> {
+pub(super) fn extract_messages(tool: Tool, output: &Output) -> Vec<String> {
     let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
     if tool == Tool::Zypper {
         let is_message = |tag: &str| tag.starts_with("message ") || tag == "description";
@@ -60,7 +60,7 @@ pub(super) fn messages(tool: Tool, output: &Output) -> Vec<String> {
 }
 
 /// Returns the versions of `name` in a package listing, newest first.
-pub(super) fn versions(tool: Tool, stdout: &str, name: &str) -> Vec<String> {
+pub(super) fn parse_versions(tool: Tool, stdout: &str, name: &str) -> Vec<String> {
     let mut versions: Vec<String> = match tool {
         Tool::Zypper => xml_tags(stdout)
             .filter_map(|(tag, _)| xml_attribute(tag, "edition"))
@@ -122,20 +122,20 @@ fn section_action(heading: &[&str]) -> Option<Action> {
     }
 }
 
-fn parse_table_row(action: Action, words: &[&str]) -> Option<Item> {
+fn parse_table_row(action: Action, words: &[&str]) -> Option<DryRunItem> {
     let ((name, arch), version, repository) = match *words {
         [name_and_arch, version] => (name_and_arch.rsplit_once('.')?, version, ""),
         [name, arch, version, repository, ..] => ((name, arch), version, repository),
         _ => return None,
     };
-    version.contains('-').then(|| Item {
+    version.contains('-').then(|| DryRunItem {
         action,
         package: Package::new(name, arch, version),
         repository: repository.to_owned(),
     })
 }
 
-fn parse_xml_transaction(xml: &str) -> Option<Vec<Item>> {
+fn parse_xml_transaction(xml: &str) -> Option<Vec<DryRunItem>> {
     let (mut items, mut section) = (Vec::new(), None);
     for (tag, _) in xml_tags(xml) {
         match (tag, section) {
@@ -150,9 +150,9 @@ fn parse_xml_transaction(xml: &str) -> Option<Vec<Item>> {
                     &xml_attribute(tag, "edition")?,
                 );
                 // Skip duplicates, because zypper lists a package twice if its vendor or architecture changes too.
-                if !items.iter().any(|item: &Item| item.package == package) {
+                if !items.iter().any(|item: &DryRunItem| item.package == package) {
                     let repository = xml_attribute(tag, "repository").unwrap_or_default();
-                    items.push(Item {
+                    items.push(DryRunItem {
                         action,
                         package,
                         repository,
@@ -202,13 +202,14 @@ mod tests {
     use super::*;
 
     fn parse(tool: Tool, stdout: &str) -> Vec<String> {
-        let describe =
-            |Item { action, package, .. }| format!("{action:?} {}.{} {}", package.name, package.arch, package.version);
+        let describe = |DryRunItem { action, package, .. }| {
+            format!("{action:?} {}.{} {}", package.name, package.arch, package.version)
+        };
         parse_dry_run(tool, stdout).unwrap().into_iter().map(describe).collect()
     }
 
     #[test]
-    fn reads_sample_of_yum() {
+    fn parses_yum_dry_run() {
         let expected = [
             "Install new-name.x86_64 2.0-1.el7",
             "Remove old-name.x86_64 1.0-1.el7",
@@ -219,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_sample_of_tdnf() {
+    fn parses_tdnf_dry_run() {
         let expected = [
             "Install new-name.x86_64 2.0-1.ph5",
             "Replace library.x86_64 1:1.0-1.ph5",
@@ -229,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_sample_of_dnf5() {
+    fn parses_dnf5_dry_run() {
         let expected = [
             "Replace library.x86_64 2.0-1.fc41",
             "Remove library.x86_64 1.0-1.fc41",

@@ -49,9 +49,9 @@ impl Rpm {
             self.replay_transaction(&journal, lock)
                 .map_err(|error| recovery_error(&journal, &error))?;
             self.remove_temporary_files(&journal)?;
-            self.note(format!("finished the interrupted transaction of {names}"));
+            self.add_note(format!("finished the interrupted transaction of {names}"));
         }
-        self.complete(&journal)
+        self.finish_transaction(&journal)
     }
 
     /// Checks that the repositories still have the packages of an interrupted transaction. Without this check, recovery
@@ -70,7 +70,7 @@ impl Rpm {
         for (verb, packages) in &operations {
             match retry_while_locked(|| self.dry_run(Operation::new(*verb, packages, &options), Mode::DryRun)) {
                 // Ignore conflicts. They result from duplicate versions in the database, which the recovery removes.
-                Err(error) if PackageFailure::of(&error) != Some(PackageFailure::Conflict) => {
+                Err(error) if PackageFailure::from_error(&error) != Some(PackageFailure::Conflict) => {
                     return Err(recovery_error(&journal, &error));
                 }
                 Err(_) => {}
@@ -142,7 +142,7 @@ impl Rpm {
             "--allmatches",
         ];
         arguments.extend(labels.iter().map(String::as_str));
-        retry_while_locked(|| self.database.rpm(&arguments)).map(drop)
+        retry_while_locked(|| self.database.run_rpm_checked(&arguments)).map(drop)
     }
 
     fn select_changes(&self, journal: &Journal, is_wanted: impl Fn(Progress) -> bool) -> Result<Vec<Change>> {
@@ -180,7 +180,7 @@ impl Rpm {
                 if is_temporary(file.as_str())
                     && let Err(error) = self.files.remove(&file)
                 {
-                    self.note(error.to_string());
+                    self.add_note(error.to_string());
                 }
             }
         }

@@ -82,7 +82,7 @@ impl Rpm {
     }
 
     /// Returns whether all new packages come from repositories that require signatures.
-    pub(super) fn are_all_signed(&self, changes: &[Change]) -> Result<bool> {
+    pub(super) fn all_require_signatures(&self, changes: &[Change]) -> Result<bool> {
         let is_used = |repository: &Repository| changes.iter().any(|change| change.repository == repository.id);
         Ok(!self
             .repositories()?
@@ -92,7 +92,7 @@ impl Rpm {
 
     /// Returns whether rpm has imported a repository's keys. Does not check for the repository's metadata, because the
     /// package managers download it on demand.
-    pub(in crate::system::local) fn knows_source(&self, source: &PackageSource) -> Result<bool> {
+    pub(in crate::system::local) fn has_source_keys(&self, source: &PackageSource) -> Result<bool> {
         let repository = self.enabled_repository(source)?;
         for file in repository
             .iter()
@@ -108,7 +108,7 @@ impl Rpm {
 
     /// Imports the keys of a repository and downloads its metadata. If either step fails, removes the newly imported
     /// keys.
-    pub(in crate::system::local) fn read_source(&self, source: &PackageSource) -> Result<()> {
+    pub(in crate::system::local) fn import_keys_and_refresh(&self, source: &PackageSource) -> Result<()> {
         let Some(repository) = self.enabled_repository(source)? else {
             return Ok(());
         };
@@ -117,10 +117,10 @@ impl Rpm {
             let output = self.run(tool.refresh_command(Some(&repository.id)), None)?;
             // tdnf skips a repository that it cannot read, and still reports success. So check its messages too.
             let is_skipped = tool == super::tool::Tool::Tdnf
-                && failure::classify(&output::messages(tool, &output)) == Some(PackageFailure::Repository);
+                && failure::classify(&output::extract_messages(tool, &output)) == Some(PackageFailure::Repository);
             match tool.has_succeeded(&output) && !is_skipped {
                 true => Ok(()),
-                false => Err(self.error(tool, &[], &output)),
+                false => Err(self.command_error(tool, &[], &output)),
             }
         };
         let result = repository.keys().try_for_each(|key| self.import_keys(key));

@@ -5,13 +5,13 @@ use super::{Result, Rpm, failure, output, version};
 use crate::model::{Ended, Output, PackageFailure, PackageRequest, SystemError};
 use crate::system::local::convert::command;
 use crate::system::local::process::Call;
-use crate::system::local::proxies::proxies;
+use crate::system::local::proxies::read_proxy_variables;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
 /// Time limit for a transaction, including its downloads. The limit is long, because killing rpm leaves packages half
 /// installed.
-const TIMEOUT: Duration = Duration::from_secs(2 * 3600);
+const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 
 /// Time limit for package manager calls other than transactions. It includes the time that tdnf and dnf 5 spend waiting
 /// for their own locks.
@@ -19,8 +19,8 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Maximum time to wait for another package manager to release its lock.
 pub(super) const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
-const MIN_PAUSE: Duration = Duration::from_millis(500);
-const MAX_PAUSE: Duration = Duration::from_secs(10);
+const MIN_RETRY_DELAY: Duration = Duration::from_millis(500);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 const DNF5_LOG: &str = "/var/log/dnf5.log";
 
@@ -34,8 +34,15 @@ impl Rpm {
     /// Runs a command of the package manager. If `lock` is given, the command inherits the lock and keeps running even
     /// if this process is killed.
     pub(super) fn run(&self, mut words: Vec<String>, lock: Option<BorrowedFd<'_>>) -> Result<Output> {
-        let (line, proxies) = (command(words.clone())?, proxies(self.files.root())?);
-        let mut call = Call::new(&line, if lock.is_some() { TIMEOUT } else { QUERY_TIMEOUT });
+        let (line, proxies) = (command(words.clone())?, read_proxy_variables(self.files.root())?);
+        let mut call = Call::new(
+            &line,
+            if lock.is_some() {
+                TRANSACTION_TIMEOUT
+            } else {
+                QUERY_TIMEOUT
+            },
+        );
         call.environment.extend(WIDE_OUTPUT);
         call.environment
             .extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));
@@ -45,7 +52,7 @@ impl Rpm {
         let output = call.run()?;
         let is_newer = |word: &String| NEWER_TDNF_OPTIONS.contains(&word.as_str());
         let rejects_option = |line: &String| line.starts_with("No such option");
-        if words.iter().any(is_newer) && output::messages(Tool::Tdnf, &output).iter().any(rejects_option) {
+        if words.iter().any(is_newer) && output::extract_messages(Tool::Tdnf, &output).iter().any(rejects_option) {
             words.retain(|word| !is_newer(word));
             return self.run(words, lock);
         }
@@ -60,7 +67,7 @@ impl Rpm {
             let output = self.run(words.clone(), None)?;
             match tool.has_succeeded(&output) {
                 true => Ok(()),
-                false => Err(self.error(tool, arguments, &output)),
+                false => Err(self.command_error(tool, arguments, &output)),
             }
         })
     }
@@ -95,7 +102,7 @@ impl Rpm {
                 package.name = name;
             }
         } else if let Some(requested) = package.version.as_deref().filter(|version| !version.contains(':')) {
-            let available = output::versions(Tool::Zypper, &search()?, &package.name);
+            let available = output::parse_versions(Tool::Zypper, &search()?, &package.name);
             let newest = available
                 .iter()
                 .find(|actual| version::satisfies(actual, Some(requested)));
@@ -110,7 +117,7 @@ impl Rpm {
     pub(super) fn retry<T>(&self, attempt: impl Fn() -> Result<T>) -> Result<T> {
         let result = retry_while_locked(&attempt);
         let may_be_stale = matches!(
-            result.as_ref().err().and_then(PackageFailure::of),
+            result.as_ref().err().and_then(PackageFailure::from_error),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
         // Also download the metadata again if the key that verifies its signature is missing. The download imports that
@@ -123,7 +130,8 @@ impl Rpm {
         }
         let tool = self.tool()?;
         let refresh = self.run(tool.refresh_command(None), None)?;
-        self.refresh_messages.get_or_init(|| output::messages(tool, &refresh));
+        self.refresh_messages
+            .get_or_init(|| output::extract_messages(tool, &refresh));
         retry_while_locked(attempt)
     }
 
@@ -131,15 +139,18 @@ impl Rpm {
     /// versions.
     pub(super) fn operation_error(&self, tool: Tool, operation: Operation<'_>, output: &Output) -> SystemError {
         let operands = operation.packages.iter().filter(|_| operation.verb != Verb::UpgradeAll);
-        let operands = operands.map(|package| tool.operand(package));
-        let arguments: Vec<String> = [operation.verb.word().to_owned()].into_iter().chain(operands).collect();
-        let mut error = self.error(tool, &arguments, output);
-        if PackageFailure::of(&error) == Some(PackageFailure::NotFound)
+        let operands = operands.map(|package| tool.package_argument(package));
+        let arguments: Vec<String> = [operation.verb.subcommand().to_owned()]
+            .into_iter()
+            .chain(operands)
+            .collect();
+        let mut error = self.command_error(tool, &arguments, output);
+        if PackageFailure::from_error(&error) == Some(PackageFailure::NotFound)
             && let ([package], SystemError::Tool { stderr, .. }) = (operation.packages, &mut error)
             && package.version.is_some()
             && let Ok(listing) = self.run(tool.list_command(&package.name), None)
         {
-            let mut versions = output::versions(tool, &String::from_utf8_lossy(&listing.stdout), &package.name);
+            let mut versions = output::parse_versions(tool, &String::from_utf8_lossy(&listing.stdout), &package.name);
             if versions.len() > MAX_SHOWN_VERSIONS {
                 versions.truncate(MAX_SHOWN_VERSIONS);
                 versions.push("…".to_owned());
@@ -157,20 +168,20 @@ impl Rpm {
 
     /// Creates the error for a failed command, with the cause, the relevant output and a hint. The error quotes
     /// `arguments`, so leave out the options that every call has.
-    pub(super) fn error(&self, tool: Tool, arguments: &[String], output: &Output) -> SystemError {
-        let mut messages = output::messages(tool, output);
+    pub(super) fn command_error(&self, tool: Tool, arguments: &[String], output: &Output) -> SystemError {
+        let mut messages = output::extract_messages(tool, output);
         // Some causes, such as a lock held by `rpm`, appear only in the log of dnf 5. So read that log too.
         if tool == Tool::Dnf5 && messages.iter().any(|line| line.contains("Rpm transaction failed")) {
             let log = std::fs::read(DNF5_LOG).unwrap_or_default();
             messages.extend(last_rpm_errors(&String::from_utf8_lossy(&log)));
         }
         let cause = failure::classify(&messages);
-        let mut text = failure::details(&messages, cause);
+        let mut text = failure::extract_details(&messages, cause);
         let mut unreadable = String::new();
         if let (Some(PackageFailure::NotFound), Some(refresh)) = (cause, self.refresh_messages.get()) {
             // Report the repositories that the tool could not read, because one of them may contain the missing
             // package.
-            unreadable = failure::details(refresh, Some(PackageFailure::Repository));
+            unreadable = failure::extract_details(refresh, Some(PackageFailure::Repository));
         }
         if !unreadable.is_empty() {
             text = format!("{text}; {}: {unreadable}", PackageFailure::Repository.summary());
@@ -224,7 +235,7 @@ pub(super) fn retry_while_locked<T>(attempt: impl Fn() -> Result<T>) -> Result<T
             Err(error) if is_locked(&error) && started.elapsed() < LOCK_TIMEOUT => {
                 // Pause longer and longer between attempts, because each attempt is expensive: it loads all repository
                 // metadata.
-                std::thread::sleep((started.elapsed() / 4).clamp(MIN_PAUSE, MAX_PAUSE));
+                std::thread::sleep((started.elapsed() / 4).clamp(MIN_RETRY_DELAY, MAX_RETRY_DELAY));
             }
             result => return result,
         }

@@ -35,7 +35,7 @@ impl Sqlite {
     pub(super) fn new(file: File, log: Vec<u8>) -> Option<Self> {
         let mut header = [0; FILE_HEADER_BYTES];
         file.read_exact_at(&mut header, 0).ok()?;
-        let page_bytes = match big_endian(&header, 16, 2)? {
+        let page_bytes = match read_big_endian(&header, 16, 2)? {
             1 => 65536,
             bytes => bytes,
         };
@@ -52,26 +52,30 @@ impl Sqlite {
     /// `max_bytes` bytes.
     pub(super) fn rows<T>(&self, table: &str, max_bytes: usize, convert: impl Fn(&Row) -> Option<T>) -> Option<Vec<T>> {
         let is_table = |row: &Row| row.text(0) == Some("table") && row.text(1) == Some(table);
-        let roots = self.walk(1, usize::MAX, |row| Some(row.number(3).filter(|_| is_table(row))))?;
-        self.walk(roots.into_iter().flatten().next()?, max_bytes, convert)
+        let roots = self.read_btree_rows(1, usize::MAX, |row| Some(row.number(3).filter(|_| is_table(row))))?;
+        self.read_btree_rows(roots.into_iter().flatten().next()?, max_bytes, convert)
     }
 
-    fn walk<T>(&self, root: usize, max_bytes: usize, convert: impl Fn(&Row) -> Option<T>) -> Option<Vec<T>> {
+    fn read_btree_rows<T>(&self, root: usize, max_bytes: usize, convert: impl Fn(&Row) -> Option<T>) -> Option<Vec<T>> {
         let (mut rows, mut pending, mut visited) = (Vec::new(), vec![root], HashSet::new());
         while let Some(number) = pending.pop() {
             let page = self.read_page(number, &mut visited)?;
             let header = if number == 1 { FILE_HEADER_BYTES } else { 0 };
-            let cells = 0..big_endian(&page, header + 3, 2)?;
+            let cells = 0..read_big_endian(&page, header + 3, 2)?;
             match *page.get(header)? {
                 INTERIOR_PAGE => {
-                    pending.push(big_endian(&page, header + 8, 4)?);
+                    pending.push(read_big_endian(&page, header + 8, 4)?);
                     for cell in cells.rev() {
-                        pending.push(big_endian(&page, big_endian(&page, header + 12 + 2 * cell, 2)?, 4)?);
+                        pending.push(read_big_endian(
+                            &page,
+                            read_big_endian(&page, header + 12 + 2 * cell, 2)?,
+                            4,
+                        )?);
                     }
                 }
                 LEAF_PAGE => {
                     for cell in cells {
-                        let cell = page.get(big_endian(&page, header + 8 + 2 * cell, 2)?..)?;
+                        let cell = page.get(read_big_endian(&page, header + 8 + 2 * cell, 2)?..)?;
                         rows.push(convert(&self.read_row(cell, max_bytes, &mut visited)?)?);
                     }
                 }
@@ -86,10 +90,10 @@ impl Sqlite {
         let (length, id) = (take_varint(&mut cell)?, take_varint(&mut cell)?);
         let local = self.bytes_in_cell(length);
         let mut record = cell.get(..local)?.to_vec();
-        let mut next = big_endian(cell, local, 4);
+        let mut next = read_big_endian(cell, local, 4);
         while record.len() < length.min(max_bytes) {
             let page = self.read_page(next?, visited)?;
-            next = big_endian(&page, 0, 4);
+            next = read_big_endian(&page, 0, 4);
             record.extend_from_slice(page.get(4..self.usable_bytes)?);
         }
         record.truncate(length);
@@ -127,7 +131,7 @@ impl Row {
         match self.value(column)? {
             (8, _) => Some(0),
             (9, _) => Some(1),
-            (1..=6, bytes) => big_endian(bytes, 0, bytes.len()),
+            (1..=6, bytes) => read_big_endian(bytes, 0, bytes.len()),
             _ => None,
         }
     }
@@ -176,8 +180,8 @@ fn find_committed_pages(log: &[u8], page_bytes: usize) -> Option<HashMap<usize, 
             break;
         }
         let offset = LOG_HEADER_BYTES + index * frame_bytes + FRAME_HEADER_BYTES;
-        uncommitted.push((big_endian(frame, 0, 4)?, offset));
-        let is_commit = big_endian(frame, 4, 4)? != 0;
+        uncommitted.push((read_big_endian(frame, 0, 4)?, offset));
+        let is_commit = read_big_endian(frame, 4, 4)? != 0;
         if is_commit {
             committed.extend(uncommitted.drain(..));
         }
@@ -198,7 +202,7 @@ fn checksum([mut first, mut second]: [u32; 2], bytes: &[u8], is_big_endian: bool
 }
 
 /// Reads an unsigned big-endian number of `length` bytes at `offset`.
-pub(super) fn big_endian(bytes: &[u8], offset: usize, length: usize) -> Option<usize> {
+pub(super) fn read_big_endian(bytes: &[u8], offset: usize, length: usize) -> Option<usize> {
     let bytes = bytes.get(offset..)?.get(..length)?;
     Some(bytes.iter().fold(0, |number, byte| number << 8 | usize::from(*byte)))
 }
@@ -224,7 +228,7 @@ mod tests {
     const FILE: &[u8] = include_bytes!("samples/numbers.sqlite");
     const LOG: &[u8] = include_bytes!("samples/numbers.wal");
 
-    fn read(content: &[u8], log: &[u8]) -> Option<Vec<(usize, usize)>> {
+    fn read_numbers_table(content: &[u8], log: &[u8]) -> Option<Vec<(usize, usize)>> {
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(content).unwrap();
         Sqlite::new(file, log.to_vec())?.rows("numbers", usize::MAX, |row| Some((row.number(0)?, row.text(1)?.len())))
@@ -233,21 +237,21 @@ mod tests {
     #[test]
     fn reads_file_and_committed_part_of_log() {
         let rows = |count: usize| Some((1..=count).map(|number| (number, 7 * number)).collect());
-        assert_eq!(read(FILE, b""), rows(80));
-        assert_eq!(read(FILE, LOG), rows(82));
-        assert_eq!(read(FILE, &LOG[..LOG.len() - 1]), rows(81));
+        assert_eq!(read_numbers_table(FILE, b""), rows(80));
+        assert_eq!(read_numbers_table(FILE, LOG), rows(82));
+        assert_eq!(read_numbers_table(FILE, &LOG[..LOG.len() - 1]), rows(81));
         let mut torn = LOG.to_vec();
         *torn.last_mut().unwrap() ^= 1;
-        assert_eq!(read(FILE, &torn), rows(81));
+        assert_eq!(read_numbers_table(FILE, &torn), rows(81));
     }
 
     #[test]
     fn damaged_files_cause_no_panic() {
-        assert_eq!(read(&FILE[..FILE.len() / 2], b""), None);
+        assert_eq!(read_numbers_table(&FILE[..FILE.len() / 2], b""), None);
         let is_rejected = |offset: &usize| {
             let mut damaged = FILE.to_vec();
             damaged[*offset] ^= 0xff;
-            read(&damaged, b"").is_none()
+            read_numbers_table(&damaged, b"").is_none()
         };
         assert!((0..1536).filter(is_rejected).count() > 100);
     }

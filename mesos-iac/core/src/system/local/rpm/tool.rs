@@ -69,7 +69,7 @@ pub(super) enum Mode {
 }
 
 impl Verb {
-    pub(super) const fn word(self) -> &'static str {
+    pub(super) const fn subcommand(self) -> &'static str {
         match self {
             Self::Install => "install",
             Self::Downgrade => "downgrade",
@@ -165,7 +165,7 @@ impl Tool {
         words.extend(operation.packages.iter().filter_map(|package| {
             match (operation.verb, operation.options.files.get(&package.name)) {
                 (Verb::UpgradeAll, _) => (self != Self::Zypper).then(|| format!("--exclude={}", package.name)),
-                (Verb::Remove, _) | (_, None) => Some(self.operand(package)),
+                (Verb::Remove, _) | (_, None) => Some(self.package_argument(package)),
                 (_, Some(file)) => Some(file.to_string()),
             }
         }));
@@ -187,7 +187,7 @@ impl Tool {
             (Self::Dnf4 | Self::Dnf5, _, Mode::Real) => "--setopt=*.metadata_expire=-1",
             _ => "",
         };
-        format!("{answer} {} {options}", verb.word())
+        format!("{answer} {} {options}", verb.subcommand())
     }
 
     /// Returns the command that downloads the metadata of `repository`, or of all repositories if it is `None`.
@@ -217,7 +217,7 @@ impl Tool {
         })
     }
 
-    pub(super) fn operand(self, package: &PackageRequest) -> String {
+    pub(super) fn package_argument(self, package: &PackageRequest) -> String {
         let name = &package.name;
         // Drop the epoch for yum, which accepts an epoch only together with an architecture. The result of the dry run
         // is still compared with the full version, including the epoch.
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn operands_contain_version_and_architecture() {
+    fn package_argument_has_version_and_arch() {
         for (tool, name, version, operand) in [
             (Tool::Dnf4, "python3.11", "3.11.7", "python3.11-3.11.7"),
             (Tool::Yum, "glibc.i686", "2.17-1.el7", "glibc-2.17-1.el7.i686"),
@@ -299,7 +299,7 @@ mod tests {
             (Tool::Zypper, "glibc.i586", "2.38", "glibc.i586=2.38"),
         ] {
             let (name, version) = (name.to_owned(), Some(version.to_owned()));
-            assert_eq!(tool.operand(&PackageRequest { name, version }), operand);
+            assert_eq!(tool.package_argument(&PackageRequest { name, version }), operand);
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::file_lock::FileLock;
 use crate::model::{PackageFailure, SystemError};
 use crate::system::local::convert::path;
 use crate::system::local::errors::kernel_error;
-use crate::system::local::root::AtEnd;
+use crate::system::local::root::TrailingLink;
 use std::collections::BTreeMap;
 use std::os::fd::AsFd as _;
 
@@ -35,16 +35,16 @@ const HIDE_SYSTEMD_PREFIX: [&str; 6] = [
 
 /// Command prefix that writes `succeeded` to the lock file if the command succeeds. This works even if mesos-iac is
 /// killed first.
-const RECORD_SUCCESS_PREFIX: [&str; 4] = ["sh", "-c", r#""$@" && echo succeeded >"$0""#, journal::LOCK];
+const RECORD_SUCCESS_PREFIX: [&str; 4] = ["sh", "-c", r#""$@" && echo succeeded >"$0""#, journal::LOCK_FILE];
 
 impl Rpm {
     /// Runs an operation after checking it with a dry run and recording it in the journal.
-    pub(super) fn transact(&self, operation: Operation<'_>, lock: &FileLock) -> Result<()> {
-        self.transact_with(operation, lock, || self.simulate(operation, Mode::DryRun, &[]))
+    pub(super) fn run_transaction(&self, operation: Operation<'_>, lock: &FileLock) -> Result<()> {
+        self.run_transaction_with(operation, lock, || self.simulate(operation, Mode::DryRun, &[]))
     }
 
-    /// Like [`Self::transact`], but uses the closure `dry_run` to predict the changes.
-    pub(super) fn transact_with(
+    /// Like [`Self::run_transaction`], but uses the closure `dry_run` to predict the changes.
+    pub(super) fn run_transaction_with(
         &self,
         operation: Operation<'_>,
         lock: &FileLock,
@@ -57,7 +57,7 @@ impl Rpm {
             let journal = Journal::create(&self.files, changes, configuration, operation.options)?;
             let result = self.execute(operation, &journal.changes, &RECORD_SUCCESS_PREFIX, lock);
             if !result.as_ref().is_err_and(is_interruption) {
-                self.complete(&journal)?;
+                self.finish_transaction(&journal)?;
             }
             result
         })
@@ -75,23 +75,23 @@ impl Rpm {
         let prefixes = [prefix, self.no_service_start_prefix(operation.verb)?].concat();
         let mut words: Vec<String> = prefixes.into_iter().map(str::to_owned).collect();
         words.extend(self.change_command(operation, Mode::Real)?);
-        if tool == Tool::Tdnf && operation.verb != Verb::Remove && self.are_all_signed(changes)? {
+        if tool == Tool::Tdnf && operation.verb != Verb::Remove && self.all_require_signatures(changes)? {
             words.push(TDNF_REQUIRE_SIGNATURES.to_owned());
         }
         let keys = self.imported_keys()?;
         let output = self.run(words, Some(lock.file().as_fd()))?;
         if !tool.has_succeeded(&output) {
             let error = self.operation_error(tool, operation, &output);
-            if PackageFailure::of(&error) == Some(PackageFailure::Signature) {
+            if PackageFailure::from_error(&error) == Some(PackageFailure::Signature) {
                 // Remove the signing keys that the failed transaction imported, because dnf imports a repository's key
                 // even if the key turns out to be wrong.
                 self.remove_keys_except(&keys)?;
             }
             return Err(error);
         }
-        let scripts = failure::details(&output::messages(tool, &output), Some(PackageFailure::Script));
+        let scripts = failure::extract_details(&output::extract_messages(tool, &output), Some(PackageFailure::Script));
         if !scripts.is_empty() {
-            self.note(format!(
+            self.add_note(format!(
                 "the packages were changed, but one of their scripts failed: {scripts}"
             ));
         }
@@ -114,7 +114,7 @@ impl Rpm {
     }
 
     /// Restores edited configuration files, and removes the journal.
-    pub(super) fn complete(&self, journal: &Journal) -> Result<()> {
+    pub(super) fn finish_transaction(&self, journal: &Journal) -> Result<()> {
         for (file, before) in &journal.configuration {
             let has_old_content = |file: &str| self.digest(file).as_ref() == Some(before);
             if has_old_content(&format!("{file}.rpmsave")) && !has_old_content(file) {
@@ -134,7 +134,10 @@ impl Rpm {
     /// Restores a configuration file that rpm renamed to `FILE.SUFFIX`. The packaged version gets the suffix `.rpmnew`.
     fn restore(&self, file: &str, suffix: &str) -> Result<()> {
         let file = path(file)?;
-        let entry = self.files.root().look_up_to_change("restore", &file, AtEnd::Stay)?;
+        let entry = self
+            .files
+            .root()
+            .look_up_to_change("restore", &file, TrailingLink::Stay)?;
         let name = file.file_name();
         let rename = |from: &str, to: &str| {
             rustix::fs::renameat(&entry, from, &entry, to).map_err(|error| kernel_error("restore", &file, error))

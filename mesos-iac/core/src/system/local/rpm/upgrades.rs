@@ -2,15 +2,15 @@
 
 use super::change::Change;
 use super::tool::{Mode, Operation, Tool, Verb};
-use super::{Result, Rpm, cannot_purge};
+use super::{Result, Rpm, purge_unsupported_error};
 use crate::file_lock::FileLock;
 use crate::model::{PackageChange, PackageMaintenance, PackageOptions, PackageRequest, SystemError};
 
 impl Rpm {
     /// Returns the version that an upgrade of the package would install.
-    pub(super) fn upgrade_of(&self, name: &str) -> Result<Option<String>> {
-        let packages = [request(name.to_owned())];
-        let operation = Operation::new(Verb::Upgrade, &packages, PackageOptions::NONE);
+    pub(super) fn find_upgrade_version(&self, name: &str) -> Result<Option<String>> {
+        let packages = [unversioned_request(name.to_owned())];
+        let operation = Operation::new(Verb::Upgrade, &packages, PackageOptions::DEFAULTS);
         let changes = self.retry(|| self.dry_run(operation, Mode::DryRun))?.into_iter();
         Ok(changes
             .filter(|change| change.is_named(name))
@@ -31,7 +31,7 @@ impl Rpm {
             // recovery removes the duplicates, so ignore the error if the recovery is possible.
             Err(_) => self.check_recovery()?,
         }
-        Ok(changes.iter().map(Change::to_planned).collect())
+        Ok(changes.iter().map(Change::to_planned_change).collect())
     }
 
     pub(super) fn run_maintenance(&self, maintenance: PackageMaintenance<'_>, lock: &FileLock) -> Result<()> {
@@ -39,18 +39,24 @@ impl Rpm {
         match maintenance {
             PackageMaintenance::Upgrade { except, .. } => {
                 let except = self.filter_installed(except)?;
-                self.transact_with(
-                    Operation::new(Verb::UpgradeAll, &except, PackageOptions::NONE),
+                self.run_transaction_with(
+                    Operation::new(Verb::UpgradeAll, &except, PackageOptions::DEFAULTS),
                     lock,
                     simulate,
                 )
             }
             PackageMaintenance::Autoremove { .. } => {
                 let unused = self.retry(simulate)?;
-                let unused: Vec<_> = unused.iter().map(Change::name_and_arch).map(request).collect();
+                let unused: Vec<_> = unused
+                    .iter()
+                    .map(Change::name_and_arch)
+                    .map(unversioned_request)
+                    .collect();
                 match unused.is_empty() {
                     true => Ok(()),
-                    false => self.transact(Operation::new(Verb::Remove, &unused, PackageOptions::NONE), lock),
+                    false => {
+                        self.run_transaction(Operation::new(Verb::Remove, &unused, PackageOptions::DEFAULTS), lock)
+                    }
                 }
             }
         }
@@ -59,7 +65,7 @@ impl Rpm {
     fn simulate_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<Change>> {
         let (verb, except) = match maintenance {
             PackageMaintenance::Upgrade { except, .. } => (Verb::UpgradeAll, self.filter_installed(except)?),
-            PackageMaintenance::Autoremove { purges: true } => return Err(cannot_purge()),
+            PackageMaintenance::Autoremove { purges: true } => return Err(purge_unsupported_error()),
             PackageMaintenance::Autoremove { .. } if matches!(self.tool()?, Tool::Dnf4 | Tool::Dnf5) => {
                 (Verb::Autoremove, Vec::new())
             }
@@ -70,10 +76,10 @@ impl Rpm {
                 });
             }
         };
-        self.dry_run(Operation::new(verb, &except, PackageOptions::NONE), Mode::DryRun)
+        self.dry_run(Operation::new(verb, &except, PackageOptions::DEFAULTS), Mode::DryRun)
     }
 }
 
-const fn request(name: String) -> PackageRequest {
+const fn unversioned_request(name: String) -> PackageRequest {
     PackageRequest { name, version: None }
 }

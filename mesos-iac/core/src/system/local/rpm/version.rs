@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 /// Compares two versions. Ignores the epoch or the release if `requested` omits it.
 pub(super) fn compare_to_request(actual: &str, requested: &str) -> Ordering {
-    let ((epoch, version, release), requested) = (split(actual), split(requested));
+    let ((epoch, version, release), requested) = (split_version(actual), split_version(requested));
     let optional =
         |actual, requested: Option<&str>| requested.map_or(Ordering::Equal, |part| compare_part(actual, part));
     optional(epoch.unwrap_or("0"), requested.0)
@@ -19,7 +19,7 @@ pub(super) fn satisfies(actual: &str, requested: Option<&str>) -> bool {
 
 /// Compares two complete versions. A missing epoch is 0.
 pub(super) fn compare(left: &str, right: &str) -> Ordering {
-    let epoch = |version| split(version).0.unwrap_or("0");
+    let epoch = |version| split_version(version).0.unwrap_or("0");
     compare_part(epoch(left), epoch(right)).then_with(|| compare_to_request(left, right))
 }
 
@@ -32,7 +32,7 @@ pub(super) fn without_epoch(version: &str) -> &str {
     version.split_once(':').map_or(version, |(_, rest)| rest)
 }
 
-fn split(text: &str) -> (Option<&str>, &str, Option<&str>) {
+fn split_version(text: &str) -> (Option<&str>, &str, Option<&str>) {
     let (epoch, rest) = (text.split_once(':').map(|(epoch, _)| epoch), without_epoch(text));
     match rest.rsplit_once('-') {
         Some((version, release)) => (epoch, version, Some(release)),

@@ -9,7 +9,7 @@ const MAX_LINES: usize = 10;
 
 /// Creates the error for a file that failed verification. The error quotes the relevant output, with the temporary path
 /// replaced by the final path.
-pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) -> SystemError {
+pub(super) fn verification_error(path: &AbsPath, command: &CommandLine, output: &Output) -> SystemError {
     let is_temp = |word: &&String| word.rsplit('/').next().is_some_and(is_temp_name);
     let temp = command.arguments().iter().find(is_temp);
     let with_path = |text: &str| match temp {
@@ -44,8 +44,8 @@ pub(super) fn rejection(path: &AbsPath, command: &CommandLine, output: &Output) 
     }
 }
 
-/// Returns at most [`MAX_LINES`] output lines. If the output is longer, prefers the last lines that mention the file, each
-/// with the line before it. Programs such as nginx print the cause of an error in that preceding line.
+/// Returns at most [`MAX_LINES`] output lines. If the output is longer, prefers the last lines that mention the file,
+/// each with the line before it. Programs such as nginx print the cause of an error in that preceding line.
 fn relevant_lines<'l>(lines: &[&'l str], path: &AbsPath) -> Vec<&'l str> {
     let names_file = |line: &&str| line.contains(path.as_str());
     let start = match lines.iter().position(names_file) {
@@ -75,7 +75,7 @@ mod tests {
             stdout: stdout.replace("TEMP", temp).into_bytes(),
             stderr: stderr.replace("TEMP", temp).into_bytes(),
         };
-        rejection(&path, &command, &output).to_string()
+        verification_error(&path, &command, &output).to_string()
     }
 
     #[test]
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn shows_a_cause_that_does_not_name_the_file() {
+    fn error_includes_cause_line_without_file_name() {
         let stderr = "[emerg] cannot load certificate\nconfiguration file TEMP test failed\n";
         assert!(rejection_message("", stderr).contains("exit status 1\n[emerg] cannot load"));
         let long = rejection_message(&"warning\n".repeat(20), stderr);

@@ -15,7 +15,7 @@ static ORIGINAL_LIMIT: OnceLock<Rlimit> = OnceLock::new();
 ///
 /// # Errors
 /// The kernel rejects the change.
-pub(crate) fn write_no_core() -> Result<(), Errno> {
+pub(crate) fn disable_core_dumps() -> Result<(), Errno> {
     let original = ORIGINAL_LIMIT.get_or_init(|| getrlimit(Resource::Core));
     set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
     setrlimit(Resource::Core, with_zero_soft_limit(original))
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
     use crate::model::{ReadSystem as _, probe};
     use crate::system::local::LocalSystem;
-    use crate::system::local::process::without_starts;
+    use crate::system::local::process::block_spawning;
     use rustix::process::dumpable_behavior;
 
     #[test]
@@ -60,9 +60,9 @@ mod tests {
             maximum: hard,
         };
         {
-            let _no_starts = without_starts();
+            let _no_starts = block_spawning();
             setrlimit(Resource::Core, started_with).unwrap();
-            write_no_core().unwrap();
+            disable_core_dumps().unwrap();
             assert_eq!(getrlimit(Resource::Core).current, Some(0));
             assert_eq!(getrlimit(Resource::Core).maximum, hard);
         }
@@ -71,7 +71,7 @@ mod tests {
         let script = format!("test \"$(ulimit -S -c)\" = {}", current / 512);
         let system = LocalSystem::new().unwrap();
         assert!(system.probe(&probe(["sh", "-c", &script]).unwrap()).unwrap());
-        let _no_starts = without_starts();
+        let _no_starts = block_spawning();
         assert_eq!(getrlimit(Resource::Core).current, Some(0));
     }
 }

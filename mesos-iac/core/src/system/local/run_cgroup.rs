@@ -6,7 +6,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// The cgroup of a run. The cgroup is created just before the run starts its first program, so a run that starts no
 /// programs has no cgroup.
 #[derive(Debug, Default)]
-pub(super) struct Enclosure(Mutex<State>);
+pub(super) struct RunCgroup(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -18,7 +18,7 @@ struct State {
     notes: Vec<String>,
 }
 
-impl Enclosure {
+impl RunCgroup {
     /// Sets the current run. Programs that are started from now on belong to this run.
     pub(super) fn set_run(&self, run: &str) {
         let mut state = self.lock();
@@ -44,12 +44,12 @@ impl Enclosure {
     }
 
     /// Returns the ID of the run whose cgroup this process has entered, if any.
-    pub(super) fn entered(&self) -> Option<String> {
+    pub(super) fn entered_run(&self) -> Option<String> {
         self.lock().entered.clone()
     }
 
     /// Returns the messages for the user, and clears the list.
-    pub(super) fn notes(&self) -> Vec<String> {
+    pub(super) fn take_notes(&self) -> Vec<String> {
         std::mem::take(&mut self.lock().notes)
     }
 
@@ -64,23 +64,26 @@ mod tests {
     use std::cell::RefCell;
 
     #[test]
-    fn creates_one_cgroup_only_if_needed() {
+    fn cgroup_is_created_at_most_once_per_run() {
         let tried = RefCell::new(Vec::new());
-        let enter = |enclosure: &Enclosure, how: Result<bool>| {
+        let enter = |enclosure: &RunCgroup, how: Result<bool>| {
             enclosure.enter(|run| {
                 tried.borrow_mut().push(run.to_owned());
                 how
             });
         };
-        let enclosure = Enclosure::default();
+        let enclosure = RunCgroup::default();
         enter(&enclosure, Ok(true));
-        assert_eq!((enclosure.entered(), tried.borrow().len()), (None, 0));
+        assert_eq!((enclosure.entered_run(), tried.borrow().len()), (None, 0));
         enclosure.set_run("7-1");
         enter(&enclosure, Ok(true));
         enclosure.set_run("7-1");
         enter(&enclosure, Ok(true));
-        assert_eq!((enclosure.entered().as_deref(), tried.borrow().len()), (Some("7-1"), 1));
-        let refused = Enclosure::default();
+        assert_eq!(
+            (enclosure.entered_run().as_deref(), tried.borrow().len()),
+            (Some("7-1"), 1)
+        );
+        let refused = RunCgroup::default();
         refused.set_run("7-2");
         for _ in 0..2 {
             enter(
@@ -89,7 +92,7 @@ mod tests {
             );
         }
         assert_eq!(*tried.borrow(), ["7-1", "7-2"]);
-        let notes = [refused.notes(), refused.notes()].concat();
+        let notes = [refused.take_notes(), refused.take_notes()].concat();
         assert_eq!(notes.len(), 1);
         assert!(
             notes[0].contains("cannot create a cgroup for this run: cannot ask systemd: no answer;"),

@@ -1,7 +1,7 @@
 //! Helpers to parse the input of the derive macros.
 
 use crate::errors::Errors;
-use crate::names::suggest;
+use crate::names::unknown_name_hint;
 use proc_macro2::Span;
 use syn::parse::ParseStream;
 use syn::punctuated::Punctuated;
@@ -9,13 +9,13 @@ use syn::{Attribute, Data, DeriveInput, Expr, ExprLit, Field, Fields, Ident, Lit
 
 /// Parser for `#[attribute(key = value, …)]`. It rejects unknown and duplicate keys, even if the duplicates are in
 /// separate attributes on the same item.
-pub(crate) struct KeyValues {
+pub(crate) struct KeyValueParser {
     attribute: &'static str,
     known: &'static [&'static str],
     seen: Vec<Ident>,
 }
 
-impl KeyValues {
+impl KeyValueParser {
     pub(crate) const fn new(attribute: &'static str, known: &'static [&'static str]) -> Self {
         Self {
             attribute,
@@ -33,7 +33,7 @@ impl KeyValues {
     ) {
         let parsed =
             attribute.parse_args_with(|input: ParseStream<'_>| self.parse_args(input, errors, &mut parse_value));
-        errors.ok(parsed);
+        errors.ok_or_record(parsed);
     }
 
     fn parse_args(
@@ -47,7 +47,7 @@ impl KeyValues {
             let name = key.to_string();
             let is_known = self.known.contains(&name.as_str());
             if !is_known {
-                let hint = suggest(&name, self.known.iter().copied(), "");
+                let hint = unknown_name_hint(&name, self.known.iter().copied(), "");
                 errors.add(
                     &key,
                     format!("unknown key `{name}` of `#[{}(…)]`: {hint}", self.attribute),
@@ -88,7 +88,7 @@ fn parse_separator(input: ParseStream<'_>) -> syn::Result<()> {
 /// Otherwise, if the user's tokens came from a `macro_rules!`, the name would be looked up in that macro's caller. The
 /// downside is that compiler errors about the identifier get an extra note that mentions the derive. To avoid the note
 /// on an error-prone expression, first bind the expression to a local variable with the span of the user's tokens.
-pub(crate) fn generated_ident(name: &str, location: Span) -> Ident {
+pub(crate) fn create_ident_at(name: &str, location: Span) -> Ident {
     Ident::new(name, Span::call_site().located_at(location))
 }
 
