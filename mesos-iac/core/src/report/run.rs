@@ -155,8 +155,8 @@ impl<W: Write> RunReporter<W> {
             .max()
             .unwrap_or(0)
             .min(MAX_HOST_COLUMN_WIDTH);
-        // During a rolling update, lines for several hosts alternate with lines for a single host. Give both kinds the
-        // same host column width, so that they align.
+        // During a rolling update, these merged lines alternate with single-host lines, whose host column is
+        // `self.width` wide. Use at least that width, so that the columns align.
         let width = if self.has_turns { width.max(self.width) } else { width };
         for (hosts, folded) in hosts.iter().zip(lines) {
             let Line { label, text, details } = folded.line;
@@ -344,13 +344,13 @@ impl<W: Write> RunReporter<W> {
                 let who = visible(who);
                 let text = format!("unreported results of the run that {who} started {ago} s ago:");
                 self.print_host_line(host, &paint.cyan("earlier "), &text)?;
-                // Disable line merging while the events of the earlier run are printed. Merging would delay those
-                // lines, but they must appear between the header and the footer.
+                // Lines are normally queued in `self.fold`, to be merged with identical lines of other hosts. Bypass
+                // that queue, so that the earlier run's lines appear before "end of unreported results".
                 let fold = self.fold.take();
                 let printed = events.iter().try_for_each(|event| self.report_host_event(host, event));
                 self.fold = fold;
-                // Printing the earlier run's events may have added this host to `without_turn`. Remove the host, so
-                // that `stop_reason` describes only the current run.
+                // If the host got no turn in the earlier run's rolling update, printing those events added the host to
+                // `without_turn`. Remove the host, because that set must describe only the current run.
                 self.without_turn.remove(host);
                 printed?;
                 self.print_host_line(host, &paint.cyan("earlier "), "end of unreported results")
@@ -424,8 +424,8 @@ impl<W: Write> RunReporter<W> {
     fn record_wait(&mut self, host: &HostName, wait: &Wait) -> io::Result<()> {
         let text = visible(&wait.to_string());
         self.waits.insert(host.clone(), Phase::new(text.clone()));
-        // Routine waits occur in every run or batch. Do not print them here: `report_progress` prints them if they take
-        // long.
+        // Some waits are a normal part of every rolling update. Do not print these routine waits here:
+        // `report_progress` prints them if they take long.
         let is_routine = match wait.reason {
             WaitReason::Turn(_) | WaitReason::Update(_) => wait.hosts.is_empty(),
             WaitReason::Drain(_) => true,
@@ -454,8 +454,8 @@ impl<W: Write> RunReporter<W> {
             return Ok(());
         }
         if let Some(wait) = self.waits.get_mut(host) {
-            // Omit the elapsed time, so that the lines of hosts with the same wait reason are identical and can be
-            // merged.
+            // Print only the reason for the wait, without the elapsed time. Hosts that wait for the same reason then
+            // have identical lines, which can be merged.
             return match wait.take_due_progress_message().map(|_| wait.name.clone()) {
                 Some(text) => self.queue_line(host, &self.paint.cyan("waiting "), &text),
                 None => Ok(()),

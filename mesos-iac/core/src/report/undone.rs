@@ -217,8 +217,9 @@ impl UnfinishedWork {
 fn missing_value(outcome: &Outcome) -> Option<(String, HostName)> {
     match outcome {
         Outcome::MissingValue(missing) => Some((missing.value.clone(), missing.host.clone())),
-        // A resource is also skipped if it only waits for the missing value (as with `completed(…)`), or if it depends
-        // on such a resource. In both cases, `because` is the value's resource ID, whose key has the form `HOST: NAME`.
+        // A resource may wait for the value without reading it, as with `completed(…)`. If the value is missing, that
+        // resource and its dependents are reported as `Skipped`. `because` is then the ID of the value, with a key of
+        // the form `HOST: NAME`.
         Outcome::Skipped { because } if because.kind.as_str() == RemoteValue::KIND => {
             let (host, name) = because.key.split_once(": ")?;
             Some((name.to_owned(), HostName::new(host).ok()?))

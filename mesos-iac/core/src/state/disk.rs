@@ -12,8 +12,8 @@ const TEMP_EXTENSION: &str = "new";
 /// Replaces a file atomically and flushes it: after a crash, either the old or the new file exists.
 pub(super) fn replace_atomically(path: &Path, content: &[u8]) -> Result<(), StateError> {
     let temp_path = path.with_extension(TEMP_EXTENSION);
-    // Remove a temporary file that an interrupted run may have left behind. No other run can be using that file,
-    // because either the caller holds the lock or the file name is unique.
+    // An interrupted run may have left the temporary file behind, so remove it. No other run can be writing that file:
+    // callers either hold the host's lock or pass a unique `path`.
     std::fs::remove_file(&temp_path).ok();
     let write = || -> io::Result<()> {
         let mut file = OpenOptions::new()

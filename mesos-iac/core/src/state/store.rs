@@ -124,8 +124,8 @@ impl Store {
             store.set_unfinished_roles(UnfinishedRoles::default())?;
             store.merge_journal()?;
         }
-        // Write the new identity only after the old state is discarded. In the opposite order, an interruption could
-        // leave the old state under the new identity.
+        // Write the host's new identity only after the old state was discarded above. In the opposite order, a crash
+        // between the two steps would make the next run accept the old state as belonging to this host.
         if decision != StateDecision::Current {
             owner::write_identity(&identity_file, identity)?;
         }
@@ -582,8 +582,8 @@ mod tests {
             let mut store = open(directory.path()).unwrap();
             let damage = &store.ledger().damage;
             assert!(damage.may_owe_more, "{text}: {damage:?}");
-            // The pending refresh survives the damaged ledger, because the journal still contains it. This is checked
-            // only in the first iteration.
+            // In the first iteration, the journal still contains the pending refresh, so the refresh survives the
+            // damaged ledger. `finish` then empties the journal, so later iterations skip this check.
             assert!(
                 store
                     .ledger()

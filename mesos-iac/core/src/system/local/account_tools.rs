@@ -24,7 +24,8 @@ pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChang
     let mut tool = ToolCommand::new("useradd");
     tool.add_account_options(change)?;
     if change.group.is_none() {
-        // If a group with the user's name exists, select it with `--gid`, because useradd would reject `--user-group`.
+        // `--user-group` creates a group with the user's name, and fails if that group exists. In that case, select the
+        // existing group with `--gid`.
         match accounts.group(name)? {
             Some(_) => tool.add_option("--gid", name),
             None => tool.add_flag("--user-group"),

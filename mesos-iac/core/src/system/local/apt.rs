@@ -99,7 +99,8 @@ impl Apt {
             let download_errors = download_lists(&denied, &["update"])?;
             *has_updated = download_errors.is_empty();
             output = run_with_lock_retries(&command, &denied)?;
-            // Append the download errors, because the missing package may be in a repository that couldn't be read.
+            // Append the errors of `apt-get update` to the output. If the installation still cannot find a package, the
+            // cause may be a repository whose package list failed to download.
             output.stderr.extend(
                 download_errors
                     .iter()
@@ -227,7 +228,8 @@ impl Apt {
         let verb = if is_held { "hold" } else { "unhold" };
         let command = command(["apt-mark", verb, "--", &name_operand(name)?])?;
         let transaction = self.has_updated.lock().unwrap_or_else(PoisonError::into_inner);
-        // apt-mark does not wait for dpkg's lock. So first call `ServicePolicyGuard::begin`, which waits for that lock.
+        // apt-mark does not wait if another process holds dpkg's lock. `ServicePolicyGuard::begin` does wait for that
+        // lock, so call it first.
         let denied = ServicePolicyGuard::begin(files, DeniedActions::Everything)?;
         let result = Call::new(&command, QUERY_TIMEOUT).run_checked();
         let cleanup = denied.end();
@@ -578,7 +580,7 @@ mod tests {
         let dpkg = Dpkg::new(std::sync::Arc::new(root));
         let operands = ["mesos=1.9.0".to_owned(), "marathon".to_owned()];
         let arguments = apt_get_words(&install_arguments(&dpkg, &[], &operands, PackageOptions::DEFAULTS).unwrap());
-        // Expect a single transaction, with `--` before the package names.
+        // One apt-get call installs both packages, with `--` before their names.
         assert!(
             arguments.ends_with(&["install", "--", "mesos=1.9.0", "marathon"].map(str::to_owned)),
             "{arguments:?}"
@@ -622,7 +624,8 @@ mod tests {
         if !Path::new("/usr/bin/apt-get").exists() {
             return;
         }
-        // apt-get must not read the trailing `+` or `-` as a request to install or remove `dpkg`.
+        // apt-get normally reads `dpkg+` as "install `dpkg`" and `dpkg-` as "remove `dpkg`". With `name_operand`,
+        // apt-get must treat the sign as part of the name, and so find no such package.
         for name in ["dpkg+", "dpkg-"] {
             let operand = name_operand(name).unwrap();
             for verb in ["install", "remove"] {

@@ -70,8 +70,8 @@ impl PackageManager for AptManager {
 
     fn provider(&self, package: &PackageRequest) -> Result<Option<String>> {
         let provider = self.dpkg.provider(&package.name, package.version.as_deref())?;
-        // Accept the provider only if the name is purely virtual. If a repository offers a real package with that name,
-        // apt-get would install the real package.
+        // `provider` is an installed package that lists the requested name under `Provides`. Ignore it if a repository
+        // offers a real package with that name, because apt-get would install the real package.
         let is_virtual = || self.files.root().place().is_some() || !apt::is_offered(&package.name);
         Ok(provider.filter(|_| is_virtual()))
     }

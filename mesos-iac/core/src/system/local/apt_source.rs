@@ -26,7 +26,8 @@ pub(super) fn has_downloaded_lists(root: &Root, source: &PackageSource, architec
         let list = list.replace(ENCODED_ARCH_VARIABLE, architecture);
         let mut suffixes = names.iter().filter_map(|name| name.strip_prefix(list.as_str()));
         suffixes.any(|rest| {
-            // A repository without a `Release` file has only per-component lists, such as `main_binary-amd64_Packages`.
+            // A repository without a `Release` file has only lists with names such as `main_binary-amd64_Packages`.
+            // Strip the component and the architecture from such a name, which leaves `Packages`.
             let rest = match rest.split_once("_binary-") {
                 Some((component, list)) if !component.contains('_') => list.split('_').nth(1).unwrap_or(rest),
                 _ => rest,

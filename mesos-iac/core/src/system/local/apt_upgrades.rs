@@ -100,8 +100,8 @@ pub(super) fn maintenance_arguments(dpkg: &Dpkg, maintenance: PackageMaintenance
                 arguments.insert(0, "--fix-broken".to_owned());
             }
             for name in except {
-                // Exclude the package from the upgrade by requesting its installed version. `--only-upgrade` prevents
-                // this request from marking the package as manually installed.
+                // Exclude the package from the upgrade by requesting its installed version. apt-get would normally mark
+                // a requested package as manually installed, but `--only-upgrade` above prevents that.
                 if let Some(version) = dpkg.version(name)?
                     && !dpkg.is_held(name)?
                 {

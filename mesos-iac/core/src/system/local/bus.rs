@@ -55,7 +55,8 @@ impl Connection {
             text
         });
         // If systemd receives `BEGIN` and a short method call in the same read, it never answers the call. So send
-        // `BEGIN` early, together with `AUTH`. systemd then reads `BEGIN` before the first call arrives.
+        // `BEGIN` together with `AUTH`, and then wait for the reply. By the time systemd replies, it has read `BEGIN`,
+        // so the first call arrives in a separate read.
         self.stream
             .get_mut()
             .write_all(format!("\0AUTH EXTERNAL {hexadecimal}\r\nBEGIN\r\n").as_bytes())?;

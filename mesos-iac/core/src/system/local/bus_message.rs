@@ -187,8 +187,9 @@ impl Writer {
     }
 
     fn write_field(&mut self, code: u8, signature: &str, value: &str) {
-        // D-Bus aligns fields relative to the start of the message. Aligning relative to this buffer has the same
-        // result, because the buffer starts at an eight-byte boundary of the message.
+        // D-Bus aligns each header field to eight bytes, counted from the start of the message. `pad` counts from the
+        // start of this buffer instead. The result is the same, because the buffer is later placed at byte 16 of the
+        // message.
         self.pad(8);
         self.0.push(code);
         self.write_signature(signature);
@@ -417,7 +418,7 @@ mod tests {
         expected.extend(b"\x01\0\0\0P\0\x02au\0\0\0\x08\0\0\0\x07\0\0\0\x08\0\0\0");
         expected.extend(b"\x01\0\0\0T\0\x01t\0\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0");
         expected.extend(b"\x01\0\0\0D\0\x01s\0\0\0\0\x01\0\0\0d\0");
-        // The body ends with padding and an empty array.
+        // `NoUnits` is encoded as two bytes of padding and an array length of zero.
         expected.extend(b"\0\0\0\0\0\0");
         assert_eq!(body.0, expected);
     }

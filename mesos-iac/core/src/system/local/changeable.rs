@@ -93,7 +93,7 @@ impl Files {
         let is_mount_point = entry.is_some_and(|entry| entry.is_mount_point());
         match change {
             PathChange::Attributes => return Ok(()),
-            // Writing is allowed, because a file that is a mount point is overwritten in place.
+            // A file that is a mount point cannot be replaced, but it can be overwritten in place. So allow the write.
             PathChange::Write if is_mount_point => return Ok(()),
             _ if is_mount_point => {
                 return refused("it is a mount point; unmount it, or use a directory inside it".to_owned());

@@ -34,8 +34,8 @@ pub(super) fn with_original_limit<T>(start: impl FnOnce() -> T) -> T {
     let Some(original) = ORIGINAL_LIMIT.get() else {
         return start();
     };
-    // Ignore errors from `setrlimit`. Neither call exceeds the hard limit, and a failure would only leave core dumps
-    // disabled.
+    // Ignore errors from `setrlimit`, because they are harmless. If the first call fails, the child merely cannot dump
+    // core. If the second call fails, this process is still marked as not dumpable.
     let _stricter = setrlimit(Resource::Core, *original);
     let started = start();
     let _unchanged = setrlimit(Resource::Core, with_zero_soft_limit(original));

@@ -78,8 +78,8 @@ pub(super) fn start(files: &Files) -> Result<()> {
         "guard",
     ])?;
     match Call::new(&run, START_TIMEOUT).run_checked() {
-        // Before version 236, `systemd-run` rejects some of the options above. On those versions, use a shell loop to
-        // restart a failed guard.
+        // Before version 236, `systemd-run` rejects some of the options above. Retry without them. A shell loop then
+        // takes the place of `Restart=on-failure`, and restarts the guard process if it fails.
         Err(SystemError::Tool { stderr, .. }) if stderr.contains("unrecognized option") => {
             let script = format!("for attempt in 1 2 3 4 5; do {program} guard && break; sleep 1; done");
             let run = command(["systemd-run", &name, description, "--", "/bin/sh", "-c", &script])?;
@@ -115,8 +115,9 @@ pub(super) fn remove_revert_unit(files: &Files) -> Result<()> {
 }
 
 fn revert_unit_text(program: &str) -> String {
-    // Revert before the firewall, network and SSH services start, because their unconfirmed configuration could block
-    // access to the host. These services may start before `sysinit.target`, so list each by name.
+    // At boot, the revert must run before the firewall, network and SSH services start. Otherwise they would load the
+    // unconfirmed configuration, which could block access to the host. `Before=sysinit.target` is not enough, because
+    // these services may start earlier than that target.
     let services = "network-pre.target nftables.service netfilter-persistent.service firewalld.service ufw.service \
                     ssh.service ssh.socket sshd.service";
     format!(

@@ -34,8 +34,8 @@ impl Snapshot {
             let is_counter = |line: &&str| line.starts_with("Pid:") || line.contains("_ctxt_switches:");
             counters.extend(status.lines().filter(is_counter).map(str::to_owned));
         }
-        // Do not count a process as idle while it still runs systemd's own code. Such a process may sleep before it
-        // executes the service's program.
+        // A process that systemd has just forked still runs systemd's executable, and may sleep before it executes the
+        // service's program. Do not count such a process as idle.
         let program = fs::read_link(process.join("exe")).ok()?;
         let is_systemd = program.file_name()?.as_encoded_bytes().starts_with(b"systemd");
         (!is_systemd && has_only_listening_sockets(&process)?).then_some(Self(counters))
