@@ -63,7 +63,8 @@ mod tests {
         let open = || File::create(directory.path().join("lock")).unwrap();
         let lock = FileLock::try_take(open()).unwrap().unwrap();
         assert!(FileLock::try_take(open()).unwrap().is_err());
-        // Simulate the descriptor that a child process holds between fork and exec.
+        // Between fork and exec, a child process holds a copy of every file descriptor. Simulate such a copy of the
+        // lock's descriptor.
         let copy = lock.file().try_clone().unwrap();
         drop(lock);
         let next = FileLock::try_take(open()).unwrap().unwrap();

@@ -154,7 +154,8 @@ impl TurnScheduler {
     }
 
     fn conclude_batch(&mut self, outbox: &mut Outbox) -> Step {
-        // A host that rebooted during its turn repeats its request, so grant that host the turn again.
+        // If a host reboots in the middle of its turn, it requests the same turn again after the reboot. Grant that
+        // request, so that the host can finish before the batch ends.
         for (&host, members) in &self.batch {
             let is_open = members.iter().all(|member| self.state.status(*member).is_open);
             if is_open && self.state.requested_members(host).eq(members.iter().copied()) {
@@ -168,8 +169,8 @@ impl TurnScheduler {
         for member in std::mem::take(&mut self.batch).into_values().flatten() {
             let is_success = !self.state.has_failed(member) && self.state.status(member).progress == RoleProgress::Done;
             *results.entry(self.state.role(member).group).or_insert(true) &= is_success;
-            // Forget the drains that were requested from this host, so that they are requested again. If the host is a
-            // load balancer, its restart may have reset the drains.
+            // This host may be a load balancer that restarted during its turn and so lost its drains. Remove the record
+            // of the drains already requested from it, so that `request_drains` below sends the request again.
             self.requested_drains.remove(&member.host);
         }
         for (group, is_success) in results {
@@ -194,8 +195,8 @@ impl TurnScheduler {
         let mut members = self.peers_of_candidates();
         members.extend(leftovers);
         for member in members {
-            // Let the health check retry if the member was healthy before. The member may just need time to recover
-            // from the previous batch, for example during a leader election.
+            // Allow the health check to retry if the member passed its last check. Such a member may be failing only
+            // briefly because of the previous batch, for example while a new leader is elected.
             let (role, retries) = (member.role, self.state.is_healthy(member));
             self.send(member.host, TurnReply::Check { role, retries }, outbox);
         }
@@ -230,8 +231,9 @@ impl TurnScheduler {
         self.request_drains(outbox);
         let mut peers = self.peers_of_candidates();
         peers.retain(|member| self.state.hosts[member.host].is_present);
-        // Go back to the health checks if any peer is still unchecked. This can happen when a disconnect completes one
-        // update, so that the hosts of the next update suddenly become candidates.
+        // A batch can be selected only when the health of all `peers` is known, so go back to the health checks if one
+        // is unchecked. This can happen when the last pending host of one role disconnects. The update then moves on to
+        // the next role, whose hosts have not been checked yet.
         let has_unchecked = peers
             .iter()
             .any(|member| self.state.status(*member).health == Health::Unchecked);
@@ -272,7 +274,8 @@ impl TurnScheduler {
     }
 
     fn grant_turns(&mut self, outbox: &mut Outbox) -> Step {
-        // Select the batch again if a host has disconnected or changed its request while the drains were being set up.
+        // The batch was selected before its hosts were drained. In the meantime, a host may have disconnected, or may
+        // have requested a turn for different roles. In either case, discard the batch and select a new one.
         let is_unchanged = |host: &usize| {
             self.batch
                 .get(host)
@@ -305,7 +308,8 @@ impl TurnScheduler {
         for member in self.batch.values().flatten() {
             let host = &mut self.state.hosts[member.host];
             host.roles[member.role].had_turn = true;
-            // Mark the turn as unfinished right away, because the host may disconnect before it reports its status.
+            // Record now that the host has begun to update the role. The host normally reports this itself, but it may
+            // disconnect before it can.
             host.status.roles[member.role].is_open = true;
         }
         self.batch.keys().for_each(|host| self.send_grant(*host, outbox));
@@ -353,8 +357,8 @@ impl TurnScheduler {
             .pause_after
             .is_some_and(|batches| self.started_batches >= batches);
         let mut members = state.groups.iter().flat_map(|group| &group.members);
-        // If the run is paused and no host has failed, give the pause as the reason for denying a turn. `reasons` may
-        // mention an incomplete preceding update, but that is only a result of the pause.
+        // A pause leaves the update of a role incomplete, and `reasons` may report this as the reason why later roles
+        // cannot start. If no host has failed, the real cause is the pause, so ignore `reasons` and report the pause.
         let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
         for host in state.hosts_requesting_turns() {
             let reason = state
@@ -392,8 +396,9 @@ impl TurnScheduler {
             return is_in_place;
         }
         let (is_open, is_healthy) = (state.status(member).is_open, state.is_healthy(member));
-        // If the member's turn is unfinished, start a new drain only if the member is unhealthy or stopped. A healthy
-        // member may need no drain, because a run with `--no-rolling` may have completed its update since.
+        // `is_open` means that the member began an update and has not recorded its success. The member may still be
+        // working, because a later run with `--no-rolling` may have completed the update. So treat it as broken only if
+        // it is also unhealthy or stopped.
         let is_broken = is_open && matches!(state.status(member).health, Health::Unhealthy | Health::Stopped);
         let has_turn = self
             .batch
@@ -421,8 +426,9 @@ impl TurnScheduler {
                 true if role.drainers.is_empty() => continue,
                 true => Wait::new(WaitReason::Drain(group)).for_hosts(role.drainers.iter().map(name)),
                 false => {
-                    // Name the hosts that this host is waiting for: the hosts of its own role in the current batch. If
-                    // there are none, name the hosts of the batch's first role.
+                    // This host is not in the current batch, so report which hosts it waits for. If the batch updates
+                    // this host's role, list the hosts that are updating that role. Otherwise, list the hosts that are
+                    // updating the first role in the batch.
                     let own = updating.get_key_value(&role.group);
                     let Some((awaited, hosts)) = own.or_else(|| updating.first_key_value()) else {
                         continue;

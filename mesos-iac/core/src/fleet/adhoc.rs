@@ -185,7 +185,8 @@ mod tests {
             assert!(started.elapsed() < Duration::from_secs(30), "{script}");
             let process = std::path::Path::new("/proc").join(line.trim());
             let state = || std::fs::read_to_string(process.join("stat")).unwrap_or_default();
-            // Poll, because signals take a moment to arrive. A zombie counts as terminated.
+            // The signal takes a moment to reach `sleep`, so poll until that process is gone. A zombie (state `Z`) has
+            // already exited, so it counts as gone.
             let is_gone = |state: String| state.is_empty() || state.contains(") Z ");
             while !is_gone(state()) {
                 assert!(started.elapsed() < Duration::from_secs(30), "{script}: {}", state());

@@ -89,7 +89,8 @@ pub(super) fn root_command_line_with_password(script: &str) -> String {
 /// Returns a command line that runs `script` as root, passing `options` to `sudo`. Uses `doas` instead if `sudo` is
 /// missing, or if `sudo` needs a password and `doas` does not. The command line avoids `!`, which csh expands.
 fn root_command_line_with_options(options: &str, script: &str) -> String {
-    // `[ -O / ]` tests whether the user owns `/`, and so detects root without starting a process.
+    // `[ -O / ]` is true if the user owns `/`, which normally only root does. Unlike `id -u`, this test for root starts
+    // no process.
     format!(
         "exec sh -c 'if [ -O / ]; then eval \"$0\"; exit; fi; r=sudo; \
          if command -v doas; then if command -v sudo; then doas -n sh -c : && {{ sudo -n sh -c : || r=doas; }}; \

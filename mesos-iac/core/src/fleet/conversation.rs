@@ -110,7 +110,7 @@ impl AgentReader {
                 Answer::Welcome(welcome) => listener.on_welcome(welcome.facts),
                 Answer::Refused(refusal) => return Err(HostError::Refused(refusal)),
                 Answer::Heartbeat => listener.on_heartbeat(),
-                // `Planned` and `RunFinished` are final events: the agent exits after sending one.
+                // The agent exits after it sends `Planned` or `RunFinished`, so stop reading at either event.
                 Answer::Event(Event::Planned(plan)) => return Ok(HostResult::Planned(plan)),
                 Answer::Event(event) => {
                     let finished = match &event {
@@ -221,7 +221,8 @@ fn parse_arch(machine: &str) -> Result<Arch, HostError> {
 
 /// Quotes the beginning of a host's output, with control characters escaped.
 fn quote_output(bytes: &[u8]) -> String {
-    // Cut the output before the first `Exchange` message, because such a message may contain a secret.
+    // The output may include protocol messages, and those that start with `exchange::PREFIX` may contain secrets. Quote
+    // only the bytes before the first such message.
     let bytes = &bytes[..find_subslice(bytes, exchange::PREFIX).unwrap_or(bytes.len())];
     let text = String::from_utf8_lossy(bytes);
     let start: String = text.chars().filter(|c| *c != '\0').take(MAX_QUOTED_CHARS).collect();

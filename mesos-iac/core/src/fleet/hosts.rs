@@ -77,7 +77,7 @@ pub struct Confirmation {
     pub within: Duration,
 }
 
-// Shows only the length of the requests, which may contain secrets.
+// `Debug` is implemented by hand to hide the content of `requests`, which may contain secrets.
 impl fmt::Debug for HostTask {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "HostTask({}, {} bytes)", self.host, self.requests.len())
@@ -152,13 +152,13 @@ async fn supervise_host(index: usize, task: HostTask, fleet: Rc<FleetContext>) {
     }
     let (host, sent) = (task.host.clone(), Rc::new(SentBytes::default()));
     emit(&fleet.events, FleetEvent::HostStarted { host: host.clone() });
-    // Run the host in a separate task, so that a panic fails only this host and the other hosts continue.
+    // Spawn a separate task for `run_host`, so that a panic in it fails only this host. The other hosts continue.
     let result = tokio::task::spawn_local(run_host(index, task, Rc::clone(&fleet), Rc::clone(&sent)))
         .await
         .unwrap_or_else(|error| Err(HostError::Panicked(error.to_string())));
     let result = result.unwrap_or_else(HostResult::Failed);
-    // Record the result before freeing the host's slot, so that with `--fail-fast` a failure prevents the next host
-    // from starting.
+    // Record the result first, because `on_host_ended` lets the next waiting host start. With `--fail-fast`, that host
+    // must not start if this one has failed.
     fleet.options.stop.record(&host, &result);
     fleet
         .relay
@@ -212,7 +212,8 @@ async fn run_host(
         suspensions: 0,
     };
     match run.execute().await {
-        // With `--confirm`, a lost connection leaves the run unconfirmed, so the host will revert it.
+        // With `--confirm`, the host reverts its changes unless the controller confirms them. A host that disconnects
+        // or stops answering gets no confirmation, so report its run as unconfirmed.
         Err(HostError::Lost(why)) if run.revert == RevertState::Armed => Err(HostError::Unconfirmed { why }),
         Err(error @ HostError::Silent(_)) if run.revert == RevertState::Armed => {
             Err(HostError::Unconfirmed { why: error.to_string() })
@@ -317,8 +318,8 @@ impl<'a> HostRun<'a> {
         let mut requests = Cow::Borrowed(self.task.requests.as_slice());
         let (mut is_uploaded, mut has_switched) = (false, false);
         loop {
-            // Check once more whether the run was stopped. The agent has not started yet, so the host is still
-            // untouched.
+            // The run may have been stopped during the login or the upload, so check again before starting the agent.
+            // Skip the check when resuming after a reboot, because this host's run is then already under way.
             if self.suspensions == 0 {
                 self.options.stop.check_not_stopped()?;
             }
@@ -352,8 +353,9 @@ impl<'a> HostRun<'a> {
                 }
                 AgentOutcome::Missing(arch) => {
                     let suitable = self.options.agents.choose(Some(&arch))?;
-                    // The host lacks the agent that was just tried. If that agent fits the host's architecture, upload
-                    // it. If it does not fit, first try to start the suitable agent, which the host may already have.
+                    // `program` is not installed on the host, and the host has reported its architecture. If `program`
+                    // is the right agent for that architecture, upload it. Otherwise, switch to `suitable` and try it
+                    // without an upload first, because the host may already have it.
                     if has_switched || suitable.digest() == program.digest() {
                         self.upload(&login, &suitable).await?;
                         is_uploaded = true;
@@ -407,8 +409,9 @@ impl<'a> HostRun<'a> {
             stderr,
             exit,
         } = channel;
-        // Send the requests without waiting for the agent's greeting. If the agent is already installed, the run then
-        // takes only one round trip. If the agent is missing, the host leaves the requests unread.
+        // Start `send_requests` right away, before it is known whether the agent is installed on the host. If it is,
+        // the run takes only one round trip. If it is not, the host never reads the requests, so sending them does no
+        // harm.
         let (last_request, last_requests) = mpsc::unbounded_channel();
         let (file_requests, files) = mpsc::channel(1);
         self.file_requests = Some(file_requests);
@@ -449,7 +452,8 @@ impl<'a> HostRun<'a> {
                     // stops reading.
                     let _sent = tokio::time::timeout(EXIT_TIMEOUT, &mut sender.0).await;
                 }
-                // A failed connection test is final: the run stays unconfirmed, and the host reverts it.
+                // If the controller failed to open a test connection to the host during the run, return without trying
+                // to confirm the run. The host then reverts the unconfirmed changes.
                 last_test.map_err(|why| HostError::Unconfirmed { why })?;
                 Ok(AgentOutcome::Finished(result))
             }
@@ -468,8 +472,9 @@ impl<'a> HostRun<'a> {
         let tests = async {
             loop {
                 request.notified().await;
-                // Once a connection test has failed, run no more tests and keep reporting that error. A later
-                // successful test would otherwise confirm the changes of the failed turn.
+                // A successful connection test confirms the host's changes. After one test has failed, the changes made
+                // before it must stay unconfirmed. So run no more tests, and answer every later request with the same
+                // error.
                 if last_test.is_ok() {
                     last_test = Box::pin(test_connection(task, options, access)).await;
                 }
@@ -486,14 +491,15 @@ impl<'a> HostRun<'a> {
     /// Confirms the run over a new connection. Retries until the time limit for the confirmation expires.
     async fn confirm(&mut self, confirmation: &Confirmation, program: &AgentProgram) -> Result<(), HostError> {
         self.is_confirming = true;
-        // A stopped run must not be confirmed.
+        // If the user has stopped the run, do not confirm it, so that the host reverts the changes.
         if self.options.stop.is_requested() {
             let why = "the run was stopped".to_owned();
             return Err(HostError::Unconfirmed { why });
         }
         let attempt = async || match self.confirm_once(confirmation, program).await {
-            // If the agent refuses the confirmation, return `Ok(Err(…))` to end the retries. But keep retrying if the
-            // host is locked, because another command may hold the lock only briefly.
+            // `retry_within` retries on every `Err`, so wrap the agent's refusal in `Ok` to end the retries. The
+            // exception is a refusal because another run has locked the host: that lock may be released soon, so keep
+            // retrying.
             Err(refused @ HostError::Refused(_)) if !refused.is_locked() => Ok(Err(refused)),
             result => result.map(Ok),
         };
@@ -556,8 +562,9 @@ async fn send_requests(
     let mut has_stopped = false;
     loop {
         let (request, is_last) = tokio::select! {
-            // Poll the branches in order, so that a stop request is sent before any message that the stop causes.
-            // Otherwise, this host could start its turn just because another host has stopped and freed that turn.
+            // Poll the branches in order, so that `Request::Stop` is sent before anything in `messages`. When the run
+            // is stopped, another host may give up its turn in a rolling update, and the turn may pass to this host.
+            // This host must learn of the stop first, or it would start that turn.
             biased;
             () = tokio::time::sleep(HEARTBEAT_INTERVAL) => (Request::Heartbeat, false),
             () = stop.wait_until_stopping(), if !has_stopped => (Request::Stop, false),

@@ -99,8 +99,8 @@ async fn send_parts(
     stop: &Stop,
     sent: &AtomicU64,
 ) -> io::Result<()> {
-    // Send the file in small parts. No heartbeats are sent during a transfer, so the parts must arrive often enough to
-    // prevent a timeout, even on a slow connection.
+    // The agent times out if it receives nothing for too long, and no heartbeats are sent during a file transfer. Keep
+    // the parts small, so that they arrive often enough even on a slow connection.
     let (mut file, mut part) = (File::open(path)?, vec![0; 64 * 1024]);
     while let length @ 1.. = file.read(&mut part)? {
         if stop.is_stopping() {

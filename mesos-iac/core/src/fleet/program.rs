@@ -135,7 +135,8 @@ impl AgentProgram {
         let Some((first, others)) = text.as_bytes().split_first() else {
             return true;
         };
-        // Search with `skip_until`, because a loop over all bytes would be slow in debug builds.
+        // Use `skip_until` to jump to each occurrence of the first byte of `text`. A plain loop over all bytes would be
+        // slow in debug builds.
         let mut rest = self.bytes.as_slice();
         while rest.skip_until(*first).is_ok_and(|skipped| skipped > 0) {
             if rest.starts_with(others) {

@@ -41,8 +41,9 @@ impl<'a> HostReboot<'a, '_> {
         if self.options.stop.is_stopping() {
             return Err("cannot reboot: the run was stopped".into());
         }
-        // Reboot only if the boot ID has not changed since the run was suspended. This avoids rebooting the host twice,
-        // or rebooting a different machine that has the same address.
+        // The agent recorded the host's boot ID when it asked for the reboot. If the ID is different now, the host has
+        // already rebooted, or another machine has taken its address. In both cases, the script exits without
+        // rebooting.
         let boot = quote(&self.suspension.boot);
         let script = format!(
             "[ \"$(cat {BOOT_ID_PATH})\" = {boot} ] || exit 0; PATH=$PATH:/usr/sbin:/sbin; \

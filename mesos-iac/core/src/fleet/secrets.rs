@@ -86,7 +86,7 @@ pub(crate) fn resolve(
 /// Runs `work`, which may hang, on another thread. Returns `None` if `work` does not finish within `limit`.
 fn run_with_timeout<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     let (sender, done) = channel();
-    // Detach the thread. If it hangs, it ends when the program exits.
+    // Do not join the thread, because `work` may never return. A thread that hangs ends when the program exits.
     std::thread::spawn(move || sender.send(work()));
     done.recv_timeout(limit).ok()
 }
@@ -98,7 +98,8 @@ fn read_file(path: &str) -> io::Result<Vec<u8>> {
 
 fn read_limited(source: impl Read) -> io::Result<Vec<u8>> {
     let mut value = Vec::new();
-    // Read three extra bytes: two for a trailing `\r\n`, and one to detect that the value is too long.
+    // A value of `MAX_SIZE` bytes may be followed by `\r\n`, which is stripped later. Read those two bytes and one
+    // more, so that a longer value still exceeds the limit after the stripping.
     source.take(MAX_SIZE + 3).read_to_end(&mut value)?;
     Ok(value)
 }
@@ -118,7 +119,7 @@ fn read_command_output(command: &CommandLine) -> Result<Vec<u8>, String> {
         output.map_or_else(|| Ok(Vec::new()), read_limited)
     });
     let Some(output) = output else {
-        // Ignore errors: the command may have exited in the meantime.
+        // Kill the command, which has timed out. Ignore errors, because the command may have just exited by itself.
         child.kill().and_then(|()| child.wait()).ok();
         return Err(format!(
             "the command timed out after {} s and was killed",

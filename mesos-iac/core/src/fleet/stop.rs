@@ -75,8 +75,8 @@ impl Stop {
     /// `supporting`.
     pub(super) fn record(&self, host: &HostName, result: &HostResult) {
         if self.is_fail_fast && result.is_failure() && !self.supporting.contains(host) {
-            // Keep the first failed host, which is reported as the reason for the stop. Later calls to `set` have no
-            // effect.
+            // Only the first failed host is reported as the reason for the stop. If another host has failed before,
+            // `set` keeps that host and returns an error, which can be ignored.
             let _first = self.first_failed.set(host.clone());
             self.stop_hosts();
         }
@@ -109,7 +109,7 @@ impl Stop {
     /// Waits until the hosts must stop.
     pub(super) async fn wait_until_stopping(&self) {
         let mut receiver = self.sender.subscribe();
-        // Waiting cannot fail, because `self` keeps the sender alive.
+        // `wait_for` fails only if the sender is dropped. That cannot happen here, because `self` owns the sender.
         let _stopping = receiver.wait_for(|is_stopping| *is_stopping).await;
     }
 }

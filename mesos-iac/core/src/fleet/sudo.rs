@@ -43,8 +43,8 @@ pub(super) fn sudo_hint(output: &str) -> Option<&'static str> {
     if !output.contains("sudo:") && !is_refusal {
         return None;
     }
-    // Detect the error caused by the sudoers option `requiretty`. The message may be translated, but it always contains
-    // the word `tty`.
+    // If sudoers sets `requiretty`, sudo fails with "you must have a tty to run sudo". Look only for the word `tty`,
+    // because the rest of the message may be translated.
     if output.split(|c: char| !c.is_alphanumeric()).any(|word| word == "tty") {
         return Some(NO_TERMINAL_HINT);
     }

@@ -81,8 +81,9 @@ impl SudoPassword {
             }
             let mut first_attempt = matches!(*attempt, Attempt::Pending).then_some(attempt);
             if let Some(attempt) = &mut first_attempt {
-                // Mark the password as rejected before sending it, so that it still counts as rejected if this attempt
-                // times out. Otherwise, every host would try the possibly wrong password.
+                // This host is the first to try the password, and the other hosts wait for the result. Record a
+                // rejection now, and store the real result once `sudo` answers. If the attempt times out, the rejection
+                // remains, so the other hosts do not try a password that may be wrong.
                 **attempt = Attempt::RejectedBy(host.clone());
             }
             output.clear();

@@ -32,8 +32,8 @@ pub(super) async fn upload(channel: Channel, compressed: &[u8], response_timeout
         drop(stdin);
     };
     let watch = async {
-        // Finish when the output ends, even if `feed` is still writing: the script may exit before it has read all of
-        // its input.
+        // The upload script on the host may exit before it has read all of its input. So finish as soon as the script's
+        // output ends, even if `feed` is still writing.
         tokio::select! {
             output = read_script_output(stdout, response_timeout) => output.ok_or_else(stalled),
             never = async { feed.await; std::future::pending().await } => never,

@@ -29,8 +29,8 @@ pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Conve
         )));
     }
     let is_mode = spec.type_name.contains(std::any::type_name::<Mode>());
-    // Reject a numeric file mode that has no leading zero. Such a number is ambiguous: 420 may mean octal 0420, or it
-    // may be 0644 printed in decimal by Ansible.
+    // Reject a file mode that is a number without a leading zero, because it is ambiguous. For example, the author of
+    // `420` may mean the octal mode 0420. But Ansible also prints the octal mode 0644 as the decimal number `420`.
     let is_decimal = |leaf: &Data| matches!(leaf, Data::Scalar { text, .. } if !text.starts_with('0')).then_some(());
     if is_mode && data.find_leaf(&is_decimal).is_some() {
         return Err(invalid(

@@ -141,8 +141,8 @@ pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Probl
         match result {
             Ok(mut host) => {
                 for problem in std::mem::take(&mut host.settings.problems) {
-                    // Remove the host name from the problem, so that an invalid group variable is reported once instead
-                    // of once per host.
+                    // An invalid group variable causes the same problem on every host of the group. Remove the host
+                    // name, so that these problems are equal and are reported only once.
                     let problem = problem_or_limit_notice(&host_problems, Problem { host: None, ..problem });
                     host_problems.push(problem.clone());
                     host.settings.problems.push(problem);

@@ -250,8 +250,9 @@ impl Acl {
     fn base_entries(&self, system: &dyn ReadSystem) -> Result<AclEntries> {
         let mode = system.entry(&system.resolve(&self.path)?)?.and_then(|entry| entry.mode);
         let bits = |shift: u32| u16::from(mode.map_or(0, |mode| mode.bits() >> shift & 7).to_le_bytes()[0]);
-        // If the path has an access ACL, the group bits of its mode hold the mask. The permissions of the owning group
-        // must then be read from the ACL.
+        // The group bits of the mode normally give the permissions of the owning group. If the path has an access ACL,
+        // they give the ACL mask instead, which is only an upper limit. In that case, read the group's permissions from
+        // the ACL and limit them to the mask.
         let access = system.extended_attribute(&self.path, "system.posix_acl_access")?;
         let group = access.and_then(|bytes| decode(&bytes).get(&OWNING_GROUP).copied());
         let base = [
@@ -268,8 +269,8 @@ impl Converge for Acl {
         let (mut diff, target) = (Diff::new(), system.resolve(&self.path)?);
         let exists = system.entry(&target)?.is_some();
         let Some(qualifier) = self.qualifier(system)?.filter(|_| exists) else {
-            // The path or the account is missing, but an earlier resource may create it, so report a change. If no
-            // resource creates it, the plan fails.
+            // The path, or the user or group that the entry names, does not exist yet. An earlier resource may still
+            // create it, so report a change instead of an error. If no resource creates it, the plan fails.
             diff.compare("permissions", None, format_permissions(self.permissions));
             return Ok(diff.into());
         };
@@ -293,8 +294,8 @@ impl Converge for Acl {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        // Several resources may change the same list in parallel. The lock keeps them from overwriting each other's
-        // entries.
+        // Each resource reads the path's whole ACL, changes one entry and writes the ACL back. Resources may run in
+        // parallel, so without the lock they could overwrite each other's entries.
         static UPDATE_LOCK: Mutex<()> = Mutex::new(());
         let _guard = UPDATE_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut list, _) = self.read_list(system)?;
@@ -303,8 +304,8 @@ impl Converge for Acl {
             name: self.name.clone().unwrap_or_default(),
         })?;
         update_entry(&mut list, qualifier, self.permissions);
-        // Remove the default ACL if it only repeats the directory's mode. As long as a directory has any default ACL,
-        // new files in it ignore the umask.
+        // After an entry is removed, a default ACL may be left with only the three entries that repeat the directory's
+        // mode. Delete such an ACL, because even that ACL makes new files in the directory ignore the umask.
         let is_obsolete = self.is_default && self.permissions.is_none() && list == self.base_entries(system)?;
         let value = (!is_obsolete).then(|| encode(&list));
         Ok(system.set_extended_attribute(&self.path, self.attribute_name(), value.as_deref())?)

@@ -26,8 +26,9 @@ pub(super) fn declare_host_with_connection(entry: &InventoryHost, variables: &[&
         &["ansible_connection"],
     ] {
         if let Some(variable) = names.iter().find_map(|name| find(name)) {
-            // If the value is invalid, store the problem in the host instead of returning it. The problem is then
-            // reported only if the host is added to the cluster.
+            // If the value is invalid, store the problem in `host` instead of failing the import. The definition may
+            // use only some of the imported hosts, and the problem is reported only if this host is added to the
+            // cluster.
             match apply_connection_variable(host.clone(), variable) {
                 Ok(configured) => host = configured,
                 Err(problem) => host.settings.problems.push(problem.hint(format!(
@@ -45,7 +46,8 @@ fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Pr
     let text = variable.require_text()?;
     let expected = |expected: &str| invalid(at, format!("invalid value {text:?} of `{name}`: expected {expected}"));
     match (name.rsplit('_').next(), text) {
-        // Reject the host name `local`, because `.connect("local")` would select the machine that runs this program.
+        // Reject `ansible_host=local`. In Ansible, `local` is an ordinary host name, but as a connection address here
+        // it means the machine that runs this program.
         (Some("host"), "local") => Err(expected("an IP address or a full DNS name")),
         (Some("host"), _) => Ok(host.with_connect_address_at(text.to_owned(), at)),
         (Some("user"), _) => Ok(host.with_user_at(text.to_owned(), at)),

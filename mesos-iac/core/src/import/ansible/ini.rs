@@ -18,7 +18,8 @@ enum SectionKind {
 
 pub(super) fn add_ini(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
     let (mut group, mut section) = (UNGROUPED, SectionKind::Hosts);
-    // Track the groups that are referenced but not yet declared by a `[NAME]` or `[NAME:children]` section.
+    // A group can be mentioned before a `[NAME]` or `[NAME:children]` section declares it, for example in
+    // `[NAME:vars]`. Track such groups, and report an error if one is still undeclared at the end of the file.
     let mut undeclared = BTreeMap::new();
     for (number, line) in (1..).zip(source.text.lines().map(str::trim)) {
         if line.is_empty() || line.starts_with(['#', ';']) {

@@ -66,8 +66,9 @@ fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Pro
     let index = builder.find_or_add_group(&group.name, &group.at);
     for section in read_sections(builder, group)? {
         let members = match section.value {
-            // Accept a single name without a trailing colon, as in `hosts: web-1`. Reject text that contains a space.
-            // Such text is usually several names that YAML has joined from separate lines.
+            // A section is normally a map, but also accept a single name, as in `hosts: web-1`. Text with a space is
+            // not accepted as a name. It usually comes from listing several names without their trailing colons, which
+            // makes YAML join the lines into one text.
             Data::Text(name) if !name.contains([' ', '=']) => vec![Variable::new(name, Data::Null, &section.at)],
             value => require_map_entries(value, &format!("`{}`", section.name), &section.at)?,
         };

@@ -39,8 +39,8 @@ struct NodeExtent {
 /// Parses a YAML document into events. Rejects the document if it would be too large with its aliases expanded. This
 /// size is calculated without expanding the aliases, so a small file cannot exhaust memory.
 pub(super) fn parse_events(source: &Source) -> Result<Vec<Event>, Problem> {
-    // Make sure that the input ends with a line break. Otherwise, the YAML parser panics if the input ends inside a
-    // block scalar. `next_event` removes the added line break from the scalar's value.
+    // The YAML parser panics if the input ends inside a block scalar (`|` or `>`) without a final line break. So append
+    // a line break if it is missing. `next_event` later removes that line break from the scalar's value.
     let padding = if source.text.ends_with('\n') { "" } else { "\n" };
     let mut parser = Parser::new();
     parser.set_input(source.text.as_bytes().chain(padding.as_bytes()));
@@ -121,8 +121,8 @@ fn next_event(
     // Catch panics, because the YAML parser panics if a comma directly follows a tag, as in `[!a, b]`.
     let result = catch_panic(|| parser.parse()).map_err(|_| problem(previous, "expected a value after each tag"))?;
     let mut event = result.map_err(|error| {
-        // The parser reports no position for an invalid control character, so search for the first line that contains a
-        // control character.
+        // If the parser's error has no position, the cause is an invalid control character. In that case, report the
+        // first line that contains a control character.
         let has_control = |text: &str| text.contains(|c: char| c.is_control() && c != '\t');
         let control_line = || source.text.lines().position(has_control).unwrap_or(0) + 1;
         let problem = problem(

@@ -115,8 +115,8 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn read_record(&mut self) -> Result<Vec<String>, Problem> {
         let at = self.source.at(self.line);
-        // Read a comment line as a single cell instead of splitting it, because a comment may contain unbalanced
-        // quotes.
+        // A comment line may contain unbalanced quotes, which would be an error at the start of a cell. So use the line
+        // break as the separator, which reads the whole comment as one cell.
         let separator = if self.rest.starts_with('#') {
             '\n'
         } else {

@@ -203,8 +203,9 @@ impl HostTable {
             .map(|(name, rows)| TableHost::from_rows(name, rows))
             .collect::<Result<Vec<_>, _>>()?;
         hosts.sort_by_key(|host| host.at.line);
-        // If any host has an appliance, require an appliance for all hosts. Otherwise a spreadsheet's row of totals, or
-        // an interface row with a misspelled host name, would silently become a new host.
+        // If any host has a value in the column `APPLIANCE`, require one for every host. An entry without one is
+        // probably not a real host: it may be a spreadsheet's row of totals, or an extra interface row with a
+        // misspelled host name.
         if hosts.iter().any(|host| host.appliance().is_some())
             && let Some(host) = hosts.iter().find(|host| host.appliance().is_none())
         {
@@ -265,8 +266,8 @@ fn convert_interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<V
         }
     }
     if defaults.is_empty() {
-        // No interface is marked as the default, so use the interface on the network `private`. Stacki 1.0 has no
-        // column `DEFAULT`, and takes a host's address from that network.
+        // Files from Stacki 1.0 have no column `DEFAULT`, because that release takes a host's address from the network
+        // `private`. So if no interface is marked as the default, use the interface on that network.
         defaults.extend(
             (0..interfaces.len()).filter(|index| cell_text(&interfaces[*index].cells, "network") == Some("private")),
         );
