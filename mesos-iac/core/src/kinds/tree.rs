@@ -176,7 +176,8 @@ pub(super) fn list_source_items(
             PathKind::Symlink(target) => (Node::Symlink(target), Mode::FILE),
             PathKind::Other => return None,
         };
-        // Drop the setuid and setgid bits, because the copy may have another owner than the source.
+        // Drop the setuid and setgid bits. The copy may get a different owner or group than the source, and would then
+        // run with the wrong privileges.
         let mode = found.entry.mode.and_then(|mode| Mode::new(mode.bits() & 0o1777).ok());
         Some(SourceItem {
             name: found.name,
@@ -256,8 +257,8 @@ impl Tree<'_> {
 
     pub(super) fn compare(&self, system: &dyn ReadSystem) -> Result<Diff> {
         let mut diff = Diff::new();
-        // `created` collects the directories to create. `blocked` collects the directories that cannot be created
-        // because a file that must be kept is in the way.
+        // `created` collects the directories that must be created. `blocked` collects the items to skip: an item is
+        // blocked if an existing entry of another type must be kept at its path, or if its parent is blocked.
         let (mut created, mut blocked) = (BTreeSet::new(), BTreeSet::new());
         let mut shown = 0;
         for item in self.own_items() {
@@ -351,7 +352,8 @@ impl Tree<'_> {
         let mut removed = BTreeSet::new();
         for found in entries.iter().rev() {
             let is_emptied = found.entry.kind != PathKind::Directory || {
-                // This call also rejects a mount point, before any of its content is removed.
+                // Fail now if the directory cannot be removed, for example because it is a mount point. Otherwise, the
+                // run would delete the directory's content and only then fail.
                 system.require_changeable(&found.path, PathChange::Remove)?;
                 let children = system.list(&found.path)?.unwrap_or_default();
                 let mut declared = self.options.declared.iter().chain(&self.options.kept);

@@ -196,8 +196,8 @@ impl Converge for Ufw {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let switches = diff.has("enabled") || diff.has("running");
-        // If ufw should be off, disable it before making the other changes. Also disable ufw if it is enabled but not
-        // running, because it cannot change settings in that state.
+        // Disable ufw first in two cases. Either ufw should be off, or ufw is enabled in its configuration but not
+        // running. In the second case, ufw cannot change its settings until it is disabled.
         if switches && (self.enabled == Some(false) || diff.has("running")) {
             run(system, &["ufw", "disable"])?;
         }
@@ -243,8 +243,8 @@ impl Converge for Ufw {
 
 impl Revert for Ufw {
     fn paths(&self, system: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        // Include `after.rules` and `after6.rules`, because ufw rewrites the logging rules in these files when a policy
-        // or the log level changes.
+        // Also save `after.rules` and `after6.rules` for a revert. They contain logging rules, which ufw rewrites when
+        // a default policy or the log level changes.
         let after = ["/etc/ufw/after.rules", "/etc/ufw/after6.rules"];
         resolve_all(system, &[[CONFIG_FILE, DEFAULTS_FILE], RULE_FILES, after].concat())
     }
@@ -252,8 +252,8 @@ impl Revert for Ufw {
     fn reload(&self, system: &dyn ReadSystem) -> Result<Option<Box<dyn Resource>>> {
         let command = match is_running(system)? {
             true => ["ufw", "reload"],
-            // Stop ufw with its init script, because `ufw disable` would also write `ENABLED=no` into the restored
-            // `ufw.conf`.
+            // Before the change, ufw was enabled in `ufw.conf` but not running. To return to that state, stop ufw with
+            // its init script. `ufw disable` would also write `ENABLED=no` into the file.
             false if is_enabled(system)? => match exists(system, RPM_INIT_SCRIPT)? {
                 true => [RPM_INIT_SCRIPT, "force-stop"],
                 false => [INIT_SCRIPT, "force-stop"],

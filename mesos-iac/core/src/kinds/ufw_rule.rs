@@ -344,7 +344,8 @@ impl UfwRule {
             words.extend(log);
         }
         let mut arguments = self.traffic.arguments();
-        // Insert `log` before `from`, because ufw expects `log` after the direction and the interface.
+        // ufw expects the word `log` after the direction and the interface. `from` is the next word after those, so
+        // move `log` directly before `from`.
         let from = arguments.iter().position(|word| *word == "from").unwrap_or_default();
         let log = words.pop_if(|word| word.starts_with("log"));
         arguments.splice(from..from, log);
@@ -386,9 +387,9 @@ impl Converge for UfwRule {
         if !is_enabled(system)? || is_running(system)? {
             return self.run_ufw(system);
         }
-        // ufw is enabled, but its rules are not in the kernel. In this state, a rule change fails halfway, so mark ufw
-        // as disabled during the change. Starting ufw instead would be unsafe: some rules may still be missing, so it
-        // could block SSH.
+        // ufw is enabled in its configuration but not running. In this state, ufw fails halfway through a rule change,
+        // so set `ENABLED=no` during the change. Do not start ufw instead: the rule that allows SSH may not have been
+        // added yet.
         let path = AbsPath::new(CONFIG_FILE)?;
         let config = system.read(&path)?.unwrap_or_default();
         system.write_file(&path, &FileWrite::new(&[&config[..], b"\nENABLED=no\n"].concat()))?;

@@ -95,7 +95,8 @@ impl Declare for UnverifiedDownloadBuilder {
 impl UnverifiedDownload {
     /// Asks the server for the file's modification time.
     fn fetch_remote_modification_time(&self, system: &dyn ReadSystem) -> Result<String> {
-        // Request one byte with `GET`, because servers reject a `HEAD` request for a signed URL.
+        // Only the headers are needed, but servers reject a `HEAD` request for a signed URL. Send a `GET` request for a
+        // single byte instead.
         let options = "--fail --location --range 0-0 --dump-header - --output /dev/null";
         let options: Vec<&str> = options.split(' ').collect();
         let (invocation, data) = build_curl_command(&self.url, &options, Duration::from_secs(600), system)?;

@@ -208,8 +208,8 @@ impl Declare for YumRepositoryBuilder {
             None => text.push_str("gpgcheck=0\n"),
         }
         if uses_zypper {
-            // These settings make zypper behave like dnf: zypper refreshes the metadata automatically, and checks the
-            // signatures of packages instead of the signature of the metadata.
+            // Make zypper behave like dnf: refresh the metadata automatically, and check the signatures of the packages
+            // instead of the signature of the metadata.
             let checks_packages = if self.is_unsigned { "0" } else { "1" };
             let defaults = [
                 ("type", "rpm-md"),
@@ -351,8 +351,8 @@ impl Converge for YumRepository {
     fn effects(&self) -> Effects {
         let mut effects = Effects::none().write(Effect::Repository(self.name.clone()));
         if self.present {
-            // Depend on the package manager's other configuration files, because they may define a proxy, the signing
-            // key, or a repository with the same name.
+            // Order this repository after the resources that write the package manager's other configuration files.
+            // Those files may define a proxy, the signing key, or a repository with the same name.
             let trees = RPM_CONFIG_DIRECTORIES.map(|directory| AbsPath::new(directory).ok().map(Effect::Tree));
             let files = RPM_CONFIG_FILES.map(|file| AbsPath::new(file).ok().map(Effect::Path));
             effects = trees

@@ -318,7 +318,8 @@ impl Lab {
             return Ok(());
         }
         let _lab = Lock::exclusive(&self.directory)?;
-        // Find the hosts by their directories, because the registry may be corrupt.
+        // Read the host names from the directory listings, because the lab's registry file, which also lists the hosts,
+        // may be corrupt.
         let listed = ["identities", "hosts"]
             .into_iter()
             .flat_map(|list| fs::read_dir(self.directory.join(list)));

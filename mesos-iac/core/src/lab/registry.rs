@@ -230,8 +230,8 @@ impl Registry {
                 return reject(&format!("{other} has that address"));
             }
         }
-        // An address can be reserved for a host that does not exist. Cancel the reservation if another host now
-        // declares that address.
+        // A host that does not exist yet may already have a reserved address. If another host now declares that
+        // address, drop the reservation.
         self.entries
             .retain(|name, entry| owners.get(&entry.address).is_none_or(|owner| owner == name));
         let taken: BTreeSet<IpAddr> = owners

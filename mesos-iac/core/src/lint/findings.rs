@@ -92,7 +92,8 @@ impl Findings {
     fn sort(&mut self) {
         self.found.sort_by(|one, two| {
             let key = |finding: &Finding| (std::cmp::Reverse(finding.lint.level), finding.lint.name);
-            // The sort is stable, so hosts and resources stay in the order of the definition.
+            // The sort is stable, so findings of the same lint keep their order, which follows the hosts and resources
+            // in the definition.
             key(one).cmp(&key(two))
         });
     }

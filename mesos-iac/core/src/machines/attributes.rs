@@ -19,8 +19,8 @@ use crate::words::Location;
 #[non_exhaustive]
 pub struct Machine;
 
-// Declare the keys with this macro instead of `#[derive(Attributes)]`. The derive would register the keys in every
-// program, where they could conflict with a user's attributes even if the program creates no machines.
+// This macro declares the attribute keys of `Machine`. `#[derive(Attributes)]` is not used, because it would register
+// the keys in every program. Even a program that creates no machines could then get conflicts with its own attributes.
 macro_rules! keys {
     ($(#[doc = $doc:literal] $name:ident: $type:ty = $key:expr;)*) => {
         impl Machine {

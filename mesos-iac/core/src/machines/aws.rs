@@ -193,7 +193,8 @@ fn add_disks(machine: &MachineSpec, instance: &str, resources: &mut Json) -> Res
             "device_name": format!("/dev/sd{letter}"),
             "volume_id": format!("${{aws_ebs_volume.{disk}.id}}"),
             "instance_id": format!("${{{instance}.id}}"),
-            // Stop the instance first, because AWS cannot detach a mounted disk from a running instance.
+            // Stop the instance before this disk is detached, because AWS cannot detach a mounted disk from a running
+            // instance.
             "stop_instance_before_detaching": true,
         });
     }

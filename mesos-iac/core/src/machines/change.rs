@@ -56,8 +56,8 @@ impl<'c> Change<'c> {
             .collect();
         let mut changes = Self::for_providers(cluster, store, &remaining)?;
         changes.retain(|change| !change.request.removed.is_empty());
-        // An interrupted `launch` can leave a machine incomplete. If that machine is not selected for removal, the
-        // provider would create it during `terminate`. Reject the command in that case.
+        // The provider creates every machine in `remaining` that does not exist yet. After an interrupted `launch`,
+        // `remaining` can contain such machines. `terminate` must not create machines, so fail instead.
         let unfinished: Vec<&HostName> = changes.iter().flat_map(|change| &change.request.added).collect();
         if !unfinished.is_empty() {
             return Err(MachineError::invalid(
@@ -180,9 +180,9 @@ impl<'c> Change<'c> {
             .removed
             .iter()
             .try_for_each(|host| store.remove_machine_state(host))?;
-        // Save the records before deleting the provider's directory, which holds the state that a tool such as
-        // Terraform needs to destroy machines. Otherwise, an interruption could leave recorded machines that cannot be
-        // destroyed.
+        // Save the records first, and only then delete the provider's directory. A tool such as Terraform needs the
+        // state in that directory to destroy machines. In the opposite order, an interruption would leave records that
+        // `terminate` can no longer remove.
         store.save()?;
         if self.request.machines.is_empty() {
             remove_directory(&self.request.directory)?;
@@ -197,8 +197,8 @@ fn reconcile_with_record(machine: &mut MachineSpec, record: &Record) -> Result<(
     if machine.provider != record.spec.provider {
         return Err(immutable_property_error(machine, "provider"));
     }
-    // Before the first login, allow changes to all properties except the provider. Replacing the machine is safe then,
-    // because the machine has no data yet and its initial host key is still valid.
+    // `Seeded` means that `launch` has not completed its first login to the machine. Allow any other change then, even
+    // one that replaces the machine: the machine has no data yet, and its replacement gets the same initial host key.
     if matches!(record.key, KeyState::Seeded(_)) {
         return Ok(());
     }

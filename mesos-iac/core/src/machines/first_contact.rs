@@ -158,8 +158,8 @@ impl FirstContact {
 }
 
 fn next_key_state(step: Step, state: KeyState, output: &Captured) -> std::result::Result<KeyState, Obstacle> {
-    // Mark the failures in this function as temporary, so that the login is retried. A booting machine may accept
-    // logins before `sudo` works.
+    // A booting machine may accept logins before `sudo` works. Therefore treat every failure here as temporary
+    // (`is_final: false`), so that the login is retried.
     let failed = |reason: &str| Obstacle {
         message: format!("cannot complete the login: {reason}"),
         hint: "the login user needs root privileges, `ssh-keygen` and a writable /etc/ssh; then repeat `launch`"
@@ -204,8 +204,8 @@ fn login_error_to_obstacle(host: &HostName, state: KeyState, error: &HostError) 
     Obstacle {
         message: error.to_string(),
         hint,
-        // An unexpected host key is a permanent failure only after the machine has installed its own key. Before that,
-        // a new machine may still present the key from its image.
+        // Give up only if the machine presents an unexpected host key after its final key was verified (`Own`). In
+        // earlier states, retry: a new machine may still present the key from its disk image.
         is_final: is_other_key && matches!(state, KeyState::Own(_)),
     }
 }

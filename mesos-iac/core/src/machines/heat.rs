@@ -134,8 +134,8 @@ impl Heat {
     fn network_resources(&self, request: &Request) -> Result<Json> {
         parse_range(&self.ssh_from)?;
         let subnet = self.network.check(request, 1)?;
-        // Restrict the subnet's allocation pool to unused addresses. Otherwise the network's DHCP servers could take an
-        // address that a host declares.
+        // The network's DHCP servers take their own addresses from the subnet's allocation pool. Limit the pool to a
+        // range in which no host declares an address, so that the addresses cannot collide.
         let [start, end] = subnet.largest_free_range().ok_or_else(|| {
             let message = format!("network {} has no free address for its DHCP server", subnet.range);
             MachineError::invalid(message, "pass a larger range to `.network(…)`")
@@ -271,8 +271,8 @@ impl Provider for Heat {
         let (name, applied) = (self.stack_name(request), read_applied_template(request)?);
         let stack = self.find_stack(request)?;
         if stack.is_none() && !applied.is_null() {
-            // If the stack is missing, fail instead of assuming that it was deleted. The user may only have selected
-            // the wrong OpenStack project. If the stack counted as deleted, `terminate` would drop the records of
+            // An earlier `launch` created the stack, but the stack is not found now. It may still exist, if the user
+            // has selected the wrong OpenStack project. Fail, because `terminate` would otherwise drop the records of
             // machines that are still running.
             let file = request.directory.join(APPLIED_TEMPLATE_FILE);
             return Err(MachineError::invalid(
@@ -309,8 +309,8 @@ impl Provider for Heat {
         );
         let copy = request.directory.join(APPLIED_TEMPLATE_FILE);
         if request.machines.is_empty() {
-            // Empty the local copy of the applied template before deleting the stack. Otherwise, a retry after an
-            // interruption would still expect the stack and report it as missing.
+            // While `copy` contains a template, `preview` fails if the stack is missing. Empty the file before deleting
+            // the stack, so that an interrupted `terminate` can be repeated.
             write_private(&copy, "")?;
             if stack.is_some() {
                 tool.run(&["stack", "delete", "--yes", "--wait", &name])?;

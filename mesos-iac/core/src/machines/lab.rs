@@ -100,8 +100,9 @@ impl Target for LabHosts {
     const IS_LAB: bool = true;
 
     fn configuration(&self, request: &Request) -> Result<Json> {
-        // Put all hosts in one resource block with `for_each`. Terraform runs a destroy provisioner only if its block
-        // is still in the configuration, so a block per host would not work for removed hosts.
+        // Terraform runs a destroy provisioner only if its resource block is still in the configuration. With one block
+        // per host, removing a host would also remove its block, and `lab.sh down` would never run. Therefore all hosts
+        // share one block with `for_each`.
         let hosts: Map<String, Json> = request
             .specs()
             .map(|machine| (machine.name.to_string(), json!(true)))
@@ -110,8 +111,8 @@ impl Target for LabHosts {
             "for_each": hosts,
             "provisioner": [
                 { "local-exec": { "command": "sh lab.sh up ${each.key}" } },
-                // Ignore a failure of `down`, because the host may already be gone. The method `addresses` later
-                // retries the removal and reports any error.
+                // Ignore a failure of `lab.sh down`, because the host may already be gone. If the host still exists,
+                // `Self::addresses` tries again to remove it and reports any error.
                 { "local-exec": { "command": "sh lab.sh down ${each.key}", "when": "destroy", "on_failure": "continue" } },
             ],
         } } } }))
@@ -126,8 +127,8 @@ impl Target for LabHosts {
     }
 
     fn addresses(&self, request: &Request, _terraform: &Tool<'_>) -> Result<BTreeMap<HostName, Addresses>> {
-        // Destroy any removed host that still exists. Terraform does not run the destroy provisioner for a host whose
-        // creation failed.
+        // Terraform skips `lab.sh down` for a host whose creation failed, so a host that should be removed may still
+        // exist. Destroy such hosts now.
         destroy_removed_hosts(request)?;
         list_hosts_and_remove_empty_lab(request)
     }

@@ -118,7 +118,8 @@ impl Store {
             .map_err(file_error("lock", &id_file))?;
         let lock = lock.map_err(|_| MachineError::Locked(directory.clone()))?;
         let mut id = read_if_exists(&id_file)?.unwrap_or_default().trim().to_owned();
-        // Restore `.gitignore` if needed, because copying the directory may have skipped hidden files.
+        // Write `.gitignore` whenever it is missing, and not only in a new directory. The user may have copied the
+        // directory without its hidden files.
         let ignore_file = directory.join(".gitignore");
         if !ignore_file.exists() {
             write_private(&ignore_file, &format!("*\n!{RECORDS_FILE}\n"))?;
@@ -275,8 +276,8 @@ pub(crate) fn with_launched_machines(mut cluster: Cluster, parent: &Path) -> Res
         .collect();
     for (host, is_declared_in_lab) in cluster.hosts_mut().iter_mut().zip(declared_in_lab) {
         let Some(record) = records.remove(host.name()) else {
-            // If the host's provider is the lab, mark the host as a lab host even before it is launched. Otherwise
-            // commands could connect to a real machine that happens to have the same name or address.
+            // This host has not been launched yet. If its provider is the lab, mark it as launched in the lab anyway.
+            // Otherwise, commands could connect to a real machine that has the same name or address.
             host.is_launched_in_lab = is_declared_in_lab && !host.is_local();
             continue;
         };

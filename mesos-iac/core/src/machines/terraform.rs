@@ -106,8 +106,9 @@ impl<T: Target> Provider for Terraform<T> {
         if request.machines.is_empty()
             && let Json::Object(blocks) = &mut additions
         {
-            // No machines remain, so drop the user's additional blocks, which may refer to removed machines. Terraform
-            // still destroys the objects of those blocks, because they are in its state.
+            // No machines remain. Leave out the resources, modules and outputs that the user added, because they may
+            // refer to the removed machines. Terraform still destroys what these blocks created, because its state
+            // lists those objects.
             blocks.retain(|kind, _| !matches!(kind.as_str(), "resource" | "module" | "output"));
         }
         merge(&mut configuration, additions);
@@ -119,8 +120,8 @@ impl<T: Target> Provider for Terraform<T> {
     fn preview(&self, request: &Request) -> Result<Vec<String>> {
         let tool = self.tool(request);
         tool.run(&["init", "-input=false", "-no-color"])?;
-        // Require Terraform's state, which is needed to find the existing machines. Lab hosts are an exception, because
-        // the lab keeps its own list of hosts.
+        // After a `launch`, fail if Terraform's state is missing, because Terraform finds the existing machines only
+        // through its state. Skip this check for the lab, which keeps its own list of hosts.
         if request.has_launched && !T::IS_LAB {
             require_state(&tool)?;
         }
@@ -151,8 +152,8 @@ impl<T: Target> Provider for Terraform<T> {
 /// time, and `terminate` would leave them running.
 fn require_state(terraform: &Tool<'_>) -> Result<()> {
     let state: Json = serde_json::from_str(&terraform.run(&["state", "pull"])?).unwrap_or_default();
-    // Accept a state that has resources or a positive serial number. An interrupted `terminate` can leave a valid state
-    // with a serial number but no resources.
+    // A state without resources is not necessarily missing: an interrupted `terminate` may have destroyed them all.
+    // Such a state still has a positive serial number, so accept it too.
     if state["serial"].as_u64() > Some(0) || !state["resources"][0].is_null() {
         return Ok(());
     }

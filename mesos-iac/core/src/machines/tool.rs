@@ -29,8 +29,8 @@ pub(super) struct Tool<'a> {
 impl Tool<'_> {
     /// Runs the program and returns its standard output.
     pub(super) fn run(&self, arguments: &[&str]) -> Result<String> {
-        // Capture the output in files instead of pipes. If Ctrl-C stopped mesos-iac, a pipe would close, and SIGPIPE
-        // would kill the tool before it could save its state.
+        // Capture the output in files instead of pipes. On Ctrl-C, mesos-iac exits, which would close the pipes.
+        // SIGPIPE would then kill a program such as Terraform before it has saved its state.
         let [stdout, stderr] = ["stdout.log", "stderr.log"].map(|name| self.directory.join(name));
         let status = Command::new("/bin/sh")
             .args(["-c", START_SCRIPT, self.program, self.fallback.unwrap_or(self.program)])

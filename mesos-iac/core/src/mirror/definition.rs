@@ -190,8 +190,8 @@ impl Mirror {
             }
             return Ok(PackageOrigin::Url(url.clone()));
         }
-        // A host that is itself a mirror server stores the packages locally instead of downloading them. Otherwise two
-        // servers could wait for each other.
+        // If this host serves other mirrors, store this mirror's packages locally instead of downloading them.
+        // Otherwise, two servers that use each other's mirrors could each wait for the other to be set up first.
         match servers.first().filter(|_| !cx.has_role::<MirrorServer>()) {
             None => Ok(PackageOrigin::Local(format)),
             Some((host, MirrorEndpoint(server))) if server.mirrors.contains(self) => {
@@ -245,7 +245,8 @@ impl Mirror {
         let digest = self.declare_index(cx, index::apt(&self.lock), &mut parts);
         let mut uri = format!("file:{}", self.path_on_host());
         if let Some(url) = url {
-            // Make apt read the trusted index from the local disk and use `url` only for downloading packages. See
+            // Write a list of locations that makes apt read the index from the local disk and download only the
+            // packages from `url`. apt then verifies the downloads against the local index. See
             // apt-transport-mirror(1).
             let (path, text) = (
                 format!("{}/locations", self.path_on_host()),
@@ -259,8 +260,8 @@ impl Mirror {
             .suite("./")
             .unsigned();
         cx.add(repository.option("X-Index-Digest", &digest).after(parts));
-        // Use an apt pin priority above 990 (the priority of apt's default release), so that apt prefers the mirror's
-        // packages. Stay below 1000, because 1000 or more would allow downgrades.
+        // Pin the mirror's packages at priority 995. That is above the 990 of apt's default release, so apt prefers the
+        // mirror. It is below 1000, the priority at which apt starts to downgrade installed packages.
         cx.add(
             apt_pin(index::ORIGIN)
                 .package("*")
@@ -279,8 +280,8 @@ impl Mirror {
             .option("priority", "1")
             .option("index_digest", &digest);
         if let Some(url) = url.filter(|_| uses_zypper) {
-            // Add the server as a second base URL. zypper then reads the index from the local directory, and downloads
-            // the packages from the server.
+            // Add the download URL as a second base URL, after the local directory. zypper then reads the index from
+            // the local directory, and downloads the packages from the URL.
             repository = repository.option("baseurl", url);
         }
         cx.add(repository.after(parts));

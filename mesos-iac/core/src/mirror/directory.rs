@@ -202,8 +202,8 @@ fn is_usable_output(directory: &Path, output: &Path) -> io::Result<bool> {
     if existing == output {
         return Ok(fs::read_dir(existing)?.next().is_none());
     }
-    // Reject a path in which `..` follows a missing directory. Once `new` is created, `new/../old` could refer to an
-    // existing directory.
+    // Reject `..` in the part of the path that does not exist yet. For example, `new/../old` does not exist while `new`
+    // is missing. But once `new` is created, the path leads to `old`, which may already contain files.
     let mut missing = output.components().skip(existing.components().count());
     Ok(missing.all(|part| part != Component::ParentDir))
 }

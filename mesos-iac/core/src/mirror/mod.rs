@@ -5,8 +5,8 @@
 //! The package manager verifies every package against this index, so a mirror needs no signing key and no trusted
 //! server.
 
-// The mesos-iac agent needs only the modules `packages` and `serve`. The modules for cluster definitions are gated on
-// the feature `lint`, because every build that compiles definitions enables that feature.
+// The agent needs only `packages` and `serve`, so all other modules depend on a feature. The modules that cluster
+// definitions use depend on `lint`: despite its name, that feature is enabled in every build that compiles definitions.
 #[cfg(feature = "controller")]
 mod deb;
 #[cfg(feature = "lint")]

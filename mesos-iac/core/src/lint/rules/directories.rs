@@ -136,7 +136,7 @@ fn created_path(entry: &Entry) -> Option<(&AbsPath, bool)> {
         return directory.is_present().then_some((directory.path(), true));
     }
     let link = resource.downcast_ref::<Symlink>()?;
-    // Treat a link as a directory, because the link may point to a directory.
+    // Assume that a link can contain files (`true`), because it may point to a directory.
     link.target().map(|_| (link.path(), true))
 }
 

@@ -214,8 +214,8 @@ fn program_for_directory(directory: &AbsPath, host: &LintHost<'_>) -> Option<(&'
         .binary_search_by(|(path, ..)| path.cmp(&directory))
         .ok()?;
     let (_, reader, names) = NAME_RULES_BY_DIRECTORY[index];
-    // Apply the naming rules of `run-parts` only if the host is in the Debian family or its operating system is
-    // unknown. Other distributions accept dots in file names.
+    // `RunParts` and `Lsb` describe Debian's `run-parts`. Other distributions are less strict: they accept dots in file
+    // names. Apply these two rules only if the host is in the Debian family or its operating system is unknown.
     let is_debian = || host.view().os().is_none() || host.view().family() == Some(Family::Debian);
     (!matches!(names, NameRule::RunParts | NameRule::Lsb) || is_debian()).then_some((reader, names))
 }

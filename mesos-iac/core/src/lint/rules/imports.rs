@@ -33,8 +33,8 @@ fn check_imports(cx: &LintCx<'_>) {
         warnings.extend(import.warnings.clone());
         report_unapplied_import(cx, import);
     }
-    // `report` drops findings with a duplicate message. Therefore merge the warnings that have the same message into
-    // one finding that lists all their line numbers.
+    // Several lines can cause warnings with the same message, but `cx.report` would keep only the first of them. Merge
+    // such warnings into one finding that lists all the lines.
     let mut findings = BTreeMap::new();
     for warning in warnings.iter() {
         let finding = findings

@@ -35,8 +35,8 @@ fn check_repositories(cx: &LintCx<'_>) {
         for (id, path, text) in declared.chain(files.filter(|(_, path, _)| is_repository_file(path))) {
             // A local repository needs no signature, because its packages do not cross the network.
             let is_local = text.contains("file:/") && !text.contains("http");
-            // A repository that `Mirror` declares needs no signature, because the host verifies each package against a
-            // digest in a local index.
+            // A repository under `mirror::ROOT` comes from a `Mirror`. It needs no signature, because the host has a
+            // local index with the digest of each package and verifies the packages against it.
             let is_locked = text.contains(crate::mirror::ROOT);
             let line = text.lines().enumerate().find(|(_, line)| disables_signatures(line));
             if let Some((number, line)) = line.filter(|_| !is_local && !is_locked) {

@@ -19,7 +19,8 @@ fn check_ssh(cx: &LintCx<'_>) {
                 || (file.path.starts_with("/etc/ssh/sshd_config.d/") && file.path.strip_suffix(".conf").is_some())
         });
         for file in configured {
-            // Match every `PermitRootLogin yes` line, even inside a `Match` block.
+            // Look for `PermitRootLogin yes` on any line, even if an sshd `Match` block limits the setting to some
+            // connections.
             let permits_password = |line: &str| {
                 let mut words = line
                     .split(|c: char| c.is_ascii_whitespace() || c == '=')

@@ -56,7 +56,8 @@ fn check_text(cx: &LintCx<'_>) {
                 let finding = CRLF_LINES.finding(message).on(host.name()).of(file.id);
                 cx.report(finding.hint("end lines with `\\n`"));
             }
-            // Skip comment lines, where curly quotes and long dashes are harmless.
+            // Look for typographic characters, such as curly quotes and long dashes. Skip comment lines, where they are
+            // harmless.
             let code = file
                 .text
                 .lines()
