@@ -75,13 +75,13 @@ impl Converge for MirrorPackages {
             .iter()
             .filter(|change| change.property != DIRECTORY_PROPERTY)
             .collect();
-        // Upload the new packages before removing the old ones. If an upload fails, the hosts' indexes still refer to
-        // the old packages, so those must still exist.
+        // Sort the uploads before the removals. The package indexes on the hosts still list the old packages, so those
+        // packages must remain if an upload fails.
         changes.sort_by_key(|change| !self.files.contains_key(&change.property));
         for change in changes {
             let path = self.path.join(&change.property)?;
-            // Remove the old file even if a new file is uploaded next, because the old file may be a link into another
-            // directory.
+            // Remove the path even if an upload follows. If the path is a symbolic link, the upload would otherwise
+            // overwrite the link's target, which may be in another directory.
             system.remove(&path)?;
             if let Some(sha256) = self.files.get(&change.property) {
                 system.receive_file(&path, sha256)?;

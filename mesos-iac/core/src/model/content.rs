@@ -338,7 +338,7 @@ mod tests {
         assert!(content.is_secret());
         let json = serde_json::to_string(&content).unwrap();
         assert_eq!(serde_json::from_str::<Content>(&json).unwrap(), content);
-        // Content that was serialized before `SecretForm` existed must still be readable.
+        // Older versions stored a secret without a `SecretForm`. Such JSON must still be readable.
         let old = r#"[{"text":"x"},{"secret":{"mesos_iac.secret":{"environment":"DB"}}}]"#;
         assert_eq!(
             serde_json::from_str::<Content>(old).unwrap().reveal(&system).unwrap(),

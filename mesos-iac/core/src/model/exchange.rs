@@ -281,7 +281,7 @@ impl Exchange {
     pub(crate) fn yield_parallel_slot(&self) {
         self.lock().is_yielding = true;
         self.send(HostMessage::Yield);
-        // Ignore the error of a stopped run, because the caller checks separately whether the run was stopped.
+        // The wait fails if the run is stopped. Ignore that error, because the caller checks for a stop itself.
         drop(self.block_until(|state| !state.is_yielding));
     }
 

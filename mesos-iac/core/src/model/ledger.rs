@@ -138,8 +138,9 @@ impl Ledger {
                     place: *place,
                     inverse: inverse.clone(),
                 });
-                // Replace the stored inverse, so that pruning also undoes properties that the definition added later,
-                // such as enabling a service.
+                // The inverse is the resource that pruning applies to undo this one. Keep the newest inverse, because
+                // the definition may have changed since the resource was created. For example, if it now also enables a
+                // service, pruning must undo that too.
                 if owned.ownership == Ownership::Created && inverse.is_some() {
                     owned.inverse.clone_from(inverse);
                 }
@@ -163,8 +164,8 @@ impl Ledger {
                 owed.timing = owed.timing.max(*timing);
                 owed.after_failure = owed.after_failure.max(*after_failure);
                 owed.boot.clone_from(boot);
-                // If the cause is already recorded, keep its first digest. The resource may change several times, and
-                // only a return to its original state cancels the refresh.
+                // The refresh is canceled if the resource that caused it returns to its original state. That resource
+                // may change several times before the refresh runs, so keep the digest from before its first change.
                 owed.because
                     .entry(cause.id.clone())
                     .or_insert_with(|| cause.before.clone());
@@ -464,7 +465,8 @@ mod tests {
         assert!(!ledger.already_contains(&reading));
         ledger.apply_record(&reading);
         assert!(ledger.already_contains(&reading));
-        // The service has already read the changed `/a`, so reverting that file must not cancel the refresh.
+        // The service has already read the changed `/a`, so the ledger must not store the old digest of `/a` again (it
+        // stays `None`). Otherwise, reverting `/a` would cancel the restart.
         ledger.apply_record(&pending_restart("file[/a]", "1"));
         ledger.apply_record(&pending_restart("file[/b]", "2"));
         let before: Vec<_> = ledger.owed[&target].because.values().cloned().collect();

@@ -22,8 +22,9 @@ impl CatalogPart {
         let Some(selected) = selected else {
             return Self::default();
         };
-        // Refresh an unselected resource only if an earlier run has applied it. Otherwise, a restart could start a
-        // service whose package or files are still missing.
+        // A change to a selected resource can refresh an unselected one, such as a service. Allow that only if an
+        // earlier run has applied the unselected resource. Otherwise, a restart could start a service whose package or
+        // files are still missing.
         let was_applied = |id: &ResourceId| ledger.owned.get(id).is_some_and(|owned| owned.desired.is_some());
         Self {
             refreshable: find_unselected_subscribers(catalog, selected, was_applied),
@@ -73,8 +74,8 @@ pub(crate) fn find_unselected_subscribers(
     can_refresh: impl Fn(&ResourceId) -> bool,
 ) -> BTreeSet<ResourceId> {
     let mut found = BTreeSet::new();
-    // A single pass also finds indirect refreshes, because the catalog lists each entry after the entries that trigger
-    // it.
+    // One refresh can trigger another. A single pass finds such chains, because the catalog lists each entry after the
+    // entries that trigger it.
     for entry in catalog.entries.iter().filter(|entry| !selected.contains(&entry.id)) {
         let mut triggers = entry.refresh_on.iter().map(|subscription| &subscription.on);
         if triggers.any(|id| selected.contains(id) || found.contains(id)) && can_refresh(&entry.id) {

@@ -78,7 +78,8 @@ impl<'t> PemBlock<'t> {
         } else {
             der_key_secret_range(&key, 0..key.len())?
         };
-        // Convert byte offsets to base64 offsets: each character encodes six bits.
+        // Convert the secret's byte range in the decoded key to character positions in the base64 text. Each character
+        // encodes six bits.
         let first = secret.start * 8 / 6;
         let last = (secret.end * 8).div_ceil(6).checked_sub(1)?;
         Some(*positions.get(first)?..*positions.get(last)? + 1)
@@ -110,8 +111,7 @@ fn der_key_secret_range(key: &[u8], within: Range<usize>) -> Option<Range<usize>
                 _ => der_key_secret_range(key, inner.clone()).or(Some(inner)),
             }
         }
-        // Encrypted PKCS #8 starts with the algorithm, and SEC 1 starts with the version. In both layouts, the secret
-        // comes second.
+        // Encrypted PKCS #8 layout: algorithm, encrypted key. SEC 1 layout: version, private key.
         [SEQUENCE | INTEGER, OCTET_STRING, ..] => Some(values[1].1.clone()),
         // RSA layout: version, modulus and public exponent, followed by the secret numbers.
         [INTEGER, INTEGER, INTEGER, INTEGER, ..] => Some(values[3].1.start..fields.end),

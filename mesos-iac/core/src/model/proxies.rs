@@ -35,7 +35,7 @@ pub(crate) fn parse_proxies(text: &str) -> Vec<(String, String)> {
         variables.push(("no_proxy".to_owned(), String::new()));
     }
     for (_, hosts) in variables.iter_mut().filter(|(name, _)| is_exception(name)) {
-        // Leave `no_proxy=*` unchanged, because `*` matches all hosts only if it is the whole value.
+        // `no_proxy=*` already exempts all hosts. Append nothing to it, because `*` works only as the whole value.
         if hosts != "*" {
             let separator = if hosts.is_empty() { "" } else { "," };
             hosts.push_str(separator);

@@ -74,8 +74,8 @@ impl SecretIndex {
         let mut index = Self::default();
         for (source, value) in secrets.iter().filter(|(source, _)| source.is_secret()) {
             let text = String::from_utf8_lossy(value.expose()).into_owned();
-            // Also index the escaped spellings of the secret. Error messages can contain them, because APIs quote the
-            // request and daemons quote lines of their configuration files.
+            // Also index the escaped spellings of the secret. An error message may quote an API request or a line of a
+            // configuration file, and the secret appears there in escaped form.
             for spelling in escaped_spellings(&text)
                 .into_iter()
                 .filter(|spelling| *spelling != text)

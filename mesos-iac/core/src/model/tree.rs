@@ -142,7 +142,8 @@ pub(super) fn count<S: ReadSystem + ?Sized>(
     let mut count = TreeCount::default();
     for found in list_tree(system, top, &is_excluded, usize::MAX)? {
         if unlike.is_none_or(|desired| required_attribute_change(&found, desired).is_some()) {
-            // Count an unreadable file as empty, because a simulated download creates a file without readable content.
+            // On a simulated system, a downloaded file exists but cannot be read. Count an unreadable file as empty
+            // instead of failing.
             let content = (found.entry.kind == PathKind::File).then(|| system.read(&found.path).ok().flatten());
             let bytes = content.flatten().map_or(0, |content| content.len() as u64);
             count.add(&found.name, found.entry.kind == PathKind::Directory, bytes);

@@ -159,7 +159,7 @@ impl Value {
                 .map_err(|error| message_without_position(&error)),
             Err(_) => Err(message_without_position(&string_error)),
         }
-        // Hide serde's message for types such as `Vec<Secret>`, because it would quote the secret.
+        // serde's message can quote the input. Replace the message if `T` can contain secrets, as `Vec<Secret>` does.
         .map_err(|reason| {
             if T::HOLDS_SECRETS {
                 INVALID_SECRET_MESSAGE.to_owned()

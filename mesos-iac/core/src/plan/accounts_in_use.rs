@@ -37,13 +37,14 @@ impl AccountsInUse {
     pub(super) fn record(&mut self, entry: &Entry, diff: &Diff) {
         let behavior = entry.resource.behavior();
         let writes = behavior.effects().writes;
-        // An empty diff means that the change is unknown, so assume that it may change the numeric user or group ID.
+        // The diff is empty if the plan cannot predict the details of the change. In that case, assume that the numeric
+        // user or group ID changes.
         let is_renumbered = (sets_id(diff) || diff.changes.is_empty())
             && writes
                 .iter()
                 .any(|effect| matches!(effect, Effect::Uid(_) | Effect::Gid(_)));
-        // Changes to services and commands may end processes. Package changes count too, because package scripts can
-        // restart services.
+        // Services and commands (`Work::Alone`) may end processes. Changes to accounts are also `Work::Alone`, but do
+        // not count. Package changes count, because package scripts can restart services.
         self.may_end_processes |= match behavior.work(diff) {
             Work::Beside => false,
             Work::Alone => !writes.iter().any(is_account),

@@ -172,8 +172,9 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
             | (Planned::Unknown { .. }, _) => true,
             (planned, now) => planned == now,
         };
-        // A seal is the keyed digest of a secret, so a different seal means that the secret has changed. Skip this
-        // comparison if the saved plan has no seal. That happens if the host had no key at planning time.
+        // A seal is a keyed digest of the secrets in a change. If the seals of the two plans differ, a secret has
+        // changed since the plan was saved. The saved plan has no seal if the host had no key for the digest yet, and
+        // then there is nothing to compare.
         let is_broken = known.seal.is_some() && resource.seal != known.seal && resource.planned != Planned::NoChange;
         if read.contains(&resource.id) && !is_within {
             differences.push(Difference {
@@ -198,7 +199,8 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
         }
     }
     differences.extend(undeclared_package_differences(earlier, now));
-    // A planned restart also permits a reload, but a planned reload does not permit a restart.
+    // Report each refresh that goes beyond the saved plan. A reload is acceptable where the saved plan has a restart,
+    // but not the other way around.
     let foreseen = earlier.planned_refreshes(catalog, |_| true);
     let is_beyond = |refresh: &&PlannedRefresh| {
         let known = foreseen.get(&refresh.target);

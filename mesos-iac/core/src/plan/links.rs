@@ -24,8 +24,9 @@ impl<'s> PlannedLinksView<'s> {
         };
         for entry in &catalog.entries {
             for (path, target) in entry.resource.behavior().effects().links {
-                // Skip a path that cannot be resolved: the check of the link's resource reports that error. One pass is
-                // enough, because the catalog lists each link before any link whose path leads through it.
+                // A link's path may lead through another declared link. The catalog lists that other link first, so
+                // `translate_path` already knows it. Skip a path that cannot be resolved, because checking the link's
+                // resource reports that error later.
                 let Ok(location) = linked.translate_path(&path) else {
                     continue;
                 };
@@ -86,8 +87,8 @@ impl<'s> PlannedLinksView<'s> {
         prefixes.push(path.clone());
         for prefix in prefixes {
             let Some(parent) = prefix.parent() else { continue };
-            // The parent can be resolved on the real system, because it contains no planned link. The loop would
-            // already have returned at such a link.
+            // The loop goes from the shortest prefix to the longest, and returns at the first planned link. So `parent`
+            // contains no planned link, and the real system can resolve it.
             let location = join(&self.system.resolve(&parent)?, prefix.file_name(), path)?;
             if let Some(target) = self.links.get(&location) {
                 let rest = path.as_str().get(prefix.as_str().len()..).unwrap_or_default();

@@ -47,7 +47,8 @@ impl<'c> Forecast<'c> {
         let mut before = None;
         let options = Package::collect_options(&catalog.entries);
         for members in group_into_transactions(catalog, system, left_out).into_values() {
-            // Accumulate the packages, so that each simulation includes the effects of earlier transactions.
+            // The earlier transactions are only simulated, so their packages are not on the host. Keep those packages
+            // in `install`, so that this simulation takes them into account.
             install.extend(members.install.iter().map(|(_, request)| request.clone()));
             let remove: Vec<String> = members.remove.iter().map(|(_, name)| name.clone()).collect();
             let mut transaction = PlannedTransaction {

@@ -191,7 +191,8 @@ impl<'c> Predictions<'c> {
             }) {
                 Ok(Some(true)) => {}
                 Ok(Some(false)) => return None,
-                // The need for the refresh is unknown. Report it as "if needed", unless it is already pending.
+                // The resource cannot tell whether the refresh would have an effect. Report the refresh as "if needed",
+                // unless it is pending from an earlier run.
                 Ok(None) | Err(_) if certainty != Certainty::Pending => certainty = Certainty::IfNeeded,
                 Ok(None) | Err(_) => {}
             }

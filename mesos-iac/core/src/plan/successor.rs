@@ -53,8 +53,8 @@ fn takes_over_path(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -
         Effect::FilePart(path, _) => resolves_to(path, orphaned, system),
         _ => false,
     };
-    // Look up the SSH key file separately. The resource's effects omit this file, because its path depends on the
-    // user's home directory.
+    // If `entry` manages a user's SSH keys, it edits a key file that `effects` does not list, because the file's path
+    // depends on the user's home directory. So look up that file separately.
     let has_keys_there = key_file(&*entry.resource, system).is_some_and(|file| {
         resolves_to(&file, orphaned, system) || file.is_within(orphaned) && is_link(orphaned, system)
     });

@@ -117,8 +117,8 @@ impl ActiveHosts {
                     activity.enter_phase(CHECKING_PHASE, now);
                 }
             }
-            // A host that is not in `positions` was not selected; it takes part only because selected hosts need it.
-            // Show that host only while they wait for its health check.
+            // A host that is not in `positions` was not selected for the run. It takes part only because selected hosts
+            // depend on its health check. Show the host only during that wait.
             FleetEvent::Host { host, event } if !self.positions.contains_key(host) => match event {
                 Event::Waiting(_) => {
                     let activity = self.active.entry(host.clone()).or_insert_with(|| Activity::new(now));
@@ -159,8 +159,8 @@ impl ActiveHosts {
     /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
     fn format_lines(&self, size: TerminalSize, now: Instant) -> Vec<String> {
         let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
-        // The list may be truncated, so start with the hosts that hold up the run. Hosts that are being updated come
-        // first, and hosts that wait for other hosts come last.
+        // The terminal may not have room for all hosts, so list first those that hold up the run: the hosts that are
+        // being updated. Hosts that only wait for other hosts come last.
         hosts.sort_by_cached_key(|(host, activity)| {
             (
                 activity.turns.is_empty(),
@@ -263,8 +263,8 @@ impl Activity {
     fn format_status(&self, all: &ActiveHosts, now: Instant) -> String {
         let mut parts = Vec::new();
         if self.resources > 0 {
-            // Cap the count at the total. Resources that drain a host also count as finished, but the catalog's total
-            // does not include them.
+            // `finished_resources` can exceed the total, because it includes the resources that drain the host and the
+            // total does not. Cap the count, so that the line never shows `[12/10]`.
             parts.push(format!(
                 "[{}/{}]",
                 self.finished_resources.min(self.resources),

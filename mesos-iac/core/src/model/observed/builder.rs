@@ -175,8 +175,8 @@ impl<T> Observation<T> {
     pub(crate) fn build(self, host: &HostView<'_>, default_after: impl Dependencies) -> Result<(Parts, Observed<T>)> {
         let (source, options) = (self.source?, self.options);
         let name = options.name.unwrap_or_else(|| source.default_name());
-        // The default name may contain a command with placeholders. Remove the placeholder delimiters `«` and `»`, so
-        // that no observed value is ever inserted into the name.
+        // The default name can quote a command, and the command can contain placeholders (`«value.…»`) for other
+        // observed values. Remove `«` and `»`, so that those placeholders are not replaced with values in the name.
         let name = visible(&name).replace(['«', '»'], "");
         if name.trim().is_empty() {
             return Err(Error::message("invalid observation: its name is empty"));

@@ -148,8 +148,9 @@ impl<T: ObservedType> IntoContent for Observed<T> {
 
 impl<T> Dependencies for &Observed<T> {
     fn add_to(self, list: &mut Vec<Dependency>) {
-        // Always use the ID of a `RemoteValue`, no matter which host observes the value. If the dependent resource is
-        // on the same host as the observation, catalog compilation substitutes the observation's own ID.
+        // A `RemoteValue` is the catalog entry for a value that another host observes. Use its ID even if the value is
+        // observed on the dependent resource's own host. In that case, compiling the catalog replaces the ID with that
+        // of the local observation.
         list.push(Dependency::Id(ResourceId::new(
             RemoteValue::KIND,
             self.value.to_string(),

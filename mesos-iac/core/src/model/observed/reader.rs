@@ -119,8 +119,8 @@ impl ValueReader {
     fn read_file(&self, path: &AbsPath, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         match system.read(path)?.or_else(|| self.fallback.clone().map(Vec::from)) {
             Some(bytes) => Ok(bytes),
-            // In a sandbox, report a missing file as unknown instead of failing. A sandbox lacks the files that
-            // packages, services and the kernel provide.
+            // A system that runs no commands is a sandbox. A sandbox lacks the files that packages, services and the
+            // kernel provide, so the file may still exist on a real host. Report its content as unknown.
             None if !system.runs_commands() => Err(SystemError::Unknowable {
                 system: "a sandbox".into(),
                 what: format!("the content of {path}: create the file there to try a value"),

@@ -75,11 +75,11 @@ pub(super) fn create_environment(
     source: &TemplateSource,
     guard_slot: &GuardSlot,
 ) -> Result<Environment<'static>, TemplateError> {
-    // Start without minijinja's built-in filters, tests and functions, so that each can be added with a check for
-    // secrets.
+    // Start without minijinja's built-in filters, tests and functions. `add_built_ins` adds them below, with checks
+    // that stop a template from inspecting a secret.
     let mut environment = Environment::empty();
-    // Keep the template's trailing newline in the rendered file. The proc macros that check templates set the same
-    // option.
+    // Keep the template's trailing newline in the rendered file. The macros that check templates at compile time parse
+    // them with the same option.
     if let Ok(syntax) = SyntaxConfig::builder().keep_trailing_newline(true).build() {
         environment.set_syntax(syntax);
     }

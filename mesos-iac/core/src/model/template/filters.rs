@@ -151,8 +151,9 @@ fn find_inspected_secret(
 ) -> Result<Option<String>, Error> {
     let passes_on = PASS_THROUGH_FILTERS.contains(&name) && !(name == "dictsort" && sorts_by_value(arguments));
     if PRESENCE_CHECKS.contains(&name) {
-        // `default(…, true)` evaluates its input as a boolean, which is not allowed for secrets. A secret object
-        // reports this misuse on its own, but a plain string that contains a secret does not. So check strings here.
+        // These filters normally test only whether a value is present. But `default(…, true)` also tests whether the
+        // value is true, which is not allowed for a secret. A secret object detects that test itself. A plain string
+        // that contains a secret cannot, so report such a string here.
         let text = arguments.first().filter(|value| value.as_str().is_some());
         return Ok(text.and_then(|text| guard.describe_if_secret(text)));
     }

@@ -30,8 +30,9 @@ pub(super) fn compute_step_limit<'t>(texts: impl Iterator<Item = &'t str>) -> u6
 }
 
 fn longest_static_text_length(text: &str) -> usize {
-    // Inside a raw block, `{{` and `{%` are plain text, so splitting at them would underestimate the length. If the
-    // template has a raw block, use the length of the whole template as an upper bound.
+    // The code below finds the pieces of static text by splitting at `{{` and `{%`. Inside `{% raw %}`, those
+    // delimiters are static text too, so the pieces would come out too short. For such a template, use its whole length
+    // as an upper bound.
     if text.contains("endraw") {
         return text.len();
     }

@@ -54,8 +54,8 @@ pub(super) fn render(
     let holds_secrets = context.iter().any(|(_, json)| holds_secret(json));
     let guard = Arc::new(Guard::new(holds_secrets));
     let text = render_with_guard(source, &guard, convert_context(context, &guard)).map_err(|error| match error {
-        // Secrets are implemented as maps, so minijinja's error says "map" where the template used a secret. Add that
-        // explanation to the error.
+        // minijinja sees a secret as a map. If a template uses a secret in arithmetic, for example, the error therefore
+        // mentions a "map" that the template does not have. Append an explanation.
         TemplateError::Render { template, line, why }
             if holds_secrets && why.contains("unsupported types") && why.contains(" map") =>
         {
@@ -74,14 +74,15 @@ pub(super) fn render(
     for stand_in in texts.chain(numeric_stand_ins(source, context)) {
         let is_text = stand_in.kind() == ValueKind::String;
         let expected = content.text_with_secrets_replaced(&stand_in.to_string());
-        // The loop replaces the secrets with one test value at a time. Skip a test value that makes the output so long
-        // that rendering could hit the size limit.
+        // Each iteration renders the template again, with the test value `stand_in` in place of every secret. Skip a
+        // test value if the output would be so long that rendering could hit the size limit.
         if expected.len() > MAX_TEXT_BYTES / 4 {
             continue;
         }
         let guard = Arc::new(Guard::with_stand_in(stand_in));
-        // If the template only prints its secrets, the output equals `expected`. Reject any other output. A rendering
-        // error counts only if the test value is a string, because even a valid template may fail on a number.
+        // A template may only print its secrets, and then its output equals `expected`. Any other output means that the
+        // template inspects a secret. So does a rendering error, unless the test value is a number: even a valid
+        // template may fail on a number.
         if render_with_guard(source, &guard, convert_context(context, &guard)).map_or(is_text, |text| text != expected)
         {
             let is_observed = |(_, json): &(_, _)| observed_references(json).next().is_some();

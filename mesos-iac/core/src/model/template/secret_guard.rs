@@ -197,8 +197,9 @@ impl Guard {
     }
 
     fn format_mark(&self, index: usize) -> String {
-        // The placeholder deliberately contains characters that escaping, quoting or case conversion would alter, so
-        // that such changes are detected.
+        // The template prints this placeholder instead of the secret. It contains `<`, `"` and mixed case on purpose. A
+        // template that escapes the secret or changes its case then alters the placeholder, and `split_at_secrets`
+        // detects that.
         format!("<\"Secret {:016x}.{index}\">", self.nonce)
     }
 
@@ -267,14 +268,16 @@ impl SecretReference {
     }
 
     fn reject(&self, operation: &str) {
-        // Record the violation in the guard, because most methods of minijinja's `Object` trait can't return an error.
+        // The callers are methods of minijinja's `Object` trait, and most of them cannot return an error. So store the
+        // error in the guard instead.
         self.guard
             .record_stop(StopReason::Secret(format!("{} {operation}", self.source().describe())));
     }
 }
 
 impl Object for SecretReference {
-    // Act as a map, so that most operations on a secret either fail or reach one of the methods below.
+    // Present the secret to minijinja as a map. Most operations on a map either fail or call one of the methods below,
+    // which record the misuse.
     fn repr(self: &Arc<Self>) -> ObjectRepr {
         ObjectRepr::Map
     }
