@@ -184,8 +184,8 @@ impl AlternativeGroup {
         }
         let mut choices = BTreeMap::new();
         while let Some(path) = lines.next().filter(|line| !line.is_empty()) {
-            // On Red Hat systems, this line has the form `@FAMILY@PRIORITY INIT-SCRIPT`. The family and the init script
-            // are optional.
+            // The next line holds the priority. On Red Hat systems, it may also hold a family and an init script, as in
+            // `@FAMILY@PRIORITY INIT-SCRIPT`. Ignore those two parts.
             let priority = lines.next()?.rsplit('@').next()?.split(' ').next()?.parse().ok()?;
             let mut followers = BTreeMap::new();
             for (name, link) in &names {
@@ -289,7 +289,8 @@ impl Converge for Alternative {
             (State::Absent | State::Unselected, _) => {}
             (_, Some(choice)) => self.compare_registration(&mut diff, &group, choice),
             (_, None) if self.link.is_some() => diff.push(REGISTERED_PROPERTY, Shown::Absent, path),
-            // On a simulated host, packages register no alternatives, so an unregistered path is not an error.
+            // On a real host, a package may register this path when it is installed. Simulated packages register
+            // nothing, so do not report the path as unknown.
             (_, None) if system.is_simulated() && group.choices.is_empty() => {}
             (_, None) => {
                 let known: Vec<&str> = group.choices.keys().map(String::as_str).collect();
@@ -306,8 +307,8 @@ impl Converge for Alternative {
         let is_selected = self.state == State::Selected;
         let mode = |is_manual| if is_manual { "manual" } else { "auto" };
         diff.compare(MODE_PROPERTY, Some(mode(group.is_manual)), Some(mode(is_selected)));
-        // If several alternatives share the highest priority, automatic mode may select any of them, so prefer the one
-        // that is already selected.
+        // Find the alternative that automatic mode selects: the one with the highest priority. In a tie, any of them is
+        // correct, so prefer the currently selected one and avoid a needless change.
         let best = group
             .choices
             .iter()

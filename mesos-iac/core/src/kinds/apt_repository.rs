@@ -240,7 +240,7 @@ fn list_file_prefix(uri: &str, suite: &str) -> String {
         Some((_, location)) => {
             let authority = location.find('/').unwrap_or(location.len());
             let host = location[..authority].rfind('@').map_or(0, |index| index + 1);
-            // Remove the brackets around an IPv6 address, because apt omits them from the file name.
+            // apt omits the brackets around an IPv6 address when it names a package list file, so remove them here too.
             &location[host..].replace(['[', ']'], "")
         }
         None => uri.split_once(':').map_or(uri, |(_, location)| location),
@@ -440,12 +440,14 @@ impl Converge for AptRepository {
         for file in self.files() {
             effects = effects.write(Effect::Path(file.path().clone()));
         }
-        // Depend on these directories, because apt reads its proxy settings, certificates and passwords from them.
+        // Apply the managed files in these directories before this repository. apt needs the proxy settings,
+        // certificates and passwords in them to reach the repository.
         for directory in ["/etc/apt/apt.conf.d", "/etc/apt/auth.conf.d"] {
             effects = effects.read_if(AbsPath::new(directory).ok().map(Effect::Tree));
         }
         if self.present {
-            // Depend on the other source files, because they may configure this repository with a different key.
+            // This resource fails if another source file configures the same repository with a different key. The run
+            // may fix or remove that file, so apply the managed source files first.
             effects = effects
                 .read(Effect::Repositories)
                 .read_if(AbsPath::new("/etc/apt/sources.list").ok().map(Effect::Path))

@@ -35,7 +35,7 @@ pub(super) fn reject_conflicts(system: &dyn ReadSystem, own: &AbsPath, text: &st
         }
     }
     files.push((own.clone(), Some(text.to_owned())));
-    // Sort the files alphabetically, to read them in the same order as apt.
+    // Use the same order as apt: `sources.list` stays first, and the other files follow alphabetically.
     files[1..].sort();
     let mut sources = Vec::new();
     for (path, text) in files {
@@ -85,7 +85,8 @@ fn find_conflict(own: &AbsPath, sources: &[(AbsPath, SourceEntry)]) -> Option<St
                 )
             };
             let key = |source: &SourceEntry| source.options.get("signed-by").cloned();
-            // Once an entry sets a key, apt requires the same key in all later entries for this repository.
+            // `other` comes before `source` and configures the same repository. If `other` sets a signing key, apt
+            // requires `source` to set the same key.
             if key(other).is_some() && key(other) != key(source) {
                 let their_key = their_options.get("signed-by");
                 let way_out = their_key.filter(|key| key.starts_with('/') && !key.contains([',', ' ']));

@@ -188,8 +188,9 @@ impl AuthorizedKeys {
         let content = file.as_ref().map(|file| system.read(file)).transpose()?.flatten();
         let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
         let desired = self.desired_keys();
-        // Decode only the lines that may contain a declared key. With one resource per key, decoding the whole file
-        // each time would take quadratic time. A key is recognized by its Base64 text, which starts with `AAAA`.
+        // Unless the scope is `Exact`, decode only the lines that contain the Base64 text of a declared key. That text
+        // always starts with `AAAA`. A file may have a separate resource for each key, and if every resource decoded
+        // every line, the run would take quadratic time.
         let words = self.lines.iter().flat_map(|line| line.split_whitespace());
         let encoded = words.filter(|word| word.starts_with("AAAA")).collect::<Vec<_>>();
         let is_exact = self.scope == Scope::Exact;
@@ -275,7 +276,7 @@ impl Converge for AuthorizedKeys {
         missing.retain(|key, _| diff.has(key) && self.scope != Scope::Absent);
         let mut content = Vec::new();
         let mut append = |line: &[u8]| content.extend(line.iter().chain(b"\n"));
-        // Work on bytes, because the lines that stay unchanged may not be valid UTF-8.
+        // Copy the unchanged lines as bytes, because they may not be valid UTF-8.
         let current = system.read(&file)?.unwrap_or_default();
         for line in current.split_inclusive(|byte| *byte == b'\n') {
             let text = String::from_utf8_lossy(line);
@@ -319,8 +320,8 @@ impl Converge for AuthorizedKeys {
             .read(Effect::User(self.user.clone()))
             .read_if(self.path.clone().map(Effect::Path))
             .removing(self.scope == Scope::Absent);
-        // Depend on the key file's path, so that its declared parent directories are applied first. The user's real
-        // home directory is not known yet, so assume `/home/USER`.
+        // Depend on the key file's path, so that any managed directories above the file are created first. Dependencies
+        // are computed before the user's home directory can be looked up, so assume `/home/USER`.
         let usual = AbsPath::new(format!("/home/{}/.ssh/authorized_keys", self.user));
         effects = effects.read_if(usual.ok().filter(|_| self.path.is_none()).map(Effect::Path));
         let keys = self.lines.iter().map(|line| self.key_effect(&fingerprint(line)));

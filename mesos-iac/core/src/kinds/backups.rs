@@ -27,8 +27,8 @@ pub(super) fn with_backup(
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| name.parse().ok()).collect();
     numbers.sort_unstable();
     let newest = numbers.last().copied().unwrap_or(0);
-    // Skip the backup if the newest backup has the same content as the file. Otherwise, each retry of a failing change
-    // would add an identical backup and push out an older one.
+    // Skip the backup if the newest backup already has the file's content. Only a limited number of backups is kept, so
+    // retrying a failing change would otherwise replace the older backups with identical copies.
     if system.digest(&backup(newest)?)? != system.digest(&source)? {
         let number = newest.saturating_add(1);
         let private = PathAttributes {

@@ -191,8 +191,8 @@ impl Converge for CaCertificate {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let mut update = vec![self.store.update_program()];
-        // On Debian, an existing certificate file may be removed or replaced below. Pass `--fresh`, because
-        // `update-ca-certificates` would otherwise keep its links to the old certificate.
+        // If the certificate file already exists, this method is about to replace or remove it. Debian's
+        // `update-ca-certificates` keeps its links to the old certificate unless it runs with `--fresh`.
         if self.store == TrustStore::Debian && exists(system, self.file.path().as_str())? {
             update.push("--fresh");
         }

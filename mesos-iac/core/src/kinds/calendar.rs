@@ -46,8 +46,8 @@ fn check_expression(times: &str) -> std::result::Result<(), String> {
     let times = times.to_ascii_lowercase();
     let mut words: Vec<&str> = times.split_whitespace().collect();
     let is_word = |word: &&str| word.starts_with(|c: char| c.is_ascii_alphabetic());
-    // Skip a time zone at the end of the schedule. The zone cannot be validated here, because only the host has the
-    // time zone database that systemd uses.
+    // The schedule may end with a time zone, such as `UTC`. Drop the zone without validating it, because the valid
+    // names depend on the time zone database of the host.
     if words.len() > 1 && words.last().is_some_and(is_word) {
         words.pop();
     }

@@ -233,8 +233,9 @@ impl Converge for Certificate {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (mut diff, path) = (Diff::new(), self.path.as_str());
         let current = Description::read_existing(system, "x509", &self.path, &mut diff)?;
-        // The certificate and its key are both missing. An earlier resource may create the key, so do not fail here. If
-        // no resource creates the key, `requires` makes the plan fail.
+        // The certificate is missing, and so is the key or signing request to create it from (`source`). Do not fail
+        // here, because an earlier resource may still create `source`. If none does, the plan reports the error,
+        // because `Self::requires` returns that path.
         if current.is_none() && !openssl::exists(system, &self.source)? {
             return generated::add_attribute_differences(&self.file, diff, system);
         }
@@ -242,8 +243,8 @@ impl Converge for Certificate {
             true => Ok(()),
             false => Err(missing_path_error(input, system)),
         };
-        // Only the first two input files must exist: the key or signing request, and the authority's certificate. The
-        // third file is the authority's private key, which may be kept offline between renewals.
+        // The input files are the key or signing request, the issuer's certificate, and the issuer's private key.
+        // Require only the first two, because the issuer's private key may be kept offline between renewals.
         self.input_paths().take(2).try_for_each(require)?;
         if let Some(current) = current {
             current.compare(&self.desired_description(system)?, &mut diff);
@@ -275,8 +276,8 @@ impl Converge for Certificate {
             return generated::set_attributes(&self.file, system);
         }
         let content = self.sign(system)?;
-        // Verify the new certificate before writing it, because OpenSSL signs even if the issuer has expired or is not
-        // an authority.
+        // Verify the new certificate before writing it. OpenSSL signs without an error even if the issuer's certificate
+        // has expired or does not belong to a certificate authority.
         let data = PrivateData {
             input: Some(content.clone()),
             file: self.issuer.is_none().then(|| content.clone()),

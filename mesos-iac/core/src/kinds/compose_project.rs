@@ -204,8 +204,8 @@ impl ComposeProject {
     fn compute_digest(&self, system: &dyn ReadSystem) -> Result<String> {
         let call = self.compose_command(system, &["config"])?;
         let mut digest = Sha256::new_with_prefix(call.query(system)?);
-        // Hash the Compose files and the variables too. Long output of `compose config` is truncated to its end, so
-        // hashing only that output could miss a change.
+        // If the output of `compose config` is long, only its end is captured, so a change near its start would go
+        // unnoticed. Hash the Compose files and the variables too.
         for file in &self.inputs.files {
             digest.update(system.read(file)?.unwrap_or_default());
         }
@@ -340,7 +340,8 @@ impl Converge for ComposeProject {
                 diff.push("exists", true, Shown::Absent);
             }
         } else if containers.is_empty() {
-            // Compute the digest only to run `compose config`, so that the plan fails if a Compose file is invalid.
+            // Discard the digest. Computing it runs `compose config`, which makes the plan fail if a Compose file is
+            // invalid.
             self.compute_digest(system)?;
             diff.push("exists", Shown::Absent, true);
         } else {

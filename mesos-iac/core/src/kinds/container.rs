@@ -432,7 +432,8 @@ impl Container {
             let old = environment.find_map(|entry| json_text(entry).strip_prefix(name.as_str())?.strip_prefix('='));
             let new = self.reveal_variable(system, name)?;
             if old != Some(&new) {
-                // Always hide the old value, because it may be a secret from an earlier definition.
+                // Hide the old value even if the variable is not a secret now. It may have been a secret when the
+                // container was created.
                 let new = if content.is_secret() { Shown::Secret } else { new.into() };
                 diff.push(&format!("variable {name}"), old.map(|_| Shown::Secret), new);
             }
@@ -499,8 +500,8 @@ impl Container {
             ("running", Goal::BecomeHealthy(_)) => diff.compare("health", health_status(current), Some("healthy")),
             _ => diff.compare("running", Some(is_running(current)), Some(must_run)),
         }
-        // Count paused containers too. Docker reports a paused container as unhealthy until the first health check
-        // after it resumes.
+        // Treat a paused container like a running one. Docker reports it as unhealthy, and keeps that status after it
+        // resumes, until the next health check.
         let is_unhealthy = (is_running(current) || is_paused(current)) && health_status(current) == Some("unhealthy");
         if matches!(goal, Goal::BecomeHealthy(_)) && is_unhealthy && !diff.has("container") {
             diff.push(RESTARTED_PROPERTY, false, true);
@@ -514,8 +515,8 @@ impl Container {
         let body = self.settings.creation_request(&environment);
         self.engine.post(system, &target, Some(&body))?;
         self.require_memory_limit_or_remove(system)?;
-        // Connect the remaining networks separately, because before version 25, Docker accepts only one network when it
-        // creates a container.
+        // The creation request names only the first network, because Docker before version 25 accepts only one there.
+        // Connect the other networks now.
         for network in self.settings.all_values("networks").iter().skip(1) {
             let body = json!({ "Container": self.name, "EndpointConfig": {} });
             self.engine
@@ -562,7 +563,7 @@ impl Container {
     /// Brings an existing container to its goal state. The container must already have the declared settings.
     fn bring_to_goal(&self, system: &dyn System, current: &Value) -> Result<()> {
         if !is_running(current) && !is_paused(current) {
-            // A one-shot container may have finished since the check.
+            // A one-shot container may have finished successfully since `check` saw it. Do not run it a second time.
             let is_done = self.is_one_shot() && has_exited_successfully(current);
             return if is_done {
                 Ok(())
@@ -611,8 +612,8 @@ impl Container {
         if self.engine.image_id(system, image)?.is_none() {
             self.engine.pull(system, image, None)?;
         }
-        // Remove an old one-shot container instead of keeping it as a fallback, because it provides no service that
-        // would need restoring.
+        // Normally, the old container is kept under another name, so that it can be restored if the new one fails. A
+        // one-shot container runs no service that is worth restoring, so remove the old one right away.
         if self.is_one_shot() {
             old.map_or(Ok(()), |old| self.wait_for_earlier_run(system, old))?;
             self.remove_if_exists(system, &self.name)?;
@@ -657,7 +658,8 @@ impl Container {
         if !(is_one_shot && (is_running(old) || is_paused(old))) {
             return Ok(());
         }
-        // Ignore the exit status of the old container, because the new one does the work again.
+        // `wait_for_goal` also fails if the old container exits with an error. That failure does not matter, because
+        // the new container repeats the work. Report the error only if the old container is still running.
         let result = self.wait_for_goal(system);
         match self.engine.inspect(system, &self.name)? {
             Some(old) if is_running(&old) => result,
@@ -729,8 +731,9 @@ impl Converge for Container {
 
     fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {
         let mut check = self.check(system)?;
-        // If the container is not healthy yet and a restart is pending, restart it now instead of waiting. Its old
-        // configuration may keep it from ever becoming healthy.
+        // Normally, `apply` waits for a starting container to become healthy. But if a restart is pending, the
+        // container still runs with its old configuration and may never become healthy. Restart it now instead of
+        // waiting.
         if let Check::Change(diff) = &mut check
             && run.refresh().is_some()
             && diff
@@ -759,8 +762,9 @@ impl Converge for Container {
         match self.state {
             DesiredState::Absent => self.remove_if_exists(system, &self.name),
             _ if current.is_none() || is_interrupted || diff.has("container") => {
-                // After an interrupted replacement, assume that the old container was running, because the replacement
-                // may have stopped it.
+                // An interrupted run may have stopped the old container while replacing it. If the container is
+                // declared as running, treat it as if it still ran, so that it is started again if this replacement
+                // fails too.
                 let was_running =
                     current.as_ref().is_some_and(is_running) || is_interrupted && self.state == DesiredState::Running;
                 self.create_or_replace(system, current.as_ref(), was_running)
@@ -810,8 +814,8 @@ impl Converge for Container {
         let engine = &self.engine;
         let mut effects = engine.effects("container", &self.name, self.state != DesiredState::Absent);
         if self.state != DesiredState::Absent {
-            // List the container in `provides` too. A plan then knows that changing this container affects its sidecars
-            // (the containers that share its namespaces).
+            // The container is already in `writes`. If it is also in `provides`, a plan assumes that a change replaces
+            // the container, which affects the containers that share its namespaces.
             effects.provides.push(engine.object_effect("container", &self.name));
         }
         effects.reads.extend(
@@ -839,8 +843,9 @@ impl Converge for Container {
         }
         let listens = self.state == DesiredState::Running && !self.is_one_shot();
         for port in self.settings.ports().filter(|port| listens && port.protocol == "tcp") {
-            // Claim a port exclusively only if it is published on all addresses. Several containers can publish the
-            // same port on different addresses.
+            // Two resources conflict if both have a port in `writes`. That is correct for a port that is published on
+            // all addresses (`address` is empty). Otherwise, use `provides`, because containers can publish the same
+            // port on different addresses.
             let list = if port.address.is_empty() {
                 &mut effects.writes
             } else {

@@ -128,8 +128,8 @@ impl Engine {
     /// Sends a request that makes a change. Fails if the engine reports an error.
     pub(super) fn send(&self, system: &dyn System, request: &Request<'_>) -> Result<()> {
         let (status, body) = self.send_and_receive(system, request, CHANGE_TIMEOUT)?;
-        // Check the last line of the body too. A failed image download still returns status 200, and reports its error
-        // in that line.
+        // The status alone does not prove success. A failed image download returns status 200 and reports its error in
+        // the last line of the body.
         let last = body.trim_end().lines().last().unwrap_or_default();
         let has_failed = serde_json::from_str::<Value>(last).is_ok_and(|line| line["error"].is_string());
         match status {
@@ -152,8 +152,8 @@ impl Engine {
 
     /// Returns the details of the container with this name.
     pub(super) fn inspect(&self, system: &dyn ReadSystem, name: &str) -> Result<Option<Value>> {
-        // Verify the name of the returned container. The API also matches ID prefixes, so a name such as `db` could
-        // find a different container.
+        // The API also accepts the start of a container ID, so the name `db` could find a container whose ID starts
+        // with `db`. Check the name of the result.
         let container = self.get(system, &format!("/containers/{name}/json"))?;
         Ok(container.filter(|container| json_text(&container["Name"]).trim_start_matches('/') == name))
     }
@@ -213,15 +213,16 @@ impl Engine {
         }
         let body = request.body.map(Value::to_string).unwrap_or_default();
         let login = request.login.map(|login| format!("X-Registry-Auth: {login}\r\n"));
-        // Use HTTP/1.0, so that the response is not chunked and ends when the connection closes.
+        // Use HTTP/1.0, because its responses are simple to read: they are never chunked, and they end when the
+        // connection closes.
         let message = format!(
             "{} HTTP/1.0\r\nHost: localhost\r\n{}Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
             request.line,
             login.unwrap_or_default(),
             body.len()
         );
-        // Resolve the socket path first. Another user may have replaced the socket with a symbolic link, and root must
-        // not follow that link.
+        // An untrusted user may have replaced the socket with a symbolic link, which root must not follow. `resolve`
+        // fails on such a link.
         let socket = system.resolve(&AbsPath::new(self.socket())?)?;
         let reply = system.socket_request(&SocketRequest {
             address: SocketAddress::Unix(socket),

@@ -201,8 +201,8 @@ impl Converge for ContainerNetwork {
             let expected = "the first address and a prefix length, such as `172.30.0.0/24`";
             require_valid(parse_subnet(subnet).is_some(), "subnet", subnet, expected)?;
         }
-        // Accept any gateway for a subnet that cannot be parsed. Such a subnet is a placeholder for an observed value,
-        // because the loop above has already rejected invalid subnets.
+        // After the loop above, a subnet can only be unparsable if it contains a placeholder for a value that is
+        // observed later on the host. Its range is not known yet, so assume that it contains the gateway.
         let may_contain = |subnet: &str, gateway| parse_subnet(subnet).is_none() || subnet_contains(subnet, gateway);
         gateways.iter().try_for_each(|gateway| {
             let is_valid = subnets.iter().any(|subnet| may_contain(subnet, gateway));
@@ -212,8 +212,8 @@ impl Converge for ContainerNetwork {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        // Verify the name of the returned network. The API also matches ID prefixes, so a name such as `db` could find
-        // a different network.
+        // The API also accepts the start of a network ID, so the name `db` could find a network whose ID starts with
+        // `db`. Check the name of the result.
         let network = self.engine.get(system, &format!("/networks/{}", self.name))?;
         match (network.filter(|network| network["Name"] == *self.name), self.present) {
             (None, true) => diff.push("exists", Shown::Absent, true),

@@ -111,8 +111,9 @@ impl Settings {
         self.require_each("restart retries", "number of restarts", expected, |_| {
             self.first_value("restart policy") == Some("on-failure")
         })?;
-        // Reject a `.host_config(…)` field if a dedicated option, such as `.memory(…)`, sets it too. A check compares
-        // the field with the dedicated option, so two different values would recreate the container in every run.
+        // Some fields can be set in two ways: for example, `Memory` by `.memory(…)` or by `.host_config(…)`. Reject the
+        // use of both. If the values differed, the container would never match `.memory(…)`, and every run would
+        // recreate it.
         for (option, field) in [
             ("CPUs", "NanoCpus"),
             ("memory", "Memory"),

@@ -186,7 +186,8 @@ impl Converge for CopiedPath {
         }
         let source = system.resolve(&self.from)?;
         let source_kind = system.entry(&source)?.map(|entry| entry.kind);
-        // With `.only_if_missing()`, an existing copy no longer needs its source.
+        // The source is missing, but the copy exists. With `.only_if_missing()`, nothing needs to be copied, so this is
+        // not an error.
         if source_kind.is_none() && self.existing == ExistingEntryPolicy::Keep && system.entry(&self.path)?.is_some() {
             return Ok(Check::NoChange);
         }

@@ -83,7 +83,7 @@ impl Field {
             None => self.parse_value(range).map(|value| (value, value))?,
         };
         if first > last {
-            // The name `sun` means 0, so a range that ends on Sunday must use the number 7.
+            // A range such as `fri-sun` is reversed, because `sun` means 0. Sunday is also 7, so suggest that number.
             let hint = if range.to_ascii_lowercase().ends_with("-sun") {
                 format!(": write `{first}-7`")
             } else {
@@ -139,8 +139,8 @@ pub(super) fn normalize_schedule(text: &str) -> Result<String> {
         parsed.push(field.parse(text).map_err(invalid)?);
     }
     let (days, months) = (&parsed[2], &parsed[3]);
-    // Reject an impossible date, such as February 30, only if the day-of-week field starts with `*`. If that field
-    // selects weekdays, cron still runs the job on those days.
+    // If the day-of-week field starts with `*`, the job runs only on the given dates, so reject an impossible date such
+    // as February 30. Otherwise, cron also runs the job on the given weekdays, even if the date never occurs.
     let any_weekday = fields[4].starts_with('*');
     let date_occurs = (1_u8..)
         .zip(DAYS_IN_MONTH)

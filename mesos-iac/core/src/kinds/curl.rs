@@ -197,8 +197,8 @@ impl Request {
         let server = host_and_port(&self.url);
         let target = self.url.strip_prefix("http://")?.strip_prefix(server)?;
         let address: SocketAddr = server.parse().ok()?;
-        // Accept only paths that `curl` would send unchanged, so that both clients behave the same. `curl` encodes
-        // special characters, and removes fragments and segments such as `..`.
+        // `curl` rewrites some paths: it encodes non-ASCII characters, and removes `#fragment` and segments such as
+        // `..`. Leave such paths to `curl`, because the built-in client would send a different request.
         let is_literal =
             target.starts_with('/') && target.is_ascii() && !target.contains('#') && !target.contains("/.");
         let has_options =
@@ -231,8 +231,8 @@ impl Request {
         options.extend(self.body.iter().flat_map(|_| ["--data-binary", "@{}"]));
         options.extend(self.follows_redirects.then_some("--location"));
         options.extend((!self.verifies_server).then_some("--insecure"));
-        // Bypass the proxy for a loopback address. The proxy would see the secrets, and would connect to its own
-        // loopback address instead of the host's.
+        // Never send a request for a loopback address through a proxy. The proxy would see any secrets in the request,
+        // and would connect to itself instead of this host.
         options.extend(
             loopback_host(&self.url)
                 .into_iter()
@@ -314,7 +314,8 @@ impl Request {
     fn compare_response(&self, status: u16, body: &str, system: &dyn ReadSystem) -> Result<RequestOutcome> {
         let is_success = (200..300).contains(&status);
         if !self.expects_status(status) {
-            // Do not quote the body of a successful response, because it may be confidential.
+            // The status is unexpected, so the description quotes the body to help explain it. Omit the body if the
+            // status is 2xx, because it may then contain confidential data.
             let quoted = match is_success {
                 true => String::new(),
                 false => format_error_suffix(&self.hide_credentials(body, system)?, system),

@@ -188,8 +188,8 @@ impl Converge for Debconf {
             );
             match database.find_answer(question) {
                 Some(stored) if stored == desired => {}
-                // A missing password is not a change if the package is installed, because packages erase a password
-                // after using it.
+                // Packages erase a password from the debconf database after using it. If the package is already
+                // installed, a missing password is therefore expected and needs no change.
                 None | Some("") if system.package(&self.package)?.is_some() => {}
                 stored => diff.push(question, stored.map(|_| Shown::Secret), Shown::Secret),
             }

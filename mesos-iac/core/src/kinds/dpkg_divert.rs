@@ -181,8 +181,8 @@ impl Converge for DpkgDivert {
                     self.path
                 )));
             }
-            // A file at the original path is not an error yet, because the run may delete that file before it removes
-            // the diversion.
+            // Removing the diversion moves the diverted file back, so the original path must be free. Leave that test
+            // to `apply`, because an earlier resource in the run may still delete the file at that path.
             Some((to, _)) if !self.present => diff.push("diverted to", to, Shown::Absent),
             _ => {}
         }
@@ -222,8 +222,9 @@ impl Converge for DpkgDivert {
         Effects::none()
             .write(Effect::Path(self.to.clone()))
             .provide(Effect::Path(self.path.clone()))
-            // Depend on the parent directory, so that the diversion is applied after the package that provides the
-            // file. Resources that use the file depend on the diversion instead of the package.
+            // A resource that uses a path is ordered only after the closest provider of that path. For the diverted
+            // file, that is now this diversion instead of the package that provides the file's directory. Depend on
+            // that directory, so that the order is: package, diversion, users of the file.
             .read_if(self.path.parent().map(Effect::Path))
             .removing(!self.present)
     }

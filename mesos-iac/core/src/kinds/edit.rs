@@ -116,8 +116,8 @@ impl EditOptions {
                 "invalid edit: `.absent()` cannot be combined with `.create()`",
             ));
         }
-        // If an edit removes lines without knowing their content, hide these lines in diffs, because they may contain a
-        // secret from an earlier definition.
+        // An `.absent()` edit without content removes lines whose text is not known in advance. Those lines may contain
+        // a secret that an earlier run wrote, so hide them in diffs.
         let removes_unknown = self.absent && content.is_none() && !matches!(rule, Rule::Host(_));
         let edit = Edit {
             target: self.target(part)?,
@@ -362,8 +362,8 @@ impl Edit {
             let changed = edits[index].apply_rule(lines, samples[index].as_deref());
             changed.unwrap_or(true)
         };
-        // A replacement has no effect on an empty file, so start the sample content with the text that the replacement
-        // writes.
+        // In an empty file, a replacement would match nothing, so it could never contradict another edit. Start with a
+        // file that contains the text that each replacement writes.
         let mut start = Lines::default();
         for (edit, sample) in edits.iter().zip(&samples) {
             if let (Rule::Replacement(_), Some(sample)) = (&edit.rule, sample)
@@ -394,8 +394,8 @@ impl Converge for Edit {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        // Edits of the same path run in order, but two paths can be links to the same file. The lock keeps such edits
-        // from overwriting each other.
+        // Edits of different paths can run in parallel, but two paths may be links to the same file. The lock keeps
+        // such edits from overwriting each other.
         static EDIT_LOCK: Mutex<()> = Mutex::new(());
         let _editing = EDIT_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let current = system.read(self.path())?;

@@ -106,7 +106,8 @@ impl<'t> Lines<'t> {
         let mut bytes = Vec::new();
         for (index, (text, is_crlf)) in self.lines.iter().enumerate() {
             bytes.extend_from_slice(text);
-            // Always terminate an empty last line, because it would disappear without its line ending.
+            // If the file had no final newline, omit the ending of the last line. An empty last line is the exception,
+            // because it would disappear without its ending.
             if !self.lacks_final_newline || index + 1 < self.len() || text.is_empty() {
                 bytes.extend_from_slice(line_ending(*is_crlf));
             }
@@ -144,8 +145,8 @@ impl<'t> Lines<'t> {
         for operation in diff_lines(&old, &new) {
             let (tag, from, to) = operation.as_tag_tuple();
             if tag != DiffTag::Equal {
-                // If the old or the new text has several lines, end both texts with a newline. Otherwise, the diff
-                // would report a missing final newline.
+                // If either side of the change has several lines, `show` ends both sides with a newline. If only one
+                // side ended with a newline, the diff would report that the other side lacks it.
                 let is_multiline = from.len().max(to.len()) > 1;
                 let property = format!("line {}", to.start + 1);
                 diff.push(&property, show(&old[from], is_multiline), show(&new[to], is_multiline));
@@ -208,8 +209,8 @@ impl Matcher {
             groups: syntax.properties().explicit_captures_len(),
             regex: OnceLock::new(),
         };
-        // Compile patterns with counted repetitions or flags immediately. They can fail to compile even if their syntax
-        // is valid.
+        // The regex is normally compiled on first use. A pattern with a counted repetition (`a{9}`) or a flag (`(?i)`)
+        // can fail to compile even though it parses, so compile it now to report the error early.
         if text.contains('{') || text.contains("(?") {
             matcher.regex()?;
         }

@@ -161,7 +161,8 @@ impl Converge for FileAttributes {
                 true => flags | flag,
                 false => flags & !flag,
             });
-        // Clear the immutable flag first, because ext4 rejects changes to other flags while a file stays immutable.
+        // ext4 refuses to change other flags while a file stays immutable. If the file is immutable both before and
+        // after the change, clear that flag temporarily.
         if current & desired & IMMUTABLE != 0 {
             system.set_flags(&self.path, current & !IMMUTABLE)?;
         }
@@ -170,7 +171,8 @@ impl Converge for FileAttributes {
             system.set_flags(&self.path, current)?;
         }
         result?;
-        // Read the flags back, because file systems silently ignore some attributes, such as `C` on a non-empty file.
+        // Read the flags back, because a file system may ignore a change without reporting an error. For example,
+        // setting `C` (no copy-on-write) has no effect on a non-empty file.
         let flags = system.flags(&self.path)?;
         match self
             .managed_attributes()

@@ -214,7 +214,8 @@ impl Converge for Filesystem {
             if !system.has_program(tools.create[0])? {
                 return Err(super::settings::missing_error("program", tools.create[0]));
             }
-            // Erase the old signatures with `wipefs`, which also refuses to touch a device that is in use.
+            // Erase the signatures that identify the device's old content. `wipefs` refuses to do so if the device is
+            // in use, which protects a mounted file system.
             run(system, &["wipefs", "--all", &self.device])?;
         }
         let mut words = tools.create.to_vec();
@@ -222,8 +223,8 @@ impl Converge for Filesystem {
         words.extend(self.options.iter().map(String::as_str));
         words.push(&self.device);
         run(system, &words)?;
-        // Mounting by label needs a device link from udev, so wait until udev has created that link. Ignore a failure:
-        // without udev, `mount` reads the labels from the devices.
+        // Wait until udev has created the link in `/dev/disk/by-label`, because a later mount by label needs it. Ignore
+        // a failure: on a host without udev, `mount` reads the labels directly from the devices.
         drop(run(system, &["udevadm", "settle", "--timeout=30"]));
         Ok(())
     }

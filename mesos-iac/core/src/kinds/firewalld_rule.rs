@@ -99,7 +99,8 @@ impl FirewalldRuleBuilder {
     /// Assigns the traffic from an address or network to the zone. Requires [`zone`](Self::zone).
     pub fn source(self, source: impl ToString) -> Self {
         let source = source.to_string();
-        // Validate the source but keep its declared spelling, because firewalld compares sources as text.
+        // Call `normalize_network` only to validate the source, and store the text as it was declared. firewalld
+        // compares sources as text, so it would treat the normalized form as a different source.
         self.add_item(normalize_network(&source).map(|_| ZoneItem::Source(source)))
     }
 
@@ -146,8 +147,9 @@ impl FirewalldRuleBuilder {
             ));
         };
         let (item, zone) = (item.clone()?, self.zone.as_deref().map(validate_zone_name).transpose()?);
-        // Require an explicit zone for a source. Otherwise, a change of the default zone would break the rule: the
-        // source would still be in the old zone, and firewalld allows a source in only one zone.
+        // A source needs an explicit zone. Without one, the rule would add the source to the default zone. If the
+        // default zone later changed, adding the source to the new zone would fail, because firewalld allows a source
+        // in only one zone.
         if let ZoneItem::Source(source) = &item
             && self.present
             && zone.is_none()
@@ -356,8 +358,9 @@ impl FirewalldRule {
         };
         let (what, name) = (what.to_owned(), name.to_owned());
         Err(match self.item {
-            // Report a missing service as a plain message, not as `SystemError::Missing`. Only then does a plan
-            // consider that an earlier resource may still create the service's file.
+            // An earlier resource may still create the file that defines the service. After `SystemError::Missing`, a
+            // plan considers only certain resources, such as packages, as a possible fix, and would overlook that file.
+            // Return a plain message instead, for which a plan considers every dependency that changes.
             ZoneItem::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
             _ => SystemError::Missing { what, name }.into(),
         })
@@ -403,8 +406,8 @@ impl Converge for FirewalldRule {
         }
         let option = match &self.item {
             item if self.present => format!("--add-{}", item.option_suffix()),
-            // Use `--remove-service-from-zone`, because `--remove-service` has another meaning in
-            // `firewall-offline-cmd`.
+            // While the daemon is stopped, the change is made with `firewall-offline-cmd`. In that tool,
+            // `--remove-service` has a different meaning, so use `--remove-service-from-zone`.
             ZoneItem::Service(name) if !is_running => format!("--remove-service-from-zone={name}"),
             item => format!("--remove-{}", item.option_suffix()),
         };
