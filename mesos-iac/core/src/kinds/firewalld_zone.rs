@@ -274,8 +274,8 @@ impl Converge for FirewalldZone {
         let effects = prerequisites().write(zone_effect(Some(&self.name)));
         match self.present {
             true => effects,
-            // Delete the zone only after any change of the default zone, because the current default zone cannot be
-            // deleted.
+            // The default zone cannot be deleted. Depend on the default zone setting, so that a run selects a new
+            // default before it deletes this zone.
             false => effects.read(zone_effect(None)).removing(true),
         }
     }

@@ -161,7 +161,7 @@ impl GitCheckoutBuilder {
 
     /// Logs in over SSH with a private key that has no passphrase. The key is never written to a disk.
     pub fn ssh_key(mut self, key: Secret) -> Self {
-        // Append a newline, because a secret loses its final newline and `ssh` rejects a key without one.
+        // `ssh` rejects a key that does not end with a newline. Loading a secret strips that newline, so add it back.
         self.options.ssh_key = Some(Content::secret(key.source().clone()).and(Content::text("\n")));
         self
     }
@@ -240,8 +240,8 @@ impl GitCheckout {
         let mut call = self.tool.prepare_call(system, &name, &words)?;
         let key = self.options.ssh_key.as_ref();
         call.data.file = key.map(|key| key.reveal(system)).transpose()?;
-        // `GIT_CEILING_DIRECTORIES` keeps Git from using a repository in a parent directory if this repository is
-        // damaged.
+        // If the checkout's `.git` is damaged, Git searches the parent directories and may use an unrelated repository.
+        // To prevent that, `parent` is passed below as `GIT_CEILING_DIRECTORIES`.
         let parent = system.resolve(&self.path)?.parent().unwrap_or_else(AbsPath::root);
         let mut invocation = call.invocation.directory(self.path.clone());
         if let Some(file) = &self.options.known_hosts {
@@ -326,15 +326,16 @@ impl GitCheckout {
             Revision::Branch(name) => (format!("refs/heads/{name}"), Some(name.as_str())),
             Revision::Tag(name) => (format!("refs/tags/{name}"), None),
         };
-        // Any `{}` in a command is replaced with the path of the SSH key. To avoid that, write the suffix `^{}` as the
-        // equivalent pattern `^[{]}`.
+        // `ls-remote` lists the commit of an annotated tag as `TAG^{}`. A literal `{}` in the arguments would be
+        // replaced with the path of the SSH key, so ask for the equivalent glob pattern `TAG^[{]}`.
         let peeled = format!("{reference}^[{{]}}");
         let listed = self.read_git_output(system, &["ls-remote", "--symref", &self.url, &reference, &peeled])?;
         let values = |name: &str| -> Vec<&str> {
             let lines = listed.lines().filter_map(|line| line.split_once('\t'));
             lines.filter(|line| line.1 == name).map(|line| line.0).collect()
         };
-        // Prefer the line with the suffix `^{}`, because for an annotated tag, only that line has the ID of the commit.
+        // An annotated tag has two lines: `TAG` with the ID of the tag object, and `TAG^{}` with the ID of the commit.
+        // Prefer the second line.
         let commit = values(&format!("{reference}^{{}}"))
             .pop()
             .or_else(|| values(&reference).pop());
@@ -397,7 +398,8 @@ impl GitCheckout {
             &[&tips[..], &EXCLUDE_REMOTE_COMMITS, &[&target.commit]].concat(),
         )?;
         if self.options.submodules && local.is_empty() {
-            // `git submodule foreach` sets `$sha1` to the commit that the parent repository records for the submodule.
+            // Look for local commits in each submodule too. `git submodule foreach` sets `$sha1` to the commit that the
+            // parent repository expects, which does not count as local.
             let script = "git rev-list --max-count=1 --ignore-missing HEAD --not --remotes --tags --branches \
                           '--glob=refs/mesos-iac/*' $sha1";
             local = self.read_git_output(system, &["submodule", "--quiet", "foreach", "--recursive", script])?;
@@ -422,8 +424,8 @@ impl GitCheckout {
                 if fetch(depth.as_deref(), &[&format!("+{}:{FETCHED_REFERENCE}", target.commit)]).is_ok() {
                     return Ok(());
                 }
-                // Old servers cannot send a commit by its ID, so fetch the whole history of all branches and tags
-                // instead.
+                // Fetching the commit by its ID failed, perhaps because the server is too old for that. Fetch the whole
+                // history of all branches and tags instead, and look for the commit there.
                 let is_shallow = self.read_git_output(system, &["rev-parse", "--is-shallow-repository"])? == "true";
                 let all = ["+refs/heads/*:refs/remotes/origin/*", "refs/tags/*:refs/tags/*"];
                 fetch(is_shallow.then_some("--unshallow"), &all)?;
@@ -516,7 +518,8 @@ impl Converge for GitCheckout {
         };
         let outdated = self.outdated_submodules(system)?;
         if self.options.clone_only {
-            // Finish a clone that was interrupted before its submodules were checked out.
+            // With `clone_only`, an existing checkout is not updated. However, an interrupted clone may have left
+            // submodules missing (status `-`), and that clone must still be finished.
             if !outdated.is_empty() && outdated.iter().all(|line| line.starts_with('-')) {
                 diff.push("submodules", "missing", "up to date");
             }

@@ -95,8 +95,8 @@ impl Converge for GroupMember {
             )));
         }
         let is_listed = |members: Vec<String>| members.contains(&self.user);
-        // Check the members of the group too, because a directory service such as LDAP records memberships only in the
-        // group.
+        // `account.groups` lists only the groups in `/etc/group`. The group may come from a directory service such as
+        // LDAP, so check the group's own member list too.
         let is_member = account.is_some_and(|account| account.groups.contains(&self.group))
             || !system.is_simulated() && system.group(&self.group)?.is_some_and(|group| is_listed(group.members));
         let mut diff = Diff::new();

@@ -81,7 +81,8 @@ impl Declare for HostsEntryBuilder {
                 "invalid hosts entry: expected `.address(…)` or `.absent()`",
             ));
         }
-        // Show an invalid address only if it is a constant, because a constant contains no secret.
+        // A constant address contains no secret, so this error can quote it. Any other address is validated later, with
+        // an error that omits the text.
         if let Some(text) = address.as_ref().and_then(constant_bytes)
             && parse_address(&text).is_err()
         {

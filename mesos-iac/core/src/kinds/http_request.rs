@@ -287,7 +287,8 @@ impl Declare for HttpRequestBuilder {
     type Out = HttpRequest;
 
     fn identity(&self) -> Result<ResourceId> {
-        // Validate first, so that a URL with a password never becomes the name of the resource.
+        // The name of the resource defaults to a text that includes the URL. Validate the request first, so that a URL
+        // with a password is rejected before it can appear in that name.
         self.request.validate()?;
         let name = self.name.clone().unwrap_or_else(|| self.request.to_string());
         Ok(ResourceId::new("core.http-request", name)?)

@@ -307,8 +307,8 @@ fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     for &index in indices {
         reject_continuation_line(lines, index)?;
         let line = lines.get(index);
-        // The next line continues this setting if it is indented more deeply, unless it is a header. A line that looks
-        // like a setting is a continuation only if this setting starts a list.
+        // A value can continue on a more deeply indented line. A section header is never such a continuation. A
+        // `key = value` line is one only if the setting above it starts a list (see `opens_list`).
         let next = (index + 1..lines.len()).find(|next| has_content(lines.get(*next)));
         let is_continued = next.is_some_and(|next| {
             indentation(lines.get(next)) > indentation(line)

@@ -177,8 +177,8 @@ impl KernelModule {
             };
         }
         if desired && !is_listed {
-            // The dry run prints the steps that are needed to load the module. It prints nothing if the name is an
-            // alias of a loaded module.
+            // The name may be an alias of a module that is loaded under its real name. In that case, the dry run of
+            // `modprobe` prints no steps, and nothing needs to change.
             let steps = run_read_only(system, &["modprobe", "--dry-run", "--verbose", &self.name])?;
             if steps.ended != Ended::Exit(0) {
                 return Err(missing_error("kernel module", &self.name));

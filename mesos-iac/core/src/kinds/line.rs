@@ -153,8 +153,8 @@ impl Line {
             }
             return Ok(());
         }
-        // A line that already equals the desired text counts as a match, even if the pattern does not match it.
-        // Otherwise, each run would add or replace one more line.
+        // The desired text may not match the pattern. Count a line that equals this text as a match anyway. Otherwise,
+        // the next run would not recognize the line, and would add or replace another one.
         let is_own = |line: &[u8]| match &matcher {
             Some(matcher) if line != text => matcher.is_match(line),
             _ => Ok(line == text),

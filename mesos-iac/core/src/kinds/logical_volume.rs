@@ -123,8 +123,8 @@ impl LogicalVolume {
         let current = volume.map(|row| row.numbers[0]);
         let extents = match self.parsed_size()? {
             Size::Bytes(bytes) => bytes.div_ceil(extent.max(1)),
-            // If `lvcreate` options are set, never extend the volume to match a percentage. The options may select
-            // RAID, where the percentage includes mirrors and parity, so the volume would always look too small.
+            // Custom `lvcreate` options may select RAID. The percentage then includes mirrors and parity, so the usable
+            // size would always look too small. Request 0 extents, which leaves the existing volume as it is.
             Size::PercentOfGroup(_) if current.is_some() && !self.options.is_empty() => 0,
             Size::PercentOfGroup(percent) => total * percent / 100,
             Size::PercentOfFree(_) if current.is_some() => 0,
@@ -178,12 +178,14 @@ impl Converge for LogicalVolume {
         };
         let (group, name) = self.group_and_volume_names();
         if diff.change("size").is_some_and(|change| change.from == Shown::Absent) {
-            // Pass a percentage unchanged, so that LVM can adapt the size to the layout, such as stripes or mirrors.
+            // If the size is a percentage, pass it to LVM instead of the computed bytes. LVM can then fit the size to
+            // the layout of the volume, such as stripes or mirrors.
             let size = match self.parsed_size()? {
                 Size::Bytes(_) => format!("--size={bytes}b"),
                 _ => format!("--extents={}", self.size),
             };
-            // With `--yes`, `lvcreate` erases any signatures that deleted volumes left in the free space.
+            // The free space may still hold the file system signature of a deleted volume. `--yes` lets `lvcreate`
+            // erase that signature without asking.
             let mut words = vec!["lvm", "lvcreate", "--yes", "--name", name, &size];
             words.extend(self.options.iter().map(String::as_str));
             words.push(group);

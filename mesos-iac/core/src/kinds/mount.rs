@@ -258,8 +258,8 @@ impl Mount {
 
     fn current_mount(&self, system: &dyn ReadSystem) -> Result<Option<MountTableEntry>> {
         let table = read_text(system, "/proc/self/mountinfo")?;
-        // Resolve links only if the path is not in the mount table, because resolving blocks if a file server does not
-        // respond.
+        // Look up the declared path first, and resolve its symbolic links only if that fails. Resolving can hang if the
+        // path is on a file server that does not respond.
         let below_link = || MountTableEntry::find(&table, &real_path(system, self.path.as_str()));
         Ok(MountTableEntry::find(&table, self.path.as_str()).or_else(below_link))
     }
@@ -296,7 +296,8 @@ impl Mount {
             return Ok(old.is_some_and(|old| old.source != self.source && old.source == current.source));
         };
         let (desired, mounted) = (real_path(system, &device), real_path(system, &current.source));
-        // A btrfs file system cannot be compared by device, because the kernel lists only one of its devices.
+        // A btrfs file system can span several devices, but the mount table lists only one of them. For btrfs, a
+        // different device therefore does not prove that the source differs.
         if desired == mounted || current.fstype == "btrfs" || !mounted.starts_with("/dev/") {
             return Ok(false);
         }
@@ -325,8 +326,8 @@ impl Mount {
         // Ignore small differences in size, because the kernel rounds sizes up to whole pages.
         let sizes = size_option(&self.options).zip(size_option(&current.options));
         let size_differs = sizes.is_some_and(|(desired, current)| desired.abs_diff(current) >= 64 * 1024);
-        // Compare all other options with the old `/etc/fstab` entry, because the kernel's mount table rewrites or omits
-        // them.
+        // Apart from flags and the size, the kernel's mount table may rewrite or omit options. To detect a change in
+        // those options, compare the declaration with the old `/etc/fstab` entry.
         let old = old.map_or("", |old| &old.options);
         let is_added = |option| !contains_option(old, option) && !current.has_option(option);
         let is_dropped = |option: &str| !option.is_empty() && !contains_option(&self.options, option);
@@ -372,8 +373,8 @@ impl Mount {
         if self.source.starts_with('/') {
             return Ok(None);
         }
-        // Fall back to `findfs`, because the links in `/dev/disk` exist only with udev, and their names escape some
-        // characters.
+        // The link in `/dev/disk` may be missing although the device exists: the host may lack udev, or udev may have
+        // escaped characters in the link's name. So ask `findfs` too.
         let found = run_read_only(system, &["findfs", &self.source])?;
         Ok((found.ended == Ended::Exit(0)).then(|| String::from_utf8_lossy(&found.stdout).trim().to_owned()))
     }
@@ -464,7 +465,8 @@ impl Mount {
         let (old, current) = (self.current_entries(system)?.pop(), self.current_mount(system)?);
         let mut options = vec!["remount"];
         options.extend(self.is_bind().then_some("bind"));
-        // Keep the current flags that did not come from `/etc/fstab`, such as `nosuid` on `/dev/shm`.
+        // Decide on the flags that the declaration does not mention. Clear those that the old `/etc/fstab` entry set,
+        // and clear `ro` unless this is a bind mount. Keep all other current flags, such as `nosuid` on `/dev/shm`.
         for (set, clear) in MOUNT_FLAGS
             .into_iter()
             .filter(|flag| self.declared_flag(*flag).is_none())
@@ -537,8 +539,8 @@ impl Converge for Mount {
         if let Some(change) = diff.change(MOUNTED_PROPERTY) {
             let was_mounted = change.from != Shown::Absent;
             if was_mounted {
-                // For each file system that it has changed, the run holds a directory open. An open directory would
-                // make `umount` fail, so call `sync` first to close them all.
+                // The run keeps a directory open on each file system that it has written to, in order to flush the
+                // writes later. An open directory makes `umount` fail. `sync` flushes now and closes these directories.
                 system.sync()?;
                 run(system, &["umount", self.path.as_str()])?;
             }
@@ -559,7 +561,8 @@ impl Converge for Mount {
         } else if diff.has(OPTIONS_PROPERTY) {
             self.remount(system)?;
         }
-        // Write `/etc/fstab` last, because an entry that cannot be mounted stops the next boot.
+        // Write `/etc/fstab` last, so that a failed mount leaves the file unchanged. An entry that cannot be mounted
+        // would stop the next boot.
         if diff.has(FSTAB) {
             fstab::write(
                 system,

@@ -131,8 +131,9 @@ impl MysqlPrivileges {
         // In a grant, `_` and `%` in a database name are wildcards, so the name is normally escaped. Use the unescaped
         // name in two cases:
         // - `partial_revokes` is on. This setting turns the wildcards off.
-        // - The account has grants for the unescaped name, but none for the escaped name. The server applies only the
-        //   best match, so a new grant for the escaped name would hide the existing grants.
+        // - The account already has grants for the unescaped name (`my_db`), but none for the escaped name (`my\_db`).
+        //   The server uses only the name that matches best, so a new grant for `my\_db` would hide the existing
+        //   grants.
         let is_plain = rows.has(&["partial_revokes", "ON"]) || has_grants(&self.database) && !has_grants(&escaped);
         let (database, table) = match &self.table {
             Some(table) => (&*self.database, &**table),
@@ -203,8 +204,8 @@ impl Converge for MysqlPrivileges {
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let mut privileges = self.privileges.inverse()?;
-        // Revoke the grant option explicitly. Revoking the privileges does not remove the option, because MySQL stores
-        // it per server, database or table, not per privilege.
+        // If this resource gave `WITH GRANT OPTION`, the inverse must revoke that option explicitly. MySQL stores the
+        // option separately from the privileges, so revoking the privileges would leave it in place.
         privileges.revoke_option = self.privileges.grant_option;
         Some(Box::new(Self {
             privileges,

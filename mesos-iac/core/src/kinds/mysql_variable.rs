@@ -67,8 +67,8 @@ impl MysqlVariable {
         {
             return Ok(value.to_owned());
         }
-        // `SHOW GLOBAL VARIABLES` truncates long values and omits the variables of named key caches, so query this
-        // variable separately.
+        // The list from `SHOW GLOBAL VARIABLES` lacks this variable or may have truncated its value, so query the
+        // variable directly. For example, the list omits the variables of named key caches.
         let rows = query(&format!(
             "SELECT 'value', IFNULL(CAST(@@GLOBAL.{} AS CHAR), '');",
             self.name

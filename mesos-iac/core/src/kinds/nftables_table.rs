@@ -302,7 +302,8 @@ impl Converge for NftablesTable {
         }
         let is_enabled = system.entry(&self.enabling_link()?)?.is_some();
         diff.compare(AT_BOOT_PROPERTY, Some(is_enabled), Some(true));
-        // Compare the table in the kernel only if the rule file is unchanged, because changed rules are loaded anyway.
+        // If the rule file changes, `apply` loads the table anyway. Otherwise, check that the table in the kernel still
+        // matches the rules that were last loaded.
         if !system.is_simulated() && !diff.has(&format!("{} content", self.path_with_extension("nft"))) {
             let current = self.read_kernel_table(system)?.as_deref().map(without_dynamic_elements);
             let record = read(system, &self.path_with_extension("loaded"))?.unwrap_or_default();

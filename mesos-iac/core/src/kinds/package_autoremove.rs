@@ -86,8 +86,9 @@ impl Converge for PackageAutoremove {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        // Refuse to remove a declared package. `check` cannot do this: during a plan, the earlier package resources
-        // have not yet marked their packages as manually installed.
+        // Refuse to remove a package that the definition installs. This test would give false alarms in `check`: such a
+        // package may look unused until its own resource marks it as manually installed, and a plan does not apply that
+        // mark.
         let changes = system.foresee_package_maintenance(self.maintenance())?;
         let is_declared = |name: &&String| self.declared.iter().any(|declared| is_same_package(declared, name));
         if let Some(name) = changes.iter().map(|change| &change.name).find(is_declared) {
@@ -107,8 +108,9 @@ impl Converge for PackageAutoremove {
     }
 
     fn effects(&self) -> Effects {
-        // This resource must run after the declared packages are installed or removed. Normally, a resource runs before
-        // its dependencies are removed. Reading `Effect::Repositories` disables that ordering rule.
+        // Reading `Effect::Packages` orders this resource after the declared packages. For a package that is being
+        // removed, that order is normally reversed, but this resource must follow removals too. Resources that read
+        // `Effect::Repositories` are exempt from the reversal, so read that effect as well.
         Effects::none().read(Effect::Repositories).read(Effect::Packages)
     }
 }

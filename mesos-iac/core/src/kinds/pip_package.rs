@@ -335,9 +335,9 @@ impl PipPackage {
             let read = |directories| self.read_versions(system, directories).map(Arc::new);
             directories.map(read).transpose()
         })?;
-        // With a requirements file, run Python even if the package directories are already known. Running a command
-        // makes the plan assume that earlier changes can affect this check, and a requirements file needs that
-        // assumption.
+        // With a requirements file, run Python even if `from_files` already has the versions. The planner treats the
+        // result of a check that runs a command as unknown if one of its dependencies changes. That is needed here,
+        // because a dependency may change the requirements file.
         if let Some(installed) = &*from_files
             && (self.requirements.is_none() || !self.is_environment_ready(system)?)
         {
@@ -359,7 +359,8 @@ impl PipPackage {
     fn read_versions(&self, system: &dyn ReadSystem, directories: Vec<AbsPath>) -> Result<Versions> {
         let mut installed = Versions::new();
         for directory in directories {
-            // Skip the zip file of the standard library. Also skip `lib64` if it is a link to `lib`.
+            // Skip two kinds of entries in Python's search path: regular files, such as the zip file of the standard
+            // library, and a virtual environment's `lib64` if it is only a link to `lib`.
             let is_link = |path: &AbsPath| -> Result<bool> {
                 Ok(system
                     .entry(path)?
@@ -460,8 +461,8 @@ impl PipPackage {
         let requirements = Requirements::read(system, path)?;
         words.extend(["--requirement", path.as_str()]);
         let mut call = self.python_command(system, "pip install", &words)?;
-        // Run pip next to the requirements file, because pip resolves the paths of local packages from its working
-        // directory.
+        // Run pip in the directory of the requirements file. The file may list local packages by relative path, and pip
+        // resolves those paths from its working directory.
         call.invocation.directory = path.parent();
         call.run(system)?;
         let digest = requirements.map(|requirements| requirements.digest).unwrap_or_default();

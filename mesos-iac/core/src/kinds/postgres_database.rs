@@ -110,8 +110,8 @@ impl PostgresDatabase {
     }
 
     fn is_empty(&self, system: &dyn ReadSystem) -> Result<bool> {
-        // Ignore system objects, whose IDs are below 16384. Also ignore objects that belong to an extension, except
-        // tables, because tables may hold data.
+        // Look for objects that users created. System objects (IDs below 16384) do not count. Objects of an extension
+        // count only if they are tables or materialized views, which may hold user data.
         let sql = "WITH extension AS (SELECT objid FROM pg_depend WHERE deptype = 'e') \
                    SELECT 'content' WHERE EXISTS (SELECT FROM pg_largeobject_metadata) \
                    OR EXISTS (SELECT FROM pg_proc WHERE oid >= 16384 AND oid NOT IN (TABLE extension)) \

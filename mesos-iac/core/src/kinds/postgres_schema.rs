@@ -138,8 +138,8 @@ impl Converge for PostgresSchema {
             .read(server.dropped_users_effect())
             .removing(!self.present);
         match self.present {
-            // Privileges may refer to this schema, so the schema must be applied first. Every privileges resource
-            // already depends on the effect `extensions in DATABASE`, so reuse that effect.
+            // A schema must exist before privileges on it are granted. Every privileges resource runs after the
+            // providers of `extensions in DATABASE`, so provide that effect, although a schema is not an extension.
             true => effects.provide(server.object_effect("extensions in", &self.database)),
             false => effects,
         }

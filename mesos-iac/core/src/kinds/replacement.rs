@@ -70,8 +70,8 @@ impl Declare for ReplacementBuilder {
 /// every run.
 pub(super) fn validate(pattern: &Pattern, text: &[u8]) -> Result<()> {
     if pattern.matcher()?.has_references(text)? || text.contains(&b'\\') {
-        // With back references or escapes, the result depends on the matched text, so the replacement can be tested
-        // only on the host.
+        // The test below assumes that `text` is inserted literally. That is not true of a text with back references or
+        // escapes, so such a text is tested only on the host.
         return Ok(());
     }
     let mut result = Lines::parse(text);
@@ -91,7 +91,8 @@ pub(super) fn replace(pattern: &Pattern, lines: &mut Lines<'_>, text: &[u8]) -> 
     }
     let old = lines.body();
     let new = matcher.regex()?.replace_all(&old, |captures: &Captures<'_>| {
-        // Ignore a match after the final line ending, because no line starts there.
+        // A pattern such as `^` also matches after the final newline of the file. No line starts there, so insert
+        // nothing.
         let is_past_end = old.ends_with(b"\n") && captures.get(0).is_some_and(|found| found.start() == old.len());
         match is_past_end {
             true => Vec::new(),

@@ -117,8 +117,8 @@ impl Converge for SelinuxBoolean {
             compare_simulated(self, Some(desired.to_owned()), &mut diff, system)?;
             return Ok(diff.into());
         }
-        // Read the files of the policy store directly, because `semanage` takes about a second. Red Hat 7 keeps the
-        // store in `/etc`.
+        // Read the stored value from `booleans.local` directly, because `semanage` takes about a second. The file is
+        // below `/etc` on Red Hat 7, and below `/var/lib` elsewhere.
         let policy = configured_policy_name(system)?;
         let mut local = String::new();
         for root in ["/etc", "/var/lib"] {

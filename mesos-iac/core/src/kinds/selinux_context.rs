@@ -119,7 +119,8 @@ impl Converge for SelinuxContext {
         let current = rules.lines().rev().find_map(|line| {
             let mut fields = line.split_ascii_whitespace();
             fields.next().filter(|pattern| *pattern == self.pattern)?;
-            // Skip rules with three fields, because they apply to only one file type.
+            // A rule is `PATTERN CONTEXT` or `PATTERN FILE_TYPE CONTEXT`. Skip the second form, which applies to only
+            // one type of file, such as directories.
             let context = fields.next().filter(|_| fields.next().is_none())?;
             Some(context.split(':').nth(2).unwrap_or(context))
         });
@@ -143,8 +144,8 @@ impl Converge for SelinuxContext {
         };
         let is_new = diff.change("type").is_some_and(|change| change.from == Shown::Absent);
         match &self.setype {
-            // Fall back to `--modify`, because older versions of `semanage` refuse `--add` for a path pattern that the
-            // policy already has.
+            // The pattern has no local rule yet, but the system's policy may have a rule for it. Older versions of
+            // `semanage` then refuse `--add`, so fall back to `--modify`.
             Some(setype) if is_new => semanage(&["--add", "--type", setype])
                 .or_else(|error| semanage(&["--modify", "--type", setype]).map_err(|_| error))?,
             Some(setype) => semanage(&["--modify", "--type", setype])?,

@@ -132,8 +132,8 @@ impl Signature {
         }
         let words = ["blkid", "-p", "-o", "export", device];
         let output = run_read_only(system, &words)?;
-        // `blkid` exits with status 2 for both empty and unreadable devices. Only an unreadable device causes an error
-        // message.
+        // `blkid` exits with status 2 both for a device without a signature and for a device that it cannot read. It
+        // writes to stderr only in the second case.
         if output.ended == Ended::Exit(2) && output.stderr.is_empty() {
             return Ok(Self(String::new()));
         }

@@ -150,8 +150,8 @@ impl Postgres {
     }
 
     fn psql_client(program: &str, options: impl IntoIterator<Item = String>, database: &str) -> Result<Client> {
-        // Pass the name as a quoted `dbname` value, because psql would interpret a plain name with `=` as connection
-        // settings.
+        // psql would read a database name that contains `=` as a connection string. So pass a real connection string,
+        // with the name quoted inside it.
         let database = database.replace('\\', "\\\\").replace('\'', "\\'");
         let mut words = vec![format!("--dbname=dbname='{database}' client_encoding=UTF8")];
         words.extend(options);
@@ -159,8 +159,8 @@ impl Postgres {
         Ok(Client {
             server: "PostgreSQL",
             invocation: invoke(fixed.map(str::to_owned).into_iter().chain(words))?.user(Self::ADMIN),
-            // Reset the search path and the role, so that the owner of a database cannot replace the functions that the
-            // superuser calls.
+            // The owner of a database can set its default search path and role. Reset both. Otherwise, the owner could
+            // make this superuser session call the owner's functions instead of the built-in ones.
             preamble: "SET search_path = pg_catalog, pg_temp; SET ROLE NONE;",
             read_only: "SET default_transaction_read_only = on;",
         })
@@ -240,8 +240,9 @@ impl Mysql {
         Ok(Client {
             server: "MySQL",
             invocation: invoke(words)?.variable("HOME", "/root"),
-            // Set the SQL mode so that a backslash is an escape character and `GRANT` does not create users. MySQL 8
-            // gets an empty mode, because it rejects `NO_AUTO_CREATE_USER` and its `GRANT` never creates users.
+            // Replace the server's SQL mode, which may disable the backslash escapes that `quote_string` uses.
+            // `NO_AUTO_CREATE_USER` keeps `GRANT` from creating missing users. MySQL 8 rejects that setting and does
+            // not need it.
             preamble: "SET sql_mode = IF(VERSION() LIKE '%MariaDB%' OR VERSION() LIKE '5.%', 'NO_AUTO_CREATE_USER', '');",
             read_only: "SET SESSION TRANSACTION READ ONLY;",
         })

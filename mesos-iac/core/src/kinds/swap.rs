@@ -214,7 +214,8 @@ impl Swap {
             ..FileWrite::new(b"")
         };
         system.replace_with_file(&draft, &write)?;
-        // Disable copy-on-write, as btrfs requires. Ignore errors, because other file systems reject the attribute.
+        // btrfs accepts a swap file only if copy-on-write is disabled (`+C`). Other file systems reject this attribute,
+        // so ignore errors.
         drop(system.run(&invoke(["chattr", "+C", draft.as_str()])?));
         // Write the whole file with `dd`, because some file systems reject swap files whose blocks are allocated but
         // not written.

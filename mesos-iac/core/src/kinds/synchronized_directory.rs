@@ -295,8 +295,8 @@ impl Converge for SynchronizedDirectory {
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         self.present.then(|| {
-            // Keep only the names of the entries. The inverse resource is stored in the ledger, and it does not need
-            // the file contents to remove the entries.
+            // The inverse resource needs only the names of the entries to remove them. Use `Entry::Directory` as a
+            // placeholder for every entry, so that the ledger, which stores the inverse, holds no file contents.
             let names = self.entries.keys().map(|name| (name.clone(), Entry::Directory));
             Box::new(Self {
                 path: self.path.clone(),

@@ -80,7 +80,8 @@ impl Converge for Timezone {
         }
         let link = AbsPath::new(LOCALTIME_LINK)?;
         let current = system.entry(&link)?.map(|entry| match entry.kind {
-            // Strip a leading `..`, because `timedatectl` writes a relative link.
+            // `timedatectl` writes a relative link, such as `../usr/share/zoneinfo/UTC`. Strip the `..` as well as the
+            // directory to get the name of the zone.
             PathKind::Symlink(target) => target.trim_start_matches("..").replacen(ZONEINFO_DIRECTORY, "", 1),
             other => other.to_string(),
         });
