@@ -403,7 +403,8 @@ fn raise_open_file_limit(hosts: usize) {
     limit.current = limit
         .current
         .map(|current| raise(current).min(limit.maximum.unwrap_or(u64::MAX)));
-    // Ignore a failure to raise the limit. A connection that then exceeds the limit reports its own error.
+    // Continue even if the limit cannot be raised. If the program later runs out of file descriptors, the affected
+    // connection reports the error.
     setrlimit(Resource::Nofile, limit).ok();
 }
 
@@ -485,7 +486,7 @@ impl RunOutput {
                 TurnOutcome::Failed(_) | TurnOutcome::Stopped(_) => self.has_failed_turn = true,
             }
         }
-        // A run continues even if its output can't be written. `finish` returns the error.
+        // A write error must not stop the run. Store the error for `finish` to return, and write no further events.
         if self.write_error.is_none() {
             self.write_error = self.reporter.take(event).err();
         }

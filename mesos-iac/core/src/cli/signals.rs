@@ -24,7 +24,8 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
     let entered = runtime.enter();
     let ignored = Environment::ignored_signals();
-    // Install no handler for a signal that was already ignored at startup, such as SIGHUP under `nohup`.
+    // If a signal was ignored when the program started, as SIGHUP is under `nohup`, keep ignoring it: install no
+    // handler.
     let listen_to = |kind: SignalKind| match ignored.contains(&kind.as_raw_value()) {
         true => Ok(None),
         false => signal(kind).map(Some),
@@ -49,7 +50,7 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
         )]
         std::process::exit(i32::from(exit_code::STOPPED));
     };
-    // Detach the thread: it runs until the program exits.
+    // Drop the join handle, because the thread listens for signals until the program exits.
     std::thread::Builder::new()
         .name("signals".into())
         .spawn(move || runtime.block_on(listen))

@@ -14,8 +14,8 @@ pub(super) fn find_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             if let Some(other) = owners.insert(effect, node).filter(|other| other.id() != node.id()) {
                 let message = format!("{effect} is also declared by {}", other.id());
                 let hint = match effect {
-                    // One resource removes the path and the other creates it, so the user probably wants to replace the
-                    // existing entry.
+                    // One resource removes the path and the other creates it. The user probably wants to replace
+                    // whatever is at that path, so the hint explains how.
                     Effect::Path(_) if node.effects.removes != other.effects.removes => {
                         "declare it in one resource only; to replace a link by a file, or a file by a link, add \
                          `.replace_existing()`"

@@ -129,8 +129,9 @@ impl<'a> AutomaticEdges<'a> {
                     self.add_edge(owner, index, Reason::Path);
                 }
                 self.add_parent_edges(index, path);
-                // Order this resource after all edits of the file that it reads. Skip this if the resource itself owns
-                // or edits the file: the owner must precede the edits, and `edit_edges` orders the edits.
+                // A resource that only reads the file runs after all edits of the file. A resource that also writes the
+                // file gets no such edges: the file's owner must run before the edits, and `edit_edges` orders the
+                // edits among themselves.
                 let is_written = |written: &Effect| match written {
                     Effect::Path(own) | Effect::FilePart(own, _) => own == path,
                     _ => false,
@@ -160,8 +161,9 @@ impl<'a> AutomaticEdges<'a> {
                 for repository in self.repositories.clone() {
                     self.add_edge(repository, index, Reason::Repository);
                 }
-                // Order this resource after the download of the package lists. Skip this if the resource defines a
-                // repository, because repositories must precede that download.
+                // Order this resource after the resources that download the package lists. If this resource itself
+                // defines a repository, add no such edge: the download needs the repository, so the repository must
+                // come first.
                 let writes = &self.nodes[index].effects.writes;
                 if !writes.iter().any(|one| matches!(one, Effect::Repository(_))) {
                     for lists in self.providers.get(effect).cloned().unwrap_or_default() {
@@ -198,7 +200,8 @@ impl<'a> AutomaticEdges<'a> {
         if reads_repositories && !owned.removes && is_repository(owned) && is_repository(read) {
             return;
         }
-        // Remove a fragment before assembling the file, so that the file does not keep the removed content.
+        // An `AssembledFile` joins several fragment files into one file. If `owner` removes a fragment, keep `owner`
+        // first. Otherwise the assembled file would still contain that fragment.
         let resource: &dyn Any = &*self.nodes[reader].draft.parts.resource;
         let reads_fragment = reason == Reason::Path && resource.is::<AssembledFile>();
         let is_reversed = owned.removes && !reads_repositories && !reads_fragment;

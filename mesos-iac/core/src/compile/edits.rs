@@ -37,8 +37,9 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         }
     }
     for (path, edits) in &files {
-        // Skip the next two checks if a resource owns this path. The owner sets the file's mode, and a synchronized
-        // directory does not overwrite an owned file.
+        // Two problems can arise only if no resource owns the edited file. A synchronized directory may overwrite the
+        // edits, whereas it leaves owned files alone. And a secret may end up readable by all users, because no owner
+        // sets the file's mode.
         let file = Effect::Path((*path).clone());
         if !nodes.iter().any(|node| node.effects.writes.contains(&file)) {
             if let Some((edit, tree)) = find_overwritten_edit(path, edits, nodes) {

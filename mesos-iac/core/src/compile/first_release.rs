@@ -27,7 +27,8 @@ fn first_release_effects(resource: &dyn Resource) -> Effects {
         });
         let settings = format!("/etc/sysconfig/{}", package.name());
         let is_settings = |effect: &Effect| matches!(effect, Effect::Path(path) if path.as_str() == settings);
-        // Remove only the first occurrence of the path, because the definition may also list the path explicitly.
+        // Today a package provides `/etc/sysconfig/NAME` by default, but in release 0.1.0 it did not. Remove only one
+        // occurrence of the path. A second one comes from an explicit `.provides_path(…)` and must stay.
         if let Some(index) = effects.provides.iter().position(is_settings) {
             effects.provides.remove(index);
         }

@@ -29,8 +29,8 @@ pub(super) fn find_link_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     for (node, path) in written_paths(nodes) {
         let (actual, link) = resolve(path, &links);
         let (other_path, other) = *owners.entry(actual.clone()).or_insert((path, node));
-        // Report only different paths that lead to the same file. The ordinary conflict check already reports two
-        // resources that declare an identical path.
+        // Report two resources only if their paths differ but lead to the same file. If the paths are identical,
+        // `find_conflicts` already reports them.
         if other.id() != node.id() && other_path != path {
             let by = link.or_else(|| resolve(other_path, &links).1);
             let message = format!(
@@ -91,7 +91,8 @@ fn resolve<'a>(path: &AbsPath, links: &Links<'a>) -> (AbsPath, Option<&'a Node>)
             break;
         };
         let rest = path.as_str().get(link.as_str().len()..).unwrap_or_default();
-        // Stop resolving if the path becomes invalid, for example too long. The host reports that error during the run.
+        // Replacing the link with its target can produce an invalid path, for example one that is too long. Stop
+        // resolving in that case. The host reports the error during the run.
         let Ok(moved) = AbsPath::new(format!("{target}{rest}")) else {
             break;
         };

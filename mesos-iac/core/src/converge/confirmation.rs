@@ -52,8 +52,8 @@ impl Run<'_, '_> {
             return Ok(());
         };
         self.set_phase("confirming the turn");
-        // Flush the new files to disk before the saved copies are deleted. Otherwise a power failure could lose both
-        // the new and the old content.
+        // Confirming the turn deletes the saved copies of the old files, so flush the new files to disk first.
+        // Otherwise a power failure could lose both versions.
         self.system.sync()?;
         self.exchange
             .test_connection()

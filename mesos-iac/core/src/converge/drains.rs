@@ -76,9 +76,8 @@ impl<'c> Run<'c, '_> {
             return false;
         }
         let is_ended = self.switch_state(rule, &rule.normal);
-        // If ending the drain failed on a supporting host, restore the drained state, so that the next run finds the
-        // drain and retries the reload. A supporting host only assists the selected hosts and stores no pending
-        // refreshes, so the failed reload would otherwise be forgotten.
+        // Ending a drain reloads a service. A supporting host (one that the user did not select) stores no pending
+        // refreshes, so it would forget a failed reload. Restore the drained state, so that the next run tries again.
         if !is_ended && self.exchange.extras().is_supporting && !rule.subscribers.is_empty() {
             self.apply_standalone(&rule.drained).ok();
         }
@@ -107,8 +106,8 @@ impl<'c> Run<'c, '_> {
         let Err(error) = self.apply_and_refresh(rule, state) else {
             return true;
         };
-        // On a supporting host, also report the error as a note. The user has not selected that host, so reports omit
-        // the results of its resources.
+        // A supporting host is one that the user did not select, and reports hide the results of its resources. Emit
+        // the error as a note, so that the user still sees it.
         if self.exchange.extras().is_supporting {
             self.emit(Event::Noted(format!(
                 "cannot change the drain of {}: {error}",

@@ -91,8 +91,8 @@ impl<'c> Run<'c, '_> {
             }
             resources.push((index, entry));
         }
-        // Look for new conflicts only if a real path may have changed since the start of the run. Otherwise all
-        // conflicts are already known.
+        // Two resources conflict if their paths resolve to the same file. The run looked for such conflicts when it
+        // started. Look again only if a path may now resolve differently.
         let mut conflicts = match may_have_moved {
             true => locations.current.conflicts_at(&paths, system),
             false => HashMap::new(),

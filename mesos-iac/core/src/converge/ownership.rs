@@ -28,8 +28,8 @@ impl<'c> Run<'c, '_> {
         entry.after.iter().any(|edge| {
             let is_provider = match edge.because {
                 Reason::Provider | Reason::Path => true,
-                // Treat a package that the resource explicitly depends on as a provider too. The edge to such a package
-                // never has `Reason::Provider`, because a declared edge replaces the automatic one.
+                // If the definition also declares a dependency on the providing package, the declared edge replaces the
+                // `Reason::Provider` edge. So count every declared dependency on a package as a provider.
                 Reason::Declared | Reason::Refresh => edge.on.kind.as_str() == Package::KIND,
                 _ => false,
             };
@@ -52,8 +52,8 @@ impl<'c> Run<'c, '_> {
         else {
             return;
         };
-        // Forget the resource first, and then record it again without the inverse. Without the first step, the store
-        // would skip the new record, because the ledger already contains the resource.
+        // A `Changing` record with `inverse: None` does not clear an inverse that the ledger already holds. So remove
+        // the resource from the ledger first, and then add it again without the inverse.
         self.record_in_journal(vec![LedgerRecord::Forgotten { id: entry.id.clone() }]);
         self.record_in_journal(vec![LedgerRecord::Changing {
             id: entry.id.clone(),
@@ -65,7 +65,8 @@ impl<'c> Run<'c, '_> {
 
     /// Calls [`Self::forget_unmade_change`] if the change has failed.
     pub(super) fn forget_failed_change(&mut self, change: &Change<'c>, result: &Result<()>) {
-        // `Unknowable` is not a failure. It means that the system cannot determine the result.
+        // `Unknowable` means that the system, such as a sandbox, cannot tell whether the change would succeed. Do not
+        // count that as a failure.
         let has_failed = !matches!(result, Ok(()) | Err(Error::System(SystemError::Unknowable { .. })));
         if has_failed {
             self.forget_unmade_change(change);
@@ -90,8 +91,9 @@ impl<'c> Run<'c, '_> {
         else {
             return Ok(false);
         };
-        // If the inverse still has something to remove, an earlier run may have partly applied the resource. Keep the
-        // resource managed, so that pruning can remove that part.
+        // The inverse is the resource that pruning applies to undo this one. If the inverse would change anything, an
+        // earlier run may have left part of this resource on the host. Keep the resource managed, so that pruning can
+        // remove that part.
         if let Some(inverse) = &owned.inverse {
             let inverse = inverse.resource().map_err(Error::message)?;
             if call_kind("check", || inverse.behavior().check(system))? != Check::NoChange {
@@ -102,8 +104,9 @@ impl<'c> Run<'c, '_> {
         if !matches!(&checked, Check::Change(diff) if *diff == change.diff) {
             return Ok(false);
         }
-        // Forgetting the resource makes the next run determine its ownership again. Count the resource as untouched
-        // only if the result would match the ownership in the ledger.
+        // The ledger records whether a run created this resource or adopted an existing one. If the resource is
+        // forgotten, the next run must work that out again from the host. So return `true` only if that run would reach
+        // the same answer.
         let is_provider_created = self.was_provider_created_by_run(entry);
         let creates = call_kind("check", || {
             entry
@@ -128,12 +131,12 @@ impl<'c> Run<'c, '_> {
 /// Returns the ownership of a resource that was not managed before.
 pub(super) fn initial_ownership(entry: &Entry, creates: bool) -> Ownership {
     let behavior = entry.resource.behavior();
-    // An HTTP request writes nothing on the host. Track the request anyway if it has an undo request, because pruning
-    // must send the undo request.
+    // A resource that writes nothing on the host is normally `Transient`, so pruning ignores it. An HTTP request with
+    // an undo request is an exception, because pruning must send the undo request.
     let has_undo = entry.id.kind.as_str() == HttpRequest::KIND && behavior.inverse().is_some();
     if is_package_maintenance(&entry.id) {
-        // Track resources that maintain all packages of the host, so that pruning can later explain why it does not
-        // undo them.
+        // Package maintenance, such as an upgrade of all packages, creates nothing that pruning could remove. Record it
+        // as `Created` anyway, so that pruning can tell the user why it is not undone.
         Ownership::Created
     } else if behavior.effects().writes.is_empty() && !has_undo {
         Ownership::Transient

@@ -48,8 +48,8 @@ pub(super) fn apply_package_changes<'c>(
             failures.insert(change.entry.id.clone(), error);
         }
         if !remaining.is_empty() {
-            // Retry each half of the remaining packages separately, so that one bad package does not block the others.
-            // Planning splits failed transactions in the same way.
+            // The transaction failed, possibly because of a single bad package. Retry the remaining packages in two
+            // halves, so that the good ones still succeed. Planning splits failed transactions in the same way.
             let second_half = remaining.split_off(remaining.len() / 2);
             pending.extend([second_half, remaining]);
         }
@@ -84,8 +84,9 @@ pub(super) fn apply_single_change(
 pub(super) fn applied_diff(system: &dyn System, entry: &Entry, diff: Diff) -> Diff {
     match entry.resource.behavior().work(&diff) {
         Work::Install(request) => match system.package(&request.name) {
-            // Keep the original diff if the host still reports the version from before the change. This happens when an
-            // older kernel is installed next to a newer one, because `System::package` returns the newest version.
+            // Several versions of a kernel can be installed at once, and `System::package` returns the newest. After
+            // installing an older kernel, `version` is therefore the same as before the change. It is not the version
+            // just installed, so leave the diff as it is.
             Ok(Some(version))
                 if diff
                     .change("version")

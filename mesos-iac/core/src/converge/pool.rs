@@ -56,8 +56,9 @@ pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: 
     let process_all = |worker| while process_next(worker).is_some() {};
     std::thread::scope(|scope| {
         let (working, finished) = channel::<()>();
-        // A separate thread starts the other workers after `WORKER_START_DELAY`. The calling thread cannot watch
-        // the time, because it may spend a long time on a single item.
+        // The calling thread is worker 0 and starts alone. It may be stuck in one slow item when `WORKER_START_DELAY`
+        // ends, so a second thread waits out the delay. If the work is not done by then, that thread starts the other
+        // workers and becomes worker 1.
         scope.spawn(move || {
             if finished.recv_timeout(WORKER_START_DELAY) == Err(RecvTimeoutError::Timeout) {
                 for worker in 2..workers {

@@ -32,8 +32,8 @@ impl<'c> Run<'c, '_> {
         let log = log.ok_or("cannot use `--confirm`: the host stores no state, so it could not revert the run")?;
         log.arm(armed, self.store.ledger()).map_err(|error| error.to_string())?;
         if let Err(error) = self.system.start_guard() {
-            // The guard did not start, so cancel the scheduled revert. This is safe, because the run has not changed
-            // anything yet.
+            // The process that would revert the run did not start, so undo `log.arm`. The run has not changed anything
+            // yet, so there is nothing to revert.
             log.disarm().map_err(|error| error.to_string())?;
             return Err(error.to_string());
         }
@@ -105,7 +105,8 @@ impl<'c> Run<'c, '_> {
     }
 
     fn collect_refresh_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<Vec<UndoStep>, String> {
-        // Save the current state of the target too, because a failed restart may leave its unit stopped.
+        // A failed restart may leave the unit of `target` stopped. Save the unit's current state, so that a revert can
+        // restore it.
         let mut steps = undo_steps(self.system, &*target.resource, None).map_err(|error| error.to_string())?;
         steps.push(UndoStep::Refresh {
             target: target.resource.clone(),

@@ -25,7 +25,7 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
         let Some(ownership) = store.ledger().owned.get(id).map(|owned| owned.ownership) else {
             continue;
         };
-        // Skip resources in the catalog, because the next run would manage them again.
+        // Do not forget a resource that is still in the catalog, because the next run would just manage it again.
         if catalog.entry(id).is_some() {
             continue;
         }
@@ -103,7 +103,7 @@ impl RemainingPaths {
     fn add(&mut self, orphan: &Orphan, system: &dyn System) {
         for effect in objects_owned_by(orphan) {
             let Effect::Path(path) = effect else { continue };
-            // Record the owner and group only if they are known. A sandbox may not know them.
+            // `entry.owner` and `entry.group` are `None` if they are unknown, as they may be in a sandbox.
             if let Ok(Some(entry)) = system.entry(&path) {
                 self.users.extend(entry.owner.map(|owner| (owner, path.clone())));
                 self.groups.extend(entry.group.map(|group| (group, path.clone())));

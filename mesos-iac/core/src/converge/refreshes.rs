@@ -84,8 +84,8 @@ impl<'c> Run<'c, '_> {
             let refresh = pending
                 .get(&entry.id)
                 .filter(|refresh| refresh.timing == Timing::Delayed);
-            // Skip entries that depend on observed values, because they cannot be checked until the values are known.
-            // Their journal records are written later.
+            // Leave out entries that depend on observed values, because it is not yet clear whether they will be
+            // refreshed. If such a refresh does run, `journal_refresh` writes its record.
             refresh.is_some_and(|refresh| {
                 !entry.depends_on_observed_values()
                     && self.is_refresh_selected(entry, refresh)
@@ -95,7 +95,8 @@ impl<'c> Run<'c, '_> {
         };
         let due = catalog.entries.iter().filter(is_due);
         let records = due.map(|entry| refresh_start_record(&entry.id)).collect();
-        // Ignore errors here. Each refresh writes its record again before it runs, and reports any error then.
+        // Ignore a failed write. Each refresh writes its own record again just before it runs, and reports the error if
+        // that write fails too.
         self.store.promise(records).ok();
     }
 
@@ -140,8 +141,8 @@ impl<'c> Run<'c, '_> {
                 .prepare()
                 .and_then(|()| self.record_late_undo_steps(entry, pending.action));
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
-            // A revert restores files, but it cannot undo the rerun of a command, or a refresh that an earlier run left
-            // pending.
+            // A revert (`--confirm`) cannot undo two kinds of refresh: rerunning a command, and a refresh that an
+            // earlier run left pending (`is_recovered`). Remember these for the report.
             let is_irreversible = is_recovered || pending.action == RefreshAction::Rerun;
             if preparation.is_ok() && self.options.confirm.is_some() && is_irreversible {
                 self.irreversible.push(entry.id.clone());
@@ -170,7 +171,7 @@ impl<'c> Run<'c, '_> {
                 }
             }
         };
-        // Report the outcome, but leave the refresh pending for the next run.
+        // The refresh failed or did not run. Report that, and leave the refresh pending for the next run.
         self.emit(refresh_finished_event(&entry.id, &pending, is_recovered, outcome));
     }
 
@@ -196,8 +197,8 @@ impl<'c> Run<'c, '_> {
             if let LedgerRecord::Owed { timing: when, .. } = &mut record
                 && timing == Timing::Delayed
             {
-                // If the triggering refresh is delayed, delay its follow-up refresh too, because the time for immediate
-                // refreshes has already passed.
+                // A delayed refresh runs at the end of the run, when it is too late for immediate refreshes. So any
+                // refresh that it triggers must be delayed too.
                 *when = Timing::Delayed;
             }
             records.push(record);

@@ -56,7 +56,7 @@ impl<'c> Run<'c, '_> {
                 |(change, result): &(Change<'c>, Result<()>)| result.is_ok() || attempt > max_retries(change.entry);
             let (done, failed): (Vec<_>, Vec<_>) = results.into_iter().partition(is_final);
             finished.extend(done);
-            // Pause once for all failed packages, because they come from the same mirrors.
+            // Wait once before retrying, not once per failed package, because all packages come from the same mirrors.
             let can_retry = match failed.first() {
                 Some((change, Err(error))) => self.wait_before_retry(change.entry, attempt, error),
                 _ => false,

@@ -264,8 +264,8 @@ impl<'c> Run<'c, '_> {
         for (role, batch) in roles.iter().zip(batches) {
             self.emit(Event::TurnStarted(Turn::new(self.turns.role_name(*role), *batch)));
         }
-        // Skip the `before_turn` steps if the turn has no changes to make. For example, a turn that was interrupted
-        // earlier may need only its health check.
+        // Run the `before_turn` steps only if the turn will change something. A turn may have nothing to change, for
+        // example if an earlier run was interrupted after its changes and only the health check remains.
         let has_work =
             roles.iter().any(|role| self.turns.gate.has_deferred_resources(*role)) || self.prune_needs_turn(catalog);
         let updates = self.turns.updates;
@@ -280,7 +280,8 @@ impl<'c> Run<'c, '_> {
             return self.fail_turn(&roles, &error);
         }
         self.turns.gate.granted = roles.into_iter().collect();
-        // Schedule the deferred resources for a new check, because the host may have changed while they waited.
+        // Some resources were deferred until this turn. Queue them to be checked again, because the host may have
+        // changed while they waited.
         for (index, entry) in self.turns.gate.deferred.clone() {
             if self.turns.gate.permits(entry) {
                 self.turns.gate.deferred.remove(&index);
@@ -323,8 +324,8 @@ impl<'c> Run<'c, '_> {
     }
 
     fn fail_turn(&mut self, roles: &[usize], error: &Error) {
-        // A stop request can cause this error, for example by cutting a health check short. In that case, count the
-        // turn as interrupted, not as failed.
+        // If the run was asked to stop, that may be the cause of `error`, for example by cutting a health check short.
+        // Count the turn as interrupted, not as failed.
         if self.options.control.is_stopped() {
             self.summary.stopped = true;
             return;
@@ -527,8 +528,8 @@ impl<'c> Run<'c, '_> {
     pub(super) fn poll<T>(&self, timeout: Duration, attempt: impl Fn() -> Result<T>) -> Result<T> {
         let started = Instant::now();
         loop {
-            // Give this host's `--parallel` slot to another host. The attempt may depend on other hosts of the same
-            // batch, and those hosts may still be waiting for a slot.
+            // `--parallel` limits how many hosts work at once. `attempt`, such as a quorum check, may succeed only
+            // after other hosts of this batch have run. Those hosts may still be queued, so let one of them go first.
             self.exchange.yield_parallel_slot();
             let result = attempt();
             let remaining = timeout.saturating_sub(started.elapsed());

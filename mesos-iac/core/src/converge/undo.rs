@@ -25,7 +25,8 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
     for effect in owned {
         match effect {
             Effect::Path(path) => {
-                // If the resource follows a symbolic link, save the link's target, because the change applies there.
+                // If `path` is a symbolic link that the resource follows, the resource changes the file that the link
+                // points to. Save that file instead of the link.
                 let location = if paths == 1 { behavior.location(system)? } else { None };
                 let path = location.unwrap_or(path);
                 let before = read_path_state(system, &path)?;
@@ -37,8 +38,8 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
                 steps.push(UndoStep::Path { path, before });
             }
             Effect::Unit(name) => {
-                // Also save the state of the service's triggers, such as its socket unit, because stopping the service
-                // stops them too.
+                // `triggers` are the socket, timer and path units that start this service. Stopping the service also
+                // stops these units, so save their state too.
                 let triggers = system.unit_details(&name)?.map(|details| details.triggers);
                 for name in std::iter::once(name).chain(triggers.into_iter().flatten()) {
                     let state = system.unit(&name)?;
@@ -178,7 +179,8 @@ pub fn undo_log(
     let synced = system.sync();
     let closed = match (is_whole, &synced) {
         (true, Ok(())) => restore_ledger(ledger).and_then(|()| log.disarm()).map(|()| None),
-        // The flush failed, and retrying would not help. Keep the saved state for the administrator.
+        // Everything was restored, but the flush failed, and another revert would not fix that. `give_up` closes the
+        // log, but keeps the saved copies for the administrator.
         (true, Err(_)) => restore_ledger(ledger).and_then(|()| log.give_up()).map(Some),
         (false, _) => log.give_up().map(Some),
     };
@@ -251,7 +253,8 @@ impl Rollback<'_> {
     fn restore_all(&mut self, steps: &[UndoStep]) {
         let (paths, units) = initial_states(steps);
         for (name, was_running, file_state) in units.iter().rev() {
-            // During boot, let an enabled unit start as usual, even if it was stopped before the run.
+            // Stop the units that were not running before the run. If the revert happens during boot, leave enabled
+            // units alone, because they are meant to start at boot.
             let starts_at_boot = self.is_boot && *file_state == "enabled";
             if !was_running && !starts_at_boot {
                 self.stop_unit_and_report(name);
@@ -297,8 +300,8 @@ impl Rollback<'_> {
                 true
             }
             Err(error) => {
-                // Mark the revert as incomplete, so that it is retried. Do not retry for a missing secret, because
-                // secrets are never available during a revert.
+                // Mark the revert as incomplete, so that it is retried. If the error is a missing secret, a retry is
+                // useless, because secrets are never available during a revert.
                 self.is_incomplete |= !matches!(error, Error::System(SystemError::NoSecret(_)));
                 self.failed.push(format!("cannot {infinitive} {object}: {error}"));
                 false
@@ -308,8 +311,8 @@ impl Rollback<'_> {
 
     fn restore_path_and_report(&mut self, path: &AbsPath, before: &PathBefore) {
         let result = restore_path(self.system, path, before);
-        // During boot, any restored file requires a reload of the units. The reason is that systemd has already
-        // generated units (such as `ssh.socket` on Ubuntu) from the files as they were before the revert.
+        // During boot, systemd has already generated some units from configuration files, such as `ssh.socket` on
+        // Ubuntu. Any restored file may be one of those files, so the units must be reloaded.
         let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
         self.needs_unit_reload |= self.record_result(("restored", "restore"), path.as_str(), result) && affects_units;
     }
@@ -369,7 +372,7 @@ impl Rollback<'_> {
     }
 }
 
-// Each of the following functions returns whether it changed anything.
+// The next four functions return `true` if they changed anything.
 
 fn ensure_unit_stopped(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
     let state = system.unit(name)?;
@@ -419,8 +422,8 @@ fn set_unit_file_state(system: &dyn System, name: &str, file_state: &str) -> Res
         "disabled" if current != "enabled" && current != "masked" => return Ok(false),
         "disabled" => UnitAction::Disable,
         "masked" => UnitAction::Mask,
-        // `systemctl` cannot set any other state, such as `static`. Report a change only if the unit was unmasked
-        // above.
+        // `systemctl` has no command to set the other states, such as `static`. The only possible change is then the
+        // `Unmask` above.
         _ => return Ok(current == "masked"),
     };
     system.control_unit(name, action)?;
@@ -441,7 +444,7 @@ fn restore_path(system: &dyn System, path: &AbsPath, before: &PathBefore) -> Res
     };
     if must_be_removed {
         match system.remove(path) {
-            // Keep the directory, because another program has since created files in it.
+            // The directory did not exist before the run, but another program has put files in it. Keep the directory.
             Err(SystemError::NotEmpty { .. }) if *before == PathBefore::Absent => return Ok(false),
             removed => removed?,
         }

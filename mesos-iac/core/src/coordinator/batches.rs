@@ -122,8 +122,9 @@ struct Capacity {
 
 impl Capacity {
     fn has_room_for(&self, rank: Rank, relaxation: Relaxation, allowed_down: usize) -> bool {
-        // Count only the unavailable members whose rank is lower (worse) than `rank`. Otherwise, several unhealthy
-        // members could use up the limit and block each other from receiving a fix.
+        // To decide whether a member of this `rank` may be updated, count only the unavailable members that are in a
+        // worse state. If unhealthy members counted against each other, they could fill the limit, and none of them
+        // would get the update that fixes it.
         let unavailable: usize = self.unavailable.range(..rank).map(|(_, count)| count).sum();
         let has_room = unavailable.saturating_sub(allowed_down) + self.taken.len() < self.limit;
         let keeps_quorum = self.taken.len() < self.spare;
@@ -145,7 +146,7 @@ impl UpdateState {
             options,
             ..Self::default()
         };
-        // Each group is represented by the `RoleUpdate` of its first member.
+        // `add_host` fills `firsts` with one entry per group: the `RoleUpdate` of the group's first member.
         let mut firsts: Vec<&RoleUpdate> = Vec::new();
         for (name, updates) in hosts {
             state.add_host(name, updates, &mut firsts);
@@ -265,8 +266,8 @@ impl UpdateState {
     /// Returns the indices of all groups, sorted so that each group comes after its predecessors.
     pub(super) fn groups_in_order(&self) -> Vec<usize> {
         let mut groups: Vec<usize> = (0..self.groups.len()).collect();
-        // Sorting by the number of predecessors gives a topological order, because `predecessors` includes indirect
-        // ones.
+        // `predecessors` includes indirect predecessors, so a group always has more of them than any group that must
+        // precede it. Sorting by their number therefore gives a valid order.
         groups.sort_by_key(|group| self.groups[*group].predecessors.len());
         groups
     }
@@ -336,8 +337,8 @@ impl UpdateState {
             _ if !self.hosts[member.host].is_present => Rank::Down,
             (Health::Stopped, _) | (Health::Unhealthy, true) => Rank::Down,
             (Health::Unhealthy, false) => Rank::Unhealthy,
-            // A drained member counts as down. Groups that need a quorum are an exception, because their drained
-            // members still vote.
+            // A drained member is out of service, so it counts as down. This does not hold in a group that needs a
+            // quorum, because a drained member still counts toward the quorum.
             _ if is_drained && !self.groups[self.role(member).group].needs_quorum() => Rank::Down,
             (_, true) => Rank::Interrupted,
             _ if status.is_leader => Rank::Leader,
@@ -347,8 +348,8 @@ impl UpdateState {
 
     fn capacity(&self, group: &UpdateGroup) -> Capacity {
         let members = group.members.iter().copied();
-        // Do not count new hosts as unavailable. A new host may stay unhealthy until the existing hosts are
-        // reconfigured to include it.
+        // A host that gets the role for the first time may stay unhealthy until the existing members are reconfigured
+        // to include it. Do not count such a host as unavailable, or it could block that very update.
         let installed: Vec<Member> = members.clone().filter(|member| !self.status(*member).is_new).collect();
         let mut unavailable = BTreeMap::new();
         for &member in installed.iter().filter(|member| self.rank(**member) < Rank::Healthy) {
@@ -399,7 +400,8 @@ impl UpdateState {
                 .requested_members(*host)
                 .any(|member| self.status(member).is_leader);
             let urgency = ranks.fold(Rank::Healthy, Rank::min);
-            // If a load balancer is down, update it first, because it cannot drain other hosts until it is back.
+            // A host with `drains`, such as a load balancer, takes other hosts out of service for their updates. It
+            // cannot do that while it is down, so update it first.
             let blocks_drains = urgency == Rank::Down && !self.hosts[*host].drains.is_empty();
             (
                 urgency,

@@ -102,7 +102,8 @@ impl Coordinator {
     }
 
     pub(super) fn with_relay_and_scheduler(mut self, values: ValueRelay, turns: TurnScheduler) -> Self {
-        // Start the hosts that produce values first, so that fewer consumers have to wait with an open connection.
+        // Some hosts need values from other hosts, and keep their connection open while they wait. Start the hosts that
+        // produce values first, so that fewer hosts have to wait.
         let is_producer = |host: &usize| values.is_producer(&self.members[*host].name);
         self.queue.make_contiguous().sort_by_key(|host| !is_producer(host));
         Self { values, turns, ..self }
@@ -159,10 +160,12 @@ impl Coordinator {
                 self.queue.push_back(host);
             }
             // None of these messages changes the host's status:
-            // - `Waiting` with an outdated `received` count: a message is already on its way and will wake the host.
-            // - `Waiting` or `Yield` from a host without a slot: the host was stopped, and needs no slot to end its
-            //   run.
-            // - Messages about a reboot or a confirmation: the host still counts as working, so that it keeps its turn.
+            // - `Waiting` with `received` below `delivered`: the host has yet to see a message that was sent to it, and
+            //   that message will wake it.
+            // - `Waiting` or `Yield` from a host that is not `Working`: the host was stopped, and may end its run
+            //   without a `--parallel` slot.
+            // - `Detach`, `Suspended` and `TestConnection`: the host is rebooting or confirming its changes. It must
+            //   still count as working, or it would lose its turn in the rolling update.
             HostMessage::Waiting { .. }
             | HostMessage::Yield
             | HostMessage::Detach

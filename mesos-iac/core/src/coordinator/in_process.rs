@@ -62,7 +62,8 @@ pub(crate) fn run_in_process<T: Send + 'static, E: HostFailure + Send + 'static>
     run: impl Fn(&HostContext<'_>, &mut dyn FnMut(Event)) -> Result<T, E> + Sync,
     mut report: impl FnMut(&HostName, Progress<Result<T, E>>),
 ) {
-    // Sending cannot fail, because `received` outlives all threads.
+    // The code below ignores the result of `outputs.send`. Sending fails only if the receiver is gone, and `received`
+    // outlives all threads.
     let (outputs, received) = channel::<(usize, Output<Result<T, E>>)>();
     let mut hosts = Vec::new();
     for (host, participant) in roster.participants.iter().enumerate() {
