@@ -29,7 +29,7 @@ use std::time::Duration;
 /// # Errors
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
-    // The original setup runs Docker containers through Deimos, which Mesos 0.20 and later no longer need.
+    // The Ansible article also installs Deimos to run Docker containers. Mesos 0.20 and later do that without Deimos.
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere().pinned("1.11.0-1"));
     let marathon = MarathonLayout::mesosphere().pinned("1.4.13-1");
     let marathon = Marathon::new(Version::new(1, 4, 13), marathon, &mesos);
@@ -39,7 +39,7 @@ pub fn cluster() -> Result<Cluster> {
         // Raise the timeout, because pulling an image can take longer than the default allows.
         .flag(agent::EXECUTOR_REGISTRATION_TIMEOUT, Duration::from_secs(5 * 60));
 
-    // The original setup creates this app with `POST /v2/apps`.
+    // The Ansible article creates this app by sending `POST /v2/apps` to Marathon.
     let www = app("/www")
         .container(docker("mhamrah/mesos-sample").bridge().map(PortMapping::new(80)))
         .cpus(0.25)

@@ -58,7 +58,8 @@ pub(crate) fn cluster_with_packages() -> Result<Cluster> {
 }
 
 fn cluster_with_source(source: fn(&str, Version) -> Source) -> Result<Cluster> {
-    // Photon ships only the Mesos binaries, so this definition must provide the systemd unit.
+    // Photon ships the Mesos binaries without a systemd unit. With the `command_line` layout, the Mesos role writes its
+    // own unit.
     let mesos = Mesos::new(
         MESOS_VERSION,
         MesosLayout::command_line().source(source("mesos", MESOS_VERSION)),
@@ -71,7 +72,7 @@ fn cluster_with_source(source: fn(&str, Version) -> Source) -> Result<Cluster> {
         .address(AgentAddress::OfInterface("eno*".to_owned()))
         .flag(agent::CONTAINERIZERS, ["docker", "mesos"])
         .flag(agent::DOCKER, "/usr/bin/docker")
-        // nginx needs port 80, which agents do not offer by default.
+        // A task can use only the ports that its Mesos agent offers. Add port 80 for nginx to the default range.
         .resources(Resources::from([AgentResource::ports([80..=80, 31_000..=32_000])]))
         .flag(agent::EXECUTOR_REGISTRATION_TIMEOUT, Duration::from_secs(5 * 60))
         .unit("Unit", "After", "docker.service")

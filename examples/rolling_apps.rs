@@ -76,8 +76,8 @@ impl Declares for Balancer {
         });
         cx.add(package("haproxy"));
         let config = cx.add(config.verify(["/usr/sbin/haproxy", "-c", "-f", "{}"]));
-        // Reload immediately: the `haproxy_server` resources below work only if the running HAProxy already knows the
-        // servers.
+        // Reload HAProxy immediately instead of at the end of the run. The `haproxy_server` resources below work only
+        // after HAProxy has loaded the configuration that lists their servers.
         cx.add(service("haproxy").enabled().running().reload_on(config).immediately());
         for app in &apps {
             let server = || haproxy_server("app", app.name()).state_file(STATE_FILE);

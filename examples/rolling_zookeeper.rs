@@ -38,7 +38,8 @@ struct Server;
 
 impl Declares for Server {
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
-        // `srvr` works as a health check, because its reply contains "Mode: " only while the server is in a quorum.
+        // Check the health with ZooKeeper's `srvr` command. The reply contains "Mode: " only while the server is part
+        // of a quorum.
         let srvr = "exec 3<>/dev/tcp/127.0.0.1/2181 && echo srvr >&3 && timeout 10 cat <&3";
         let reports = |text| wait_for().command(["bash", "-c", srvr]).containing(text).name("srvr");
         let update = RollingUpdate::new(MaxUnavailable::OneWithQuorum)

@@ -49,8 +49,8 @@ impl Declares for Database {
         let mut previous = None;
         for (release, sql) in (1..=cx.get(OrdersSettings::RELEASE)?).zip(MIGRATIONS) {
             let is_done = format!("DO 'BEGIN ASSERT {release} IN (SELECT release FROM migrations); END'");
-            // psql runs the migration and the `INSERT` in one transaction, so the migration is recorded exactly when it
-            // takes effect.
+            // psql runs the migration and the `INSERT` that records it in one transaction, so either both take effect
+            // or neither does.
             let migration = psql(&format!("{sql}; INSERT INTO migrations VALUES ({release}, now())"))
                 .name(format!("migration {release}"))
                 .unless(psql(&is_done).read_only());

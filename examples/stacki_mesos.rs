@@ -39,7 +39,7 @@ struct Lab {
 #[resource(slave_ip = file("/etc/mesos-slave/ip").content(template!("host_address.j2", Lab)), when = is_mesos_slave)]
 #[resource(service("mesos-master").enabled().running().restart_on((zk, cluster, master_ip)), when = is_mesos_master)]
 #[resource(service("mesos-slave").enabled().running().restart_on((zk, slave_ip)), when = is_mesos_slave)]
-// Disable the daemon that the host does not need, because the package enables both the master and the slave.
+// The Mesos package enables both the master and the slave service. Disable the one that this host does not need.
 #[resource(service("mesos-master").disabled().stopped(), when = !is_mesos_master)]
 #[resource(service("mesos-slave").disabled().stopped(), when = !is_mesos_slave)]
 #[resource(package("marathon"), when = is_mesos_master)]
@@ -79,12 +79,12 @@ impl Declares for ZooKeeper {
                 data_dir: "/var/lib/zookeeper",
                 client_port: 2181,
             }));
-            // On Red Hat systems, install Java and create the data directory, because Cloudera's package does neither.
+            // On Red Hat, Cloudera's ZooKeeper package neither installs Java nor creates the data directory.
             let on_red_hat = Condition::family(Family::RedHat);
             let java = cx.add_when(on_red_hat.clone(), package("java-1.8.0-openjdk-headless"));
             let init = command(["service", unit, "init"]).creates("/var/lib/zookeeper/version-2");
             let init = cx.add_when(on_red_hat, init.after((java, config)));
-            // On Debian, write the ID under `/etc`, because the package's `/var/lib/zookeeper/myid` is a link to it.
+            // ZooKeeper reads `/var/lib/zookeeper/myid`. On Debian, that is a link to the file under `/etc`.
             let id = file("/etc/zookeeper/conf/myid").named_on(Family::RedHat, "/var/lib/zookeeper/myid");
             let id = cx.add(id.content(format!("{}\n", self.id)).after(init));
             cx.add(service(unit).enabled().running().restart_on((config, id)));
@@ -111,7 +111,7 @@ pub(crate) fn cluster_on(os: Os) -> Result<Cluster> {
             hosts("backend-0-[0-4]")
                 .appliance("backend")
                 .os(os)
-                // Stacki assigns the addresses of a rack in descending order from the end of the private network.
+                // The addresses descend, because Stacki assigns them downward from the end of the private network.
                 .addrs([
                     "10.1.255.254",
                     "10.1.255.253",

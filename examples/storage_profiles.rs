@@ -77,7 +77,7 @@ pub fn cluster(release: Release, init: Init) -> Result<Cluster> {
         &mesos,
     );
 
-    // Only Hadoop needs fast disks; nginx works with any disk.
+    // Hadoop needs fast disks, which only the `shared` profile provides. nginx can use either profile.
     let hadoop = app("/hadoop")
         .cmd("hadoop datanode")
         .cpus(2.0)

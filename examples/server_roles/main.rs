@@ -32,7 +32,8 @@ pub fn cluster() -> Result<Cluster> {
         password: Some(Secret::from_env("DATABASE_PASSWORD")),
         ..Account::default()
     };
-    // This account needs no password, because the system user `deploy` logs in over the Unix socket.
+    // This account needs no password. The system user `deploy` connects over the Unix socket, where PostgreSQL
+    // authenticates it by its user name.
     let deploy = Account {
         name: "deploy".into(),
         ..Account::default()

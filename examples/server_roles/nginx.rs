@@ -74,7 +74,8 @@ impl Declares for Nginx {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.require_family()?;
         cx.add(package("nginx"));
-        // One file contains all virtual hosts, so nginx checks them together before the file is replaced.
+        // Keep all virtual hosts in one file, so that `nginx -t` can verify the complete new configuration before it
+        // replaces the old one.
         let config = file("/etc/nginx/nginx.conf").content(template!("nginx.conf.j2", Settings));
         let config = cx.add(config.verify(["/usr/sbin/nginx", "-t", "-c", "{}"]));
         cx.add(service("nginx").enabled().running().reload_on(config));

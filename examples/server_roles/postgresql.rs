@@ -91,7 +91,8 @@ impl Declares for Postgresql {
         let rules = format!("local all all peer\n{}\n", settings.access.join("\n"));
         let access = file(format!("{directory}/pg_hba.conf")).content(rules);
         let access = cx.add(access.owner("postgres").mode(0o600).after(cluster));
-        // Restart immediately, because the user and database resources below connect to the newly configured port.
+        // Restart immediately instead of at the end of the run. The user and database resources below connect to
+        // `port`, and PostgreSQL listens on a changed port only after a restart.
         let server = service(unit).enabled().running().listens_on(port);
         cx.add(server.reload_on(access).restart_on(config).immediately());
 

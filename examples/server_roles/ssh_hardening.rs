@@ -72,8 +72,9 @@ impl Settings {
     /// Checks the format of `revoked_keys`. A single malformed entry makes sshd reject every key.
     fn check_revoked_keys(&self, host: &HostView<'_>) -> Result<()> {
         for (number, key) in (1..).zip(self.revoked_keys.iter().map(|key| key.trim())) {
-            // `known_host` validates the key's encoding, but it also accepts multiple lines and a leading host name.
-            // `is_bare` rules out both.
+            // A revoked key must be one line of the form `TYPE BASE64`, where the Base64 data starts with `AAAA`.
+            // `is_bare` checks this form. `known_host` only serves to validate the encoding, because it also accepts
+            // several lines and a leading host name.
             let is_bare = !key.contains('\n') && key.split(' ').nth(1).is_some_and(|word| word.starts_with("AAAA"));
             if !is_bare || known_host("revoked").key(key.to_owned()).build(host).is_err() {
                 let hint = "copy the line from the `.pub` file";
@@ -87,8 +88,8 @@ impl Settings {
 
     /// Rejects settings that would block the host's declared SSH user or port.
     fn check_login(&self, host: &HostView<'_>) -> Result<()> {
-        // Do not check a setting whose keyword appears in `server_options` or `match_blocks`, because those lines can
-        // override the setting.
+        // `server_options` and `match_blocks` hold raw `sshd_config` lines, which can override a setting. If they
+        // contain a keyword such as `Port`, the effective value is unknown, so skip the check of that setting.
         let further_lines = [self.server_options.join(" "), self.match_blocks.join(" ")]
             .join(" ")
             .to_lowercase();
@@ -136,20 +137,23 @@ impl Declares for SshHardening {
         settings.check_login(cx)?;
         let server = cx.add(package("openssh-server"));
         let lines = |lines: &[String]| lines.iter().flat_map(|line| [line.trim(), "\n"]).collect::<String>();
-        // Write these files before `sshd_config`, because sshd rejects all keys while `revoked_keys` is missing.
+        // Write these files before the `sshd_config` that refers to them. If that configuration names a `revoked_keys`
+        // file that does not exist, sshd rejects all keys.
         let files = [
             ("/etc/ssh/revoked_keys", lines(&settings.revoked_keys)),
             ("/etc/ssh/trusted_user_ca_keys", lines(&settings.trusted_user_ca_keys)),
             ("/etc/ssh/banner", settings.banner),
         ]
         .map(|(path, content)| {
-            // Create each file with `touch` first, because `--prune` never deletes a file that existed before a `file`
-            // resource managed it. These files must survive, since `--prune` keeps the `sshd_config` that names them.
+            // After this role is removed, `--prune` keeps `sshd_config`, which still needs these files. `--prune` would
+            // delete a file that the `file` resource created, but keeps one that already existed. So create each file
+            // with `touch` first.
             let created = cx.add(command(["touch", path]).creates(path).after(server));
             cx.add(file(path).content(content).mode(0o644).after(created))
         });
 
-        // `sshd_config` has no `Include` line, so neither drop-ins nor Red Hat's crypto policy can weaken its settings.
+        // The template deliberately has no `Include` line, so that neither drop-in files nor Red Hat's crypto policy
+        // can weaken its settings.
         let config = file("/etc/ssh/sshd_config").content(template!("sshd_config.j2", Settings));
         let config = config.mode(0o600).verify(["/usr/sbin/sshd", "-t", "-f", "{}"]);
         let config = cx.add(config.after(files));

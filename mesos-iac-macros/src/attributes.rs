@@ -308,8 +308,8 @@ fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStrea
             let doc = format!(" Attribute `{}`.", name.value());
             quote!(#[doc = #doc])
         });
-        // Quote `||` separately, so that it gets the macro's span. If it had the span of the user's expression, clippy
-        // would report a redundant closure for `default = Vec::new()`.
+        // Create the `||` of the closures below with `quote!`, so that clippy treats them as macro-generated code. With
+        // the span of the user's expression, `default = Vec::new()` would cause a warning about a redundant closure.
         let bars = quote!(||);
         let default = spec.default.as_ref().map(|default| match default {
             DefaultValue::Valid(value) => quote_spanned!(value.span()=> .default(#bars #value)),

@@ -10,13 +10,15 @@ use proc_macro2::{TokenStream, TokenTree};
 fn assert_expansion(name: &str, (tokens, errors): (TokenStream, Errors)) {
     assert_eq!(errors.messages(), [""; 0]);
     assert_absolute_paths(tokens.clone());
-    // Replace the machine-specific path before formatting, because its length affects the line breaks.
+    // Replace the crate's directory with a placeholder before formatting. The length of the real path differs between
+    // machines and would change the line breaks in the snapshot.
     let text = tokens
         .to_string()
         .replace(env!("CARGO_MANIFEST_DIR"), "$CARGO_MANIFEST_DIR");
     let formatted = match syn::parse_str::<syn::File>(&text) {
         Ok(file) => prettyplease::unparse(&file),
-        // `template!` expands to an expression, so wrap it in a constant to parse it as a file.
+        // The output of `template!` is an expression, which `syn` cannot parse as a file. Wrap the expression in a
+        // constant.
         Err(_) => match syn::parse_str::<syn::File>(&format!("const EXPRESSION: _ = {text};")) {
             Ok(file) => prettyplease::unparse(&file),
             Err(error) => panic!("cannot parse the expansion: {error}\n{tokens}"),

@@ -58,7 +58,7 @@ pub fn derive_template(input: TokenStream) -> TokenStream {
 #[proc_macro]
 pub fn template(input: TokenStream) -> TokenStream {
     let (tokens, errors) = template::expand_call(input.into(), &CallingCrate::from_env());
-    // Wrap the errors in a block, because the macro must expand to a single expression.
+    // `template!` must expand to a single expression, so put the compile errors and the generated code into one block.
     quote!({ #errors #tokens }).into()
 }
 

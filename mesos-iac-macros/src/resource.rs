@@ -26,7 +26,8 @@ pub(crate) fn derive(input: TokenStream) -> (TokenStream, Errors) {
     };
     let message = "a kind of resource cannot be generic: it is registered under a single name";
     if reject_generics(&input, message, &mut errors) {
-        // Generate no stub for a generic type, because `typetag` would reject the generics with a second error.
+        // Return only the error. If an impl were generated for a generic type, `typetag` would reject it with a second
+        // error.
         return (TokenStream::new(), errors);
     }
     let args = parse_args(&input, data, &mut errors);
@@ -122,7 +123,8 @@ fn generate_impl(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
         }
         None => quote!(::std::string::String::new()),
     };
-    // Give the local variable the span of the struct's name, so that a missing `impl Converge` is reported there.
+    // The generated `behavior` method returns `self` as `&dyn Converge` through this variable. Give the variable the
+    // span of the struct's name, so that the error for a missing `impl Converge` points to the struct.
     let behavior = quote_spanned!(ident.span()=> kind);
     let kind = kind.to_token_stream();
     quote! {

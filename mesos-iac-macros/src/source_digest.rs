@@ -7,13 +7,13 @@ use std::{fs, io};
 
 /// Hashes the source files of the crate in `directory`, and generates an expression that evaluates to the digest.
 pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
-    // Start the digest with `~`. This character is rare in executables, so searching an executable for the digest is
-    // fast.
+    // The controller searches the bytes of an agent executable for this digest. The leading `~` is rare in executables,
+    // which makes that search fast.
     let digest = format!("~sources:{}", crate_digest(directory)?);
     let files = list_files(&directory.join("src"))?;
     let paths = files.iter().filter_map(|path| path.to_str());
-    // Include every source file, so that Cargo rebuilds the crate and updates the digest when any file changes. Cargo
-    // would otherwise ignore changes in modules that `cfg` disables.
+    // The digest must be recomputed whenever a source file changes, but Cargo ignores the files of modules that `cfg`
+    // disables. `include_bytes!` makes Cargo watch every file.
     Ok(quote!({
         #(const _: &[u8] = ::core::include_bytes!(#paths);)*
         #digest

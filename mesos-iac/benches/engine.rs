@@ -119,7 +119,8 @@ impl Declares for Daemon {
         }
         let host = cx.host().name().to_string();
         let mut files = Vec::new();
-        // Add files until the host has `RESOURCES_PER_HOST` resources, counting the seven above and the service below.
+        // The role declares seven resources above and one service below. Add enough files to reach
+        // `RESOURCES_PER_HOST`.
         for number in 7..RESOURCES_PER_HOST - 1 {
             let flag = FlagFile {
                 cluster_name: cx.get(BenchAttributes::MESOS_CLUSTER_NAME)?,

@@ -169,8 +169,8 @@ fn compare_with_cfengine() -> BenchResult<()> {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let program = std::env::current_exe()?;
     let (mut own_times, mut cfengine_times) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
-    // The first round only warms the disk cache and is not counted. Keep all files between rounds: on an ext4 file
-    // system that has no journal, recent deletions slow down file creation.
+    // Round 0 only warms the disk cache and is not counted. Each round writes to new directories and deletes nothing,
+    // because recent deletions slow down file creation on ext4 without a journal.
     for round in 0..=ROUNDS {
         let root = directory.path().join(format!("ours-{round}"));
         create_host_root(&root)?;

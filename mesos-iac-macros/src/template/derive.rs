@@ -16,7 +16,7 @@ pub(crate) fn derive(input: TokenStream, calling_crate: &CallingCrate) -> (Token
     let Some(input) = errors.ok_or_record(syn::parse2::<DeriveInput>(input)) else {
         return (TokenStream::new(), errors);
     };
-    // A unit struct gives an empty field list and no error, so it can be used for a template without variables.
+    // `named_fields` accepts a unit struct, which is useful for a template without variables.
     let fields: Vec<&Field> = named_fields(&input, "Template", &mut errors)
         .into_iter()
         .flatten()

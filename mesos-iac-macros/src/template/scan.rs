@@ -151,7 +151,8 @@ impl<'t> Scanner<'t> {
             let spaces = self.rest.len() - self.rest.trim_ascii_start().len();
             self.advance(spaces);
             let without_trim = self.rest.strip_prefix(['-', '+']).unwrap_or(self.rest);
-            // Recognize the end of the tag only outside brackets. Inside brackets, `}}` closes two nested map literals.
+            // The tag cannot end while a bracket is open. For example, the first `}}` in `{{ {"a": {"b": 1}} }}` only
+            // closes the two maps.
             if depth == 0 && (self.rest.starts_with(end) || without_trim.starts_with(end)) {
                 self.skip_past(end);
                 break;

@@ -183,8 +183,9 @@ impl Loader<'_> {
     fn load_include(&mut self, including: &str, include: &Include, errors: &mut Errors) {
         let mut exists = false;
         for name in &include.names {
-            // Load each include only once. Leave the main template (index 0) out of this search: if it is also
-            // included, it needs a second entry to be embedded as an include.
+            // Do not load an included file twice. `files[0]` is the main template and does not count, because the
+            // generated code looks up includes only among the other entries. If the main template is itself included,
+            // it is loaded again.
             if self.files.iter().skip(1).any(|file| file.name == *name) {
                 exists = true;
             } else if let Some(path) = self.find_template_file(name) {

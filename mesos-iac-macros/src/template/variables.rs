@@ -166,7 +166,8 @@ fn copy_argument_into_expression(text: &str, tag: &Tag<'_>) -> Option<Edit> {
     let (first, prefix) = match tag.keyword()? {
         "filter" => (tag.tokens.get(1)?, "''|"),
         "autoescape" => (tag.tokens.get(1)?, ""),
-        // Only `set x | filter` needs a copy. minijinja already finds the variables in `set x = …`.
+        // Handle only the block form `{% set x | filter %}`. In an assignment (`{% set x = … %}`), minijinja finds the
+        // variables without help.
         "set" if !has_assignment(tag) => {
             let pipe = tag.tokens.iter().find(|token| token.word == Word::Symbol("|"));
             (pipe?, "''")
@@ -223,7 +224,8 @@ fn replace_slices(tag: &Tag<'_>) -> Vec<Edit> {
                 if token.word != Word::Symbol("]") || colons.is_empty() {
                     continue;
                 }
-                // Insert 0 for an omitted slice bound.
+                // The slice becomes a list, which cannot have empty elements. Write 0 for an omitted bound: `a[b:]`
+                // becomes `a[[b,0]]`.
                 let bound_after = |index: usize| match tag.tokens.get(index + 1).map(|next| next.word) {
                     Some(Word::Symbol(":" | "]")) => "0",
                     _ => "",

@@ -109,7 +109,8 @@ impl Frame {
             return Ok(None);
         }
         let (is_json, length) = decode_header(header)?;
-        // Let the buffer grow as bytes arrive, so that a header alone cannot cause a large allocation.
+        // Do not allocate `length` bytes in advance, because an invalid header could claim a huge length. Let the
+        // buffer grow as the bytes arrive.
         let mut bytes = Vec::new();
         stream
             .take(length as u64)

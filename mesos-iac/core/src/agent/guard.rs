@@ -27,9 +27,11 @@ pub(crate) fn run_guard(machinery: &dyn Machinery) -> Result<(), String> {
     let log = UndoLog::of(state);
     let armed = || log.armed().map_err(|error| error.to_string());
     let Some(own) = armed()? else { return Ok(()) };
-    // Take the guard lock. This blocks while the guard process of an earlier run is still running.
+    // Only one guard process may wait for a confirmation at a time. If the guard of an earlier run is still running,
+    // block until it exits.
     let _waiting = log.wait_for_confirmation().map_err(|error| error.to_string())?;
-    // The run holds the host's lock until it ends or is killed. Take that lock to wait for the end of the run.
+    // Wait for the run to end. The run holds the host's lock until it exits or is killed, so it is enough to take that
+    // lock and release it again.
     drop(Hold::wait(state).map_err(|error| error.to_string())?);
     let ended = Instant::now();
     while armed()?.is_some_and(|armed| armed.token == own.token) {
@@ -39,7 +41,8 @@ pub(crate) fn run_guard(machinery: &dyn Machinery) -> Result<(), String> {
         sleep(CHECK_INTERVAL);
     }
     let _hold = Hold::wait(state).map_err(|error| error.to_string())?;
-    // Remove the systemd unit that would revert the run at boot. Keep the unit if a newer run now awaits confirmation.
+    // The run no longer awaits confirmation, so remove the systemd unit that would revert it at boot. If a newer run
+    // now awaits confirmation, that run needs the unit, so keep it.
     match armed()? {
         Some(_) => Ok(()),
         None => open_system(machinery)?.end_guard().map_err(|error| error.to_string()),
@@ -68,15 +71,16 @@ fn revert_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_b
     let hold = Hold::wait(state).map_err(|error| error.to_string())?;
     let log = UndoLog::of(state);
     let armed = log.armed().map_err(|error| error.to_string())?;
-    // If the undo log has a different token, the guarded run was confirmed just in time and a new run has started. Do
-    // not revert the new run.
+    // While this process waited for the host's lock, its own run may have been confirmed and a new run may have
+    // started. The undo log then has the token of the new run, which must not be reverted.
     if armed.is_some() && own.is_some_and(|own| armed.as_ref().is_some_and(|armed| armed.token != own.token)) {
         return Ok(());
     }
     if let Some(Armed { who, began, .. }) = armed {
         let mut lines = Vec::new();
         for run in hold.runs() {
-            // End the remaining processes of the run first, so that they cannot change the restored files again.
+            // Kill the processes that the run left behind before restoring the files. Otherwise, they could change the
+            // files again.
             if let Err(error) = system.end_run(&run) {
                 lines.push(format!("{error}"));
             }

@@ -34,7 +34,8 @@ impl PendingReports {
 
     /// Emits the stored reports of earlier runs.
     pub(super) fn emit_earlier_reports(&mut self, emit: &mut dyn FnMut(Event)) {
-        // Ignore an unreadable directory here, because the run reports that problem when it opens the stored state.
+        // If the reports cannot be listed, assume that there are none. The run reports an unreadable directory later,
+        // when it opens the host's stored state.
         for name in self.reports.names().unwrap_or_default() {
             match self.reports.read(&name) {
                 Ok(report) => emit(Event::Earlier {
@@ -43,8 +44,8 @@ impl PendingReports {
                     events: report.events,
                 }),
                 Err(error) => {
-                    // Rename a damaged report, so that the next run does not hit the same error. Do not rename a report
-                    // in a newer format, because a newer release can still read it.
+                    // Rename a damaged report, so that the next run does not hit the same error. Leave the report in
+                    // place after other errors: for example, it may have a newer format that a newer release can read.
                     if matches!(error, StateError::Damaged { .. }) {
                         self.reports.set_aside(&name).ok();
                     }
@@ -97,8 +98,8 @@ impl PendingReports {
     pub(super) fn save(mut self) {
         self.shorten_if_too_long();
         if !self.events.is_empty() {
-            // Ignore errors, because the controller has disconnected and cannot receive them. If the report is lost,
-            // the journal still lists all changes and pending refreshes.
+            // Ignore errors, because the controller has disconnected and cannot be notified. Even without this report,
+            // the host's journal still lists all changes and pending refreshes.
             self.reports
                 .keep(&KeptReport::new(self.who, self.started, self.events))
                 .ok();

@@ -38,7 +38,8 @@ impl Uploads for ControllerFiles {
                 .recv_timeout(RESPONSE_TIMEOUT)
                 .map_err(|_| io::Error::other("disconnected"))?;
             match blob.split_first() {
-                // Keep receiving parts after a write error, because unread parts would block all later messages.
+                // After a write error, keep receiving the remaining parts and discard them. Otherwise, they would fill
+                // the queue and block all later messages from the controller.
                 Some((&PART_TAG, part)) => written = written.and_then(|()| target.write_all(part)),
                 Some((&END_TAG, [])) => return written,
                 Some((&END_TAG, message)) => return Err(io::Error::other(String::from_utf8_lossy(message))),

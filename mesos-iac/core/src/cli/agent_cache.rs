@@ -52,8 +52,8 @@ impl AgentCache {
         let mut file = File::open(path).map_err(unreadable)?;
         let entry = self.record_path(path).zip(self.cache_key(&file));
         if let Some(record) = entry.as_ref().and_then(|(path, key)| read_record(path, key)) {
-            // `with_digest` reads only the start of the file, and fails if that part lacks the ELF headers. In that
-            // case, fall back to reading the whole file.
+            // The digest is cached, so `with_digest` reads only the start of the file. That fails if the ELF headers
+            // lie further in. In that case, rewind and read the whole file below.
             if let Ok(program) = AgentProgram::with_digest(path, file.try_clone().map_err(unreadable)?, record.digest) {
                 return Ok(Agent {
                     program,
@@ -63,8 +63,8 @@ impl AgentCache {
             file.rewind().map_err(unreadable)?;
         }
         let program = AgentProgram::read_from(path, &file)?;
-        // Search the executable's bytes for the source digests. Running the executable to get them would fail if it was
-        // built for another architecture.
+        // An agent built from the same sources as this program contains the same source digests. Search its bytes for
+        // them instead of running it, because it may be built for another architecture.
         let has_same_sources = source_digests().into_iter().all(|digest| program.contains(digest));
         if let Some((path, key)) = entry
             && let Ok(digest) = program.digest().parse()

@@ -133,7 +133,8 @@ fn ensure_stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     if copy.is_file() {
         return Some(copy);
     }
-    // Include the process ID, so that concurrent programs write to different files.
+    // Write to a temporary file first. Its name includes the process ID, because several instances of this program may
+    // run `strip` at the same time.
     let fresh = own.with_file_name(format!("{stem}{UNFINISHED_MARKER}{}", std::process::id()));
     let is_stripped = Command::new("strip")
         .arg("-o")
@@ -254,7 +255,7 @@ mod tests {
             assert_eq!(find_agents_with_kinds(&own, &needed).next(), None, "{output}");
         }
 
-        // An installed agent next to the program takes precedence.
+        // An agent that is installed next to the program takes precedence over the one in the build directory.
         let installed = own.with_file_name("mesos-iac-agent");
         create_agent(&installed, &serde_json::to_string(&own_kinds).unwrap());
         assert_eq!(find_agents_with_kinds(&own, &needed).next(), Some(installed));

@@ -405,7 +405,8 @@ impl Command {
             | Self::Apply { .. }
             | Self::Forget { .. } => return self,
         };
-        // clap rejects a host argument together with `--limit`, so at most one is set.
+        // Hosts can be selected with a positional argument or with `--limit`. clap rejects the combination, so `or`
+        // never discards a value.
         selection.limit = selection.limit.take().or(hosts.take());
         self
     }

@@ -175,8 +175,8 @@ fn parse_host(source: &KeyLocations, path: &[String], pattern: String, fields: T
 fn parse_attributes(source: &KeyLocations, path: &[String], values: Table) -> Result<Vec<InputValue>, CliError> {
     let mut all: Vec<InputValue> = Vec::new();
     flatten(source, path, "", values, &mut all)?;
-    // Reject a key that is set twice. The TOML parser accepts `"lab.port" = 1` next to `lab.port = 2`, but both set the
-    // same attribute.
+    // Reject an attribute that is set twice. TOML treats `"lab.port"` and `lab.port` as different keys, but both name
+    // the same attribute.
     let mut seen = BTreeSet::new();
     if let Some(duplicate) = all.iter().find(|input| !seen.insert(&input.key)) {
         let reason = format!(
@@ -206,8 +206,8 @@ fn flatten(
         };
         match value {
             Value::Table(inner) => flatten(source, &path, &key, inner, all)?,
-            // Reject NUL bytes, because a value may end up in an argument, an environment variable or a configuration
-            // file.
+            // Reject NUL bytes. The value may later be used in a command argument, an environment variable or a
+            // configuration file, where NUL is not allowed.
             value if has_nul(&value) => {
                 let error = source.error_at_key(&path, &format!("the value of `{key}` contains a NUL byte"));
                 return Err(error.with_hint("remove `\\u0000` from the value"));

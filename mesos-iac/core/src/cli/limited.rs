@@ -42,9 +42,8 @@ pub(super) fn compile_session<'e>(
     };
     faulty.extend(remove_unrelated_errors(&mut findings, &cluster, &compiled, selected));
     if !problems.is_empty() {
-        // If there are both compile errors and lint errors, report only the compile errors. The lints do not see the
-        // hosts that failed to compile, so they may report a false error with a harmful hint, such as lowering a
-        // quorum.
+        // Some hosts failed to compile, so the lints ran without them. A lint error may therefore be false, and its
+        // hint harmful, such as advice to lower a quorum. Report the compile errors instead.
         if !findings.errors().is_empty() {
             return Err(CliError::from(problems)
                 .with_hint("correct these errors first: without these hosts, the cluster fails the lints"));

@@ -110,9 +110,9 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
         let printed = message.print().map_err(CliError::from);
         return report_result(printed.map(|()| ExitCode::SUCCESS), environment);
     }
-    // clap's error message quotes the user's arguments without escaping control characters. If an argument contains
-    // one, escape the whole message, because the user's control characters cannot be distinguished from clap's color
-    // codes.
+    // clap's message quotes the user's arguments, which may contain control characters. Escaping them in the colored
+    // message would also escape clap's color codes. So if an argument contains one, print an escaped message without
+    // colors.
     let arguments = message.context().map(|(_, value)| value.to_string());
     if arguments.into_iter().any(|value| escape_each_line(&value) != value) {
         Environment::print_error(&escape_each_line(&message.render().to_string()));
@@ -126,8 +126,8 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
 
 /// Converts the result of a command to its exit code. Flushes the output on success, and prints any error.
 fn report_result(result: std::result::Result<ExitCode, CliError>, environment: &Environment) -> ExitCode {
-    // Flush standard output to detect late write errors. Flush only if the command succeeded, so that a write error
-    // cannot hide the command's own failure.
+    // Flush standard output, because writing the buffered text can still fail. Skip this if the exit code is not 0, so
+    // that a write error cannot replace that code.
     let flushed = result.and_then(|status| {
         if status == ExitCode::SUCCESS {
             std::io::stdout().flush()?;
@@ -194,9 +194,9 @@ fn run_built_in_command(
     let inputs = inputs_file::read_inputs(&cli.global.set, &cli.global.inputs)?;
     let needs_lints = cli.command.needs_lints();
     let machines = cli.global.machines.as_path();
-    // Add the addresses and host keys of launched machines to the cluster, with two exceptions. The lab has its own
-    // addresses and keys. `launch` and `terminate` need the unmodified definition, to compare it with the launched
-    // machines.
+    // Add the addresses and host keys of the machines that `launch` created to the cluster. Skip this for the lab,
+    // whose hosts have their own addresses and keys. Also skip it for `launch` and `terminate`, which compare the
+    // unmodified definition with the existing machines.
     let adds_launched = !cli.global.lab
         && !matches!(
             cli.command,
@@ -230,13 +230,15 @@ fn run_built_in_command(
     };
     match command {
         Command::Check { deny_warnings } => {
-            // Do not fail on lint errors here, because `check` prints the findings itself.
+            // Call `compile` directly instead of `compiled`, which fails on lint errors. `check` prints those errors
+            // itself.
             match define().and_then(|cluster| compile(cluster, terminal, needs_lints)) {
                 Err(problems) if terminal.format == Format::Json => commands::print_compile_errors(&problems),
                 session => commands::check(&session?, deny_warnings),
             }
         }
-        // Some commands below do not compile the cluster, so that they also work while required attributes are unset.
+        // Compiling the cluster fails while a required attribute is unset. Commands such as `lints` and
+        // `list attributes` must still work then, so they do not call `compiled`.
         Command::Lints { name } => commands::show_lints(&terminal, name.as_deref()),
         Command::List {
             what: ListSubject::Attributes,

@@ -35,8 +35,8 @@ pub(super) fn select_for_run(
             let error = CliError::usage("cannot use `--only` with a saved plan: the plan determines the resources");
             return Err(error.with_hint("pass `--only` to `plan -o FILE`, then run `apply FILE` without it"));
         }
-        // Select resources on all hosts of the saved plan, ignoring `--limit`. Host A may be in the plan only to
-        // provide a value to host B, and `--limit` may exclude B.
+        // Resolve the plan's `--only` values on all hosts of the plan, even those that `--limit` excludes. A resource
+        // on host A may be selected only because host B needs its value. Without B, that resource would be missed.
         PlanFileUsage::Obey(saved) => {
             let planned = session.compiled.hosts.iter();
             let planned: Vec<_> = planned.filter(|host| saved.hosts.contains_key(host.name())).collect();

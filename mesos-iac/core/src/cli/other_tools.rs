@@ -58,7 +58,7 @@ pub(super) fn add_hint(mut error: Error) -> Error {
     if let Some((_, tip)) = tip {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![(*tip).into()]));
         error.remove(ContextKind::SuggestedArg);
-        // Remove the usage line, which would show clap's wrong guess at the intended option.
+        // clap puts a similarly spelled option into the usage line. That guess is wrong here, so remove the line.
         error.remove(ContextKind::Usage);
     }
     error

@@ -42,7 +42,8 @@ fn read_hidden_line(prompt: &str) -> io::Result<Option<SecretText>> {
     let mut terminal = File::options().read(true).write(true).open("/dev/tty")?;
     let original = tcgetattr(&terminal)?;
     let mut hidden = original.clone();
-    // Make Ctrl-C end the input line instead of killing the program, so that the terminal's echo is always restored.
+    // Turn off the echo. Also make Ctrl-C end the input line instead of killing the program, which would leave the echo
+    // turned off.
     hidden.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
     hidden.local_modes.insert(LocalModes::ICANON);
     hidden.special_codes[SpecialCodeIndex::VEOL] = original.special_codes[SpecialCodeIndex::VINTR];

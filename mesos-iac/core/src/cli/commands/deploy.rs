@@ -176,8 +176,8 @@ impl DeployRun<'_> {
         }
         if !prune && !removed.is_empty() {
             self.print_orphaned_workloads(&candidate.catalog.host, &removed)?;
-            // A workload that still runs after its removal from the definition counts as a difference, even without
-            // `--prune`.
+            // Without `--prune`, workloads that were removed from the definition keep running. The cluster then differs
+            // from the definition, so the result is "changed".
             verdict.add(Grade::Changed);
         }
         Ok(())
@@ -271,8 +271,8 @@ fn find_connection_error(events: &[FleetEvent]) -> Option<String> {
                 Planned::Failed(error) => Some(error),
                 _ => None,
             });
-            // The scheduler counts as unreachable only if the first resource failed and all other resources failed or
-            // were skipped. Any other result proves that the scheduler answered.
+            // Assume that the scheduler is unreachable only if the first resource failed and every other one failed or
+            // was skipped. If any resource was planned successfully, the scheduler must have answered.
             let first = failed.next().flatten()?;
             let all_failed = (plan.resources.iter())
                 .all(|resource| matches!(resource.planned, Planned::Failed(_) | Planned::Skipped { .. }));

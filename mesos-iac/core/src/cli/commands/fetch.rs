@@ -48,7 +48,8 @@ pub(in super::super) fn fetch(
     let options = fleet_options(session.terminal.environment, connection);
     let access = prepare_access(session.terminal.environment, connection, &hosts)?;
     let results = run_command_with_output_limit(tasks, &command, &options, access, TIME_LIMIT, 2 * MAX_BYTES)?;
-    // Save all files before printing anything. If standard output is closed, the first print ends the command.
+    // Collect the output lines and print them only after all files are saved. If standard output is closed, printing
+    // fails and ends the command, which would leave the remaining files unsaved.
     let (mut verdict, mut lines) = (Verdict::new(), Vec::new());
     for result in &results {
         let host = &result.host;

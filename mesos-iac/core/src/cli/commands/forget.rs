@@ -47,7 +47,8 @@ pub(in super::super) fn forget(
                 result: HostResult::Planned(plan),
                 ..
             } => orphans.extend(plan.orphans.into_iter().map(|orphan| orphan.id)),
-            // The host returned no plan. Its name is enough here, because `execute` prints the host's error later.
+            // The host returned no plan. Record only its name, for the error message below. If the command gets past
+            // that check, `execute` contacts the host again and prints any error.
             FleetEvent::HostFinished { host, .. } => unavailable.push(host),
             _ => {}
         }

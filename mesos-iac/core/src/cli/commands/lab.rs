@@ -247,8 +247,8 @@ fn print_hosts(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
 
 /// Runs a command on a lab host by replacing this process (`exec`). Returns only if the command cannot be started.
 fn exec(lab: &Lab, cluster: &Cluster, host: &HostName, arguments: &[OsString]) -> Result<ExitCode, CliError> {
-    // For a host that is not in the cluster, prefer the error from `selection::selected_names` to the lab's error,
-    // because it suggests valid names.
+    // `lab.command` may fail because the cluster has no such host. In that case, return the error from `selected_names`
+    // instead, because it suggests valid host names.
     let explain = |error: LabError| {
         selection::selected_names(cluster, Some(host.as_str()))
             .err()

@@ -100,8 +100,8 @@ fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
             ("qualified name", Cell::text(role)),
             ("rolling update", joined(summary.updates)),
         ];
-        // Keep the JSON field `rollout`, because programs written for the first release may read it. The table omits
-        // the field, because the `rolling update` column already shows the effect of the rollout settings.
+        // Add `rollout` only to the JSON output, where scripts written for the first release may still read it. The
+        // table does not need it, because the `rolling update` column covers those settings.
         if session.terminal.format == Format::Json {
             cells.push(("rollout", joined(summary.rollouts)));
         }
@@ -158,8 +158,8 @@ fn attribute_rows(cluster: &Cluster, all: bool) -> Vec<Row> {
         .filter(|name| cluster.sets(name))
         .map(|name| prefix(name))
         .collect();
-    // Unless `all` is set, hide the unused built-in attributes, which would clutter every listing. An attribute counts
-    // as used if the definition sets any attribute with the same prefix (the name up to its last dot).
+    // Unless `all` is set, hide the built-in attributes, which would clutter the listing. Keep those that share a
+    // prefix with an attribute that the definition sets: setting `a.b.x` also shows `a.b.y`.
     let shown = attributes
         .values()
         .filter(|spec| all || !spec.is_own() || set.contains(&prefix(&spec.name)));

@@ -151,8 +151,8 @@ fn read_lock_file(file: &Path) -> Result<Lock, CliError> {
 }
 
 fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Result<(Lock, Changes), CliError> {
-    // Treat an empty lock file as missing, because it is a placeholder. It lets a program that embeds the file with
-    // `include_str!` compile before the first `mirror lock`.
+    // A program that embeds the lock file with `include_str!` compiles only if the file exists. Before the first
+    // `mirror lock`, the user therefore creates an empty file. Treat that placeholder as a missing file.
     let has_content = fs::metadata(file).is_ok_and(|metadata| metadata.len() > 0 || !metadata.is_file());
     let old = has_content.then(|| read_lock_file(file)).transpose()?;
     let new = directory::create_lock(directory)?;
@@ -167,7 +167,8 @@ fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Resu
             "restore the files, or use `--accept-changed`; hosts that have these versions do not reinstall them",
         ));
     }
-    // Write the lock file only if it changed, because a new timestamp makes Cargo rebuild the program.
+    // Write the lock file only if it changed. The program may embed the file, and a new modification time would then
+    // make Cargo rebuild the program.
     if old.as_ref() != Some(&new) {
         let draft = file.with_extension(format!("{}.tmp", std::process::id()));
         let written =

@@ -35,7 +35,8 @@ pub(in super::super) fn trust(
         &remote,
     )?;
     let mut verdict = Verdict::new();
-    // Remember the decision for each chain of hops, so that a shared jump host is shown only once.
+    // Several hosts may share a jump host, whose key should be reviewed only once. Remember whether each hop was
+    // trusted, and identify the hop by the route that leads to it.
     let mut decided: Vec<(Vec<Target>, bool)> = Vec::new();
     for route in &routes {
         let (hops, mut path) = (route.hops(), Vec::new());
