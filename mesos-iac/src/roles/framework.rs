@@ -176,8 +176,9 @@ impl Framework<'_> {
             None => Some(java::default_package(cx)?),
         };
         if let Some(java) = java {
-            // Java is ordered before the service only on rpm hosts without Upstart. Adding this ordering on other hosts
-            // would change their catalogs and invalidate their saved plans.
+            // Install Java before the service starts. Only rpm hosts without Upstart declare this dependency. Adding it
+            // for other hosts would change their catalogs, and a changed catalog invalidates the plans that users have
+            // saved.
             let is_ordered = uses_rpm(cx) && placement.init != Init::Upstart;
             cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
         }
@@ -244,7 +245,8 @@ impl Framework<'_> {
         }
         if self.placement.init == Init::Upstart {
             let exec = match has_variables {
-                // Load the environment file in the Upstart job itself, because some start scripts don't read that file.
+                // The program's start script may not read the environment file, so the Upstart job exports the
+                // variables from that file before it runs the program.
                 true => format!("/bin/sh -c 'set -a; . {variables}; exec {}'", self.program),
                 false => self.program.clone(),
             };

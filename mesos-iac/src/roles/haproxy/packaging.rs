@@ -63,12 +63,12 @@ pub(super) fn declare_prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> R
 /// Declares the start options that make HAProxy load the bridge's app configuration in addition to `haproxy.cfg`.
 pub(super) fn declare_start_options(cx: &mut Cx<'_>, installed: &Installed) -> Handle<File> {
     if !uses_rpm(cx) {
-        // Repeat the package's default option `-S …`, because setting `EXTRAOPTS` replaces the default options.
+        // The package passes `-S …` by default. Setting `EXTRAOPTS` replaces that default, so include `-S …` here too.
         let options = format!("EXTRAOPTS=\"-S /run/haproxy-master.sock -f {GENERATED_DIRECTORY}\"\n");
         return cx.add(file("/etc/default/haproxy").content(options).after(installed.clone()));
     }
-    // On rpm hosts, override `ExecStart` in a drop-in instead of writing an options file. The units of different rpm
-    // packages read their options from different files and variables, or read no options at all.
+    // On rpm hosts, no single options file works for all HAProxy packages: their systemd units read different files and
+    // variables, or none at all. Replace the whole `ExecStart` command in a drop-in instead.
     cx.add(directory("/etc/systemd/system/haproxy.service.d"));
     let start = format!("/usr/sbin/haproxy -Ws -f {HAPROXY_CONFIG} -f {GENERATED_DIRECTORY} -p /run/haproxy.pid");
     let unit = unit_file("haproxy")

@@ -28,8 +28,8 @@ fn check_addresses(cx: &LintCx<'_>) {
             for flag in ["ip", "advertise_ip", "hostname"] {
                 let Some(setting) = mesos.get(flag) else { continue };
                 let value = setting.value.trim();
-                // Do not report a flag that is set to the host's own address, even if another host has that address
-                // too. `check_duplicate_addresses` reports shared addresses.
+                // Two hosts may have the same address. `is_own` keeps the check below from reporting this host's own
+                // address as "the address of another host". `check_duplicate_addresses` already reports the duplicate.
                 let is_own = host.view().addr().is_ok_and(|own| own == value);
                 if is_loopback(value) {
                     let message = format!(
@@ -73,8 +73,8 @@ fn check_duplicate_addresses(cx: &LintCx<'_>) {
     }
     for (address, hosts) in owners {
         if hosts.len() > 1 && !is_loopback(address) {
-            // Abbreviate the host names into ranges, because there can be many. For example, the definition may give
-            // every host the address of a shared gateway.
+            // Many hosts can have the same address, for example that of a shared gateway. Fold their names into ranges
+            // to keep the message short.
             let names = fold_names(hosts.iter().map(|host| host.name()));
             let message = format!("{names} have the same address {address}");
             let finding = ADDRESS_TWICE.finding(message).hint(

@@ -100,9 +100,9 @@ fn check_work_dir(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
 fn check_undeclared_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon) {
     let other = daemon.other();
     let is_installed = host.get::<Package>("mesos").is_some_and(Package::is_present);
-    // Most Mesos packages contain units for both the master and the agent. Photon's package starts no daemon, because
-    // it has no units and no start script. A Photon host that uses the start script must have a different package, so
-    // assume that it has the units.
+    // Most Mesos packages install systemd units that start both the master and the agent. The exception is the package
+    // of Photon OS, which has neither units nor the start script `mesos-init-wrapper`. If a Photon host uses that
+    // script anyway, Mesos comes from another package, so assume that the units exist.
     let has_units = host.view().family() != Some(Family::Photon)
         || read_mesos(host, daemon).is_some_and(|mesos| mesos.uses_start_script);
     if is_installed && has_units && read_mesos(host, other).is_none() && other.is_declared_running(host).is_none() {
@@ -195,8 +195,8 @@ fn check_docker(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>) {
     if let (Some(docker), Some(release)) = (release::docker_release(host), agent.release)
         && let Some(reason) = clash(release.version(), docker.version())
     {
-        // Use the same message as the role `MesosAgent`, which also reports this lint. Identical findings are shown
-        // only once.
+        // The role `MesosAgent` reports this problem too. Keep both messages identical, so that the user sees only one
+        // finding.
         let message = format!("Mesos {release} does not work with Docker {docker}: {reason}");
         let hint = "use Mesos 0.23 or later with Docker 1.0 or later, or Mesos 0.20 to 0.22 with Docker 1.0 to 1.7";
         cx.report(finding(&DOCKER_VERSION, host, None, message).hint(hint));

@@ -88,8 +88,8 @@ fn check_app_conflicts(cx: &LintCx<'_>) {
         .flat_map(|deployment| &deployment.workloads)
         .map(App::new)
         .collect();
-    // Sort the apps by path, as the bridge does. If several apps request the same port, the bridge gives the port to
-    // the first app in this order.
+    // If several apps request the same port, the HAProxy bridge gives it to the app whose path sorts first. Sort the
+    // same way, so that the checks below pick the same app.
     apps.sort_by(|one, other| one.joined_path.cmp(&other.joined_path));
     if let Some(lowest) = lowest_ports.first() {
         check_service_ports(cx, &apps, *lowest);

@@ -31,8 +31,8 @@ fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>
     let Some(file) = host.file(path.strip_prefix("file://").unwrap_or(path)) else {
         return;
     };
-    // Warn about a credentials file that is not JSON. Skip a file that starts with `«`, the placeholder for a secret,
-    // because the format of the secret is unknown.
+    // Warn if the credentials file is not JSON. A leading `«` means that the file starts with a secret, which lints see
+    // only as a placeholder such as `«env:NAME»`. The secret might be JSON, so do not warn in that case.
     if !file.text.trim_start().starts_with(['{', '«']) && mesos.release.is_none_or(|release| release.is_at_least(1, 0))
     {
         let message = format!("{} has the text format, which is deprecated since 1.0", file.path);

@@ -146,8 +146,8 @@ fn check_myid_file(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>
             );
         }
         None if config.servers.len() > 1 => {
-            // The definition has no `myid` file with readable text. The file may still be declared with other content,
-            // such as binary data, or a command may create it. Report the file as missing only if neither is the case.
+            // The lint found no text for the file `myid`, but the file may still exist: the definition may declare it
+            // with binary content, or a command may create it. Rule out both before reporting the file as missing.
             let data = config.get("dataDir").map_or("", |(data, _)| data);
             let is_declared = host.get::<File>(&format!("{data}/myid")).is_some();
             if !is_declared
@@ -189,8 +189,8 @@ fn check_own_server_entry(
             format_servers(&config.servers)
         ),
         Some(server) => match members_by_address.get(server.address) {
-            // The ID is wrong if its `server` line has the address of another host. Skip the case where both hosts
-            // share that address, because the lint `address-twice` reports it.
+            // `zoo.cfg` assigns this ID to the address of another host, so this host has the wrong ID. The exception is
+            // that both hosts have the same address, which the lint `address-twice` reports.
             Some(other) if *other != index && host.view().addr().ok() != Some(server.address) => {
                 format!(
                     "the server on {} has the ID {id}, which belongs to {} in {}",

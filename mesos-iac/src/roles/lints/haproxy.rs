@@ -62,8 +62,8 @@ fn check_haproxy(cx: &LintCx<'_>) {
             for section in &config.sections {
                 config.check_section(section);
             }
-            // Check only files with a `global` or `defaults` section. Other files may be fragments whose timeouts and
-            // backends are defined elsewhere.
+            // A file without a `global` or `defaults` section may be only one part of the configuration. Skip the next
+            // two checks for such a file, because another file may define its timeouts and backends.
             if config
                 .sections
                 .iter()

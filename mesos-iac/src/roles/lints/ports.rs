@@ -56,7 +56,8 @@ fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Liste
     for listener in listeners {
         let address = listener.address.as_deref();
         let candidates = match address {
-            // A listener on the wildcard address conflicts with every other listener on the same port.
+            // `None` is the wildcard address, which overlaps with every address. Compare with `highest`: of the earlier
+            // listeners on any address, the one whose port range ends highest.
             None => [highest, None],
             Some(_) => [
                 highest_by_address.get(&address).copied(),
@@ -110,8 +111,8 @@ fn task_ports(host: &LintHost<'_>) -> Vec<RangeInclusive<u16>> {
     let Some(setting) = agent.get("resources") else {
         return vec![DEFAULT_TASK_PORTS];
     };
-    // A value that cannot be parsed either refers to a file on the host or is invalid. Return no ports in both cases.
-    // The lint `resource-grammar` reports invalid values.
+    // Parsing fails if the value refers to a file on the host or is invalid. Either way the ports are unknown, so
+    // return none. The lint `resource-grammar` reports invalid values.
     let Ok(resources) = setting.value.parse::<Resources>() else {
         return Vec::new();
     };

@@ -65,7 +65,7 @@ fn find_command_after_assignment(line: &str) -> Option<(&str, &str)> {
     let command = rest.trim_start_matches(separators);
     let first = command.split(separators).next().unwrap_or_default();
     let is_assignment = first.split_once('=').is_some_and(|(name, _)| is_variable_name(name));
-    // The text after the value is harmless if it is empty, a comment, another assignment or an `export`.
+    // The rest of the line runs no unintended command if it is empty, a comment, another assignment or an `export`.
     let is_harmless = command.is_empty() || command.starts_with('#') || is_assignment || first == "export";
     (!is_harmless).then_some((name, command))
 }

@@ -193,8 +193,8 @@ fn check_zookeeper_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
         let Some(paths) = paths_by_server.next() else { continue };
         let path = client.url.path.as_str();
         let expected = match client.is_master {
-            // Report a master only if its path is another master's path plus a trailing slash. Any other difference may
-            // mean that the masters belong to different clusters.
+            // Masters with different paths may belong to different clusters, which is valid. Report only a stray
+            // trailing slash: this master uses `/mesos/`, for example, while another uses `/mesos`.
             true => paths
                 .iter()
                 .find(|other| differs_by_slash(path, other) && path.ends_with('/')),
@@ -216,7 +216,8 @@ fn check_zookeeper_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
 
 /// Reports daemons whose ZooKeeper server list differs from the most common list in their cluster.
 fn check_server_lists(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
-    // Group the clients by ZooKeeper server and path. Within each group, count how often each server list occurs.
+    // Treat clients as one cluster if they share a ZooKeeper server and use the same path. For each pair of server and
+    // path, count how many clients use each list of servers.
     let mut lists: BTreeMap<(&str, &str), BTreeMap<&BTreeSet<String>, usize>> = BTreeMap::new();
     for client in clients.iter().filter(|client| !client.url.is_loopback()) {
         for server in &client.url.servers {
@@ -302,8 +303,8 @@ fn check_missing_ensemble_servers(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_
 
 fn check_missing_local_zookeeper(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     for client in clients {
-        // Check the ZooKeeper address only if it is known. The address is known if the definition sets it or installs
-        // the Mesos package, which provides a default.
+        // The ZooKeeper address comes either from the definition or from the Mesos package's default, `localhost`. Rely
+        // on that default only if the definition installs the package. Otherwise the address on the host is unknown.
         let is_declared = client.setting.id.is_some() || release::find_package(client.host, &["mesos"]).is_some();
         if client.url.is_loopback() && is_declared && cx.hosts().len() > 1 && !has_zookeeper(client.host) {
             let message = format!(

@@ -165,8 +165,9 @@ impl Marathon {
 impl Declares for Marathon {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         cx.expose(HasJava);
-        // Expose the endpoint only if the host's address is an IP address. If it is a DNS name, the user must pass
-        // Marathon's address to `HaProxy` explicitly.
+        // The role `HaProxy` finds Marathon through the `MarathonApi` endpoint, which can only hold an IP address. If
+        // the host's address is a DNS name, expose no endpoint. The user must then pass Marathon's address to `HaProxy`
+        // explicitly.
         if let Ok(address) = cx.addr()?.parse::<IpAddr>() {
             let mut api = MarathonApi::at((address, self.port).into(), self.version);
             if let Some(credentials) = &self.credentials {

@@ -296,8 +296,8 @@ impl MesosAgent {
             return;
         };
         if let Some(reason) = clash(self.mesos.version, docker.version).filter(|_| flags.iter().any(uses_docker)) {
-            // Use the same message as the check in `lints/agents.rs`, so that the two identical findings are shown only
-            // once.
+            // `lints/agents.rs` reports this problem too. Keep both messages identical, so that the user sees only one
+            // finding.
             let message = format!(
                 "Mesos {} does not work with Docker {}: {reason}",
                 self.mesos.version, docker.version
@@ -367,9 +367,9 @@ impl Declares for MesosAgent {
                 .add_to(&mut gate);
             defaults = defaults.set(agent::CREDENTIAL, path);
         }
-        // Decide how to pass attributes and resources. Layouts with a flag directory use one file for each attribute
-        // and resource, and other layouts use flags. Resources that require JSON, such as disks with a source, are
-        // always passed as a flag.
+        // If the layout has a flag directory, each attribute and each resource gets its own file there. Otherwise, pass
+        // them in `--attributes` and `--resources`. Resources that need JSON (the text starts with `[`) cannot be split
+        // into files, so they always go in `--resources`.
         let has_flag_directory = matches!(mesos.layout.flags, FlagStorage::Wrapper | FlagStorage::ApacheWrapper);
         let resources_in_directory = has_flag_directory && !self.resources.to_string().starts_with('[');
         if !has_flag_directory && !attributes.is_empty() {
@@ -386,7 +386,8 @@ impl Declares for MesosAgent {
         {
             cx.report(finding);
         }
-        // Read the final flag values, because the definition may override the role's defaults.
+        // Build the agent's identity from the merged `flags`, because a flag that the user sets overrides the role's
+        // own setting.
         let flag_text = |name: &str| {
             flags.iter().find_map(|flag| match flag.value() {
                 FlagText::Text(text) if flag.name() == name => Some(text.as_str()),
@@ -437,8 +438,8 @@ impl Declares for MesosAgent {
         self.check_drain_settings()?;
         let mut api = self.mesos.local_api(cx, &self.flags, self.port)?;
         if let AgentAddress::OfInterface(pattern) = &self.address {
-            // Give the health check the text of the address script. A path would not work, because the file may not
-            // exist until this host has been updated.
+            // The health check finds the agent's address by running a script. Pass the script's text instead of its
+            // path, because the check may run before the script has been installed on the host.
             api.addresses = vec![DaemonAddress::PrintedBy(render_address_script(pattern)?)];
         }
         let mut update = DaemonChecks::mesos_agent()

@@ -155,8 +155,8 @@ impl DaemonSetup<'_> {
         if self.daemon == Daemon::Master {
             content = content.and(Content::text(format!("PORT={}\n", self.port)));
         }
+        // `mesos-init-wrapper` copies this variable to the daemon's command line, which every user of the host can see.
         // If the ZooKeeper URL contains a password, pass a `file://` reference instead of the URL itself.
-        // `mesos-init-wrapper` puts the value on the command line, where every user of the host could see the password.
         content = content.and(Content::text(match self.zk_url_has_password() {
             true => format!("{variable}=file:///etc/mesos/zk\n"),
             false => format!("{variable}=`cat /etc/mesos/zk`\n"),
@@ -193,8 +193,8 @@ impl DaemonSetup<'_> {
         self.declare_common_variables(cx, &mut changes);
         self.declare_wrapper_variables(cx, &mut changes);
         let zk = self.zk_flag_name();
-        // `mesos-init-wrapper` sets some flags from variables. Do not also write files for those flags, because the
-        // daemons reject a flag that is passed twice.
+        // `mesos-init-wrapper` already passes these flags to the daemon, based on variables in `/etc/default`. A flag
+        // file would pass the same flag a second time, which the daemon rejects. Write no files for these flags.
         let is_variable = |flag: &&CheckedFlag| match flag.name() {
             "log_dir" => true,
             "port" => self.daemon == Daemon::Master,
@@ -204,8 +204,8 @@ impl DaemonSetup<'_> {
         declare_flag_directory(cx, &directory_path, in_files, &self.gate, &mut changes)?;
         if let Some(flag) = self.flag(zk) {
             let content = match flag.value() {
-                // The daemon reads a URL with a password directly from `/etc/mesos/zk`. Omit the trailing newline,
-                // which the daemon would treat as part of the URL.
+                // If the URL contains a password, the daemon reads `/etc/mesos/zk` itself and would treat a trailing
+                // newline as part of the URL. Write the URL without a newline.
                 FlagText::Secret(url) => Some(url.clone()),
                 _ => flag.file().map_err(Problems::from)?.map(|flag_file| flag_file.content),
             };
@@ -217,8 +217,8 @@ impl DaemonSetup<'_> {
         ] {
             let Some(files) = files else { continue };
             let files = files.map_err(super::invalid_value)?;
-            // Do not declare an empty subdirectory. If the subdirectory exists on the host, `declare_flag_directory`
-            // above removes it.
+            // Without files, leave the subdirectory undeclared. `declare_flag_directory` above removes everything
+            // undeclared from the parent directory, including a subdirectory left by an earlier run.
             if files.is_empty() {
                 continue;
             }
@@ -246,8 +246,8 @@ impl DaemonSetup<'_> {
         self.declare_common_variables(cx, &mut changes);
         let path = format!("/etc/default/{}", self.config_name());
         changes.add(cx.add(file(path).content(content).after(self.gate.clone())));
-        // Keep the flag directory empty. `mesos-init-wrapper` would convert any flag files to arguments, which override
-        // the variables.
+        // Keep the flag directory empty. `mesos-init-wrapper` turns each file in it into a command-line flag, which
+        // would override the environment variables written above.
         changes.add(
             cx.add(
                 directory(format!("/etc/{}", self.config_name()))

@@ -175,8 +175,8 @@ impl Declares for MesosMaster {
             .value_as_text("quorum")
             .and_then(|quorum| quorum.parse().ok())
         {
-            // If the user sets `--quorum`, some masters may be outside this definition. The list of masters could then
-            // be incomplete, so do not pass it to the health check.
+            // If the user sets `--quorum`, the cluster may have masters that this definition does not declare. `peers`
+            // could then be incomplete, so do not pass it to the health check.
             Some(quorum) => DaemonChecks::mesos_master(quorum, None),
             None => DaemonChecks::mesos_master(u32::try_from(quorum(masters.len())).unwrap_or(u32::MAX), Some(peers)),
         };

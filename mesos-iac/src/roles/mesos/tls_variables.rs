@@ -71,8 +71,8 @@ pub(in crate::roles) fn tls_variable_support(variable_name: &str, version: Versi
     let is_newer = RENAMED_VARIABLES.iter().any(|(_, newer)| *newer == name);
     let is_known =
         is_newer || VARIABLE_NAMES.contains(&name) || (name == "ENABLE_SSL_V2" && version < Version::new(1, 0, 0));
-    // A variable with the short prefix `SSL_` may belong to another program. This applies to names that Mesos does not
-    // know, and to `SSL_CERT_FILE`, which OpenSSL also reads.
+    // Other programs also use variables that start with `SSL_`. Such a variable may belong to another program if Mesos
+    // does not know its name, or if it is `SSL_CERT_FILE`, which OpenSSL reads too.
     let is_foreign = !is_known || name == "CERT_FILE";
     let is_old_prefix = long.is_none() && version >= Version::new(1, 0, 0);
     if long.is_none() && is_foreign && (is_old_prefix || !is_known || version < FIRST_VERSION_WITH_TLS) {

@@ -107,8 +107,9 @@ impl<'c> Firewall<'c> {
                 id = id.or(Some(&entry.id)).filter(|_| !open.is_empty());
             }
             let is_open_zone = |zone: &FirewalldZone| zone.target() == Some("ACCEPT");
-            // Built-in zones such as `trusted` accept more connections than `public` does. The open ports are therefore
-            // unknown if the default zone is not `public`, unless the definition sets that zone's target.
+            // The default zone may be a built-in zone such as `trusted`, which accepts connections that no declared
+            // rule allows. The open ports are known only if the default zone is `public`, or if the definition sets the
+            // zone's `target` (the action for packets that match no rule).
             let is_unknown_zone = |default: &FirewalldDefaultZone| {
                 let target = host.get(default.name()).and_then(FirewalldZone::target);
                 default.name() != "public" && target.is_none()
@@ -206,8 +207,8 @@ fn parse_ufw_rule(arguments: &[String]) -> RuleEffect {
                 Some(ports) if protocol == "tcp" => RuleEffect::Opens(ports),
                 Some(_) => RuleEffect::Nothing,
                 None if ["ssh", "OpenSSH"].contains(&port) => RuleEffect::Opens(vec![22..=22]),
-                // Any other word is a service name or an application profile. Its ports are defined on the host, so
-                // they are unknown here.
+                // Any other word names a service or a ufw application profile. The ports for such a name are defined on
+                // the host, so the lint cannot know them.
                 None => RuleEffect::Unknown,
             }
         }

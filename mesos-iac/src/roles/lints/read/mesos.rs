@@ -201,8 +201,8 @@ pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Meso
         uses_start_script,
         role,
     };
-    // Apply the package's defaults only if the definition installs Mesos or manages one of its files. Otherwise the
-    // configuration on the host is unknown.
+    // The Mesos package installs default settings. Assume that the host has them only if the definition installs the
+    // package or manages a Mesos configuration file. Otherwise the configuration on the host is unknown.
     let is_configured = release::find_package(host, &["mesos"]).is_some()
         || host
             .files()
@@ -378,13 +378,14 @@ impl<'c> Mesos<'c> {
         let packaged: &[(&str, &str)] = match self.role {
             "master" => &[("quorum", "1"), ("work_dir", "/var/lib/mesos")],
             "slave" => &[("work_dir", "/var/lib/mesos")],
-            // No package installs default flag files in `/etc/mesos-agent`.
+            // The remaining case is `agent`. No package installs flag files in its directory, `/etc/mesos-agent`.
             _ => &[],
         };
         for (name, value) in packaged {
             let path = format!("{directory}/{name}");
-            // The package's default file applies only if the definition neither replaces nor removes it. A directory
-            // declared with `exclusive()` removes all undeclared files, except those it is configured to keep.
+            // The package installs this flag file, but the definition can override it in two ways: by declaring the
+            // same path, or by declaring the directory as `exclusive()`, which deletes undeclared files unless told to
+            // keep them. Use the package's value only if neither happens.
             let keeps_file = |directory: &Directory| directory.keeps(name);
             if host.get::<File>(&path).is_none() && host.get::<Directory>(&directory).is_none_or(keeps_file) {
                 self.settings.push(Setting {

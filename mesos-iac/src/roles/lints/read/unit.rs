@@ -56,8 +56,8 @@ pub(crate) fn units<'a, 'c>(host: &'a LintHost<'c>) -> Vec<Unit<'a, 'c>> {
                 is_complete,
                 lines,
             }),
-            // The unit file was found after one of its drop-ins. Insert the unit file's lines at the start, so that the
-            // drop-ins override those lines.
+            // `unit` so far holds only lines from drop-ins, and `file` is the main unit file. Put the lines of the main
+            // file first, because drop-ins override them.
             Some(unit) if is_complete => {
                 unit.file = file;
                 unit.is_complete = true;
