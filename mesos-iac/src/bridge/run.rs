@@ -65,9 +65,9 @@ pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let last = State::read(&config.state);
     let haproxy_ports = last.as_ref().map(|last| last.ports.clone()).unwrap_or_default();
     let foreign_ports = match last.is_none() && config.output.as_path().exists() {
-        // The generated file exists but the state file is missing, so the bridge cannot tell HAProxy's ports from those
-        // of other programs. Assume that no other program uses a port. Otherwise the bridge would skip apps whose ports
-        // HAProxy itself holds.
+        // The state file records which ports belong to HAProxy. If it is missing but the generated configuration
+        // exists, any listening port may be HAProxy's. Treat no port as foreign, or the bridge would skip the apps that
+        // HAProxy already serves.
         true => BTreeSet::new(),
         false => &listening_ports() - &haproxy_ports,
     };

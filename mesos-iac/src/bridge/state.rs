@@ -140,7 +140,8 @@ mod tests {
         state.write(&path).unwrap();
         assert_eq!(State::read(&path), Some(state));
         let file = directory.path().join("state.json");
-        // An earlier release wrote this state. Do not edit it: it tests backward compatibility.
+        // This JSON is a state file from an earlier release, which must stay readable. Do not update it when the format
+        // changes.
         std::fs::write(&file, r#"{"format":1,"file":"00","is_loaded":false,"ports":[80]}"#).unwrap();
         assert!(State::read(&path).is_some());
         std::fs::write(&file, r#"{"format":2,"file":"00","is_loaded":false,"ports":[80]}"#).unwrap();

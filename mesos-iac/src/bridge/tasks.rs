@@ -94,7 +94,8 @@ pub fn parse_tasks(text: &str) -> Tasks {
             tasks.lines += 1;
             continue;
         }
-        // An invalid port still uses up an index, so that labels such as `HAPROXY_1_VHOST` match the right port.
+        // Labels such as `HAPROXY_1_VHOST` refer to an app's ports by index. Count invalid ports too, so that the later
+        // ports keep their indexes.
         let next = next_index.entry(app).or_default();
         let index = *next;
         *next += 1;

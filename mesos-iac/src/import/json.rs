@@ -284,7 +284,8 @@ impl Parser<'_> {
                     .iter()
                     .find(|field| matches!(&*field.name, "key" | "name"))
                     .and_then(Node::text),
-                // In Marathon, `{"secret": NAME}` only names an entry of the secret store, so do not hide NAME.
+                // `parse_value` hides a value whose label suggests a secret. In Marathon's `{"secret": NAME}`, NAME
+                // only refers to an entry of the secret store and need not be hidden, so pass no label.
                 "secret"
                     if ["/env/", "/volumes/", "/pullConfig"]
                         .iter()

@@ -92,7 +92,7 @@ impl ChronosJob {
             (None, None) => {}
             (None, Some(_)) => diff.push("job", "present", Shown::Absent),
             (Some(desired), None) => {
-                // Resolve the secrets only to validate them, so that an unusable secret is reported as early as `plan`.
+                // Read the secrets and discard their values, so that `plan` already reports a secret that is unusable.
                 reveal_secrets(desired, system)?;
                 diff.push("job", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }

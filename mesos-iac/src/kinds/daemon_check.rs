@@ -57,9 +57,9 @@ impl Converge for DaemonCheck {
             }
             PassCondition::MasterInQuorum { quorum, peers } => {
                 let metrics = daemon.fetch_metrics()?;
-                // Ignore missing metrics: old Mesos releases lack them, and so do masters without a replicated log.
-                // Require a quorum instead of all masters, so that one stopped master does not make the others look
-                // unhealthy.
+                // `ensemble_size` counts the masters that take part in the replicated log. Require only a quorum, so
+                // that one stopped master does not make the others look unhealthy. Skip a metric that is missing, as it
+                // is in old Mesos releases and on masters without a replicated log.
                 for (name, minimum) in [("registrar/log/recovered", 1), ("registrar/log/ensemble_size", *quorum)] {
                     if let Some(value) = metrics.get(name).filter(|value| *value < minimum.into()) {
                         diff.push(name, value.to_string(), format!("at least {minimum}"));
@@ -118,7 +118,7 @@ fn count_leaders(
     if leaders > 0 || is_complete {
         return Ok(leaders);
     }
-    // No leader was found, but some masters could not be queried, perhaps because they still use their old port or
-    // password. Ask the local standby master instead: it responds with status 503 if it knows of no leader.
+    // The leader may be a master that could not be queried, for example because it still uses its old port or password.
+    // So ask the local master whether it knows of a leader. It responds with status 503 if it does not.
     Ok(usize::from(master.get("/master/maintenance/status")?.status != 503))
 }

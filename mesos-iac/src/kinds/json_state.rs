@@ -96,7 +96,8 @@ fn compare_objects(path: &str, desired: &Json, revealed: &Json, current: Option<
 }
 
 fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, current: Option<&Json>, diff: &mut Diff) {
-    // A manually set environment variable may hold a secret, so the diff hides the current values of all variables.
+    // Someone may have put a secret into an environment variable by hand, so the diff hides the current value of every
+    // variable.
     let is_env = path.starts_with("env.") || path == "environmentVariables";
     let is_secret = desired.get(SECRET_FIELD).is_some();
     match (desired, current) {
@@ -172,10 +173,11 @@ fn copy_current_values(name: &str, desired: &mut Json, current: &Json, is_replac
                 true => remove_duplicates(desired),
                 false => desired.iter().collect(),
             };
-            // Pair each desired list item with a matching current item. Only a paired item inherits current values.
+            // For each desired item, find the matching current item to copy values from. An item without a match stays
+            // unchanged.
             let counterparts = pair_items(name, &items, &current.iter().collect::<Vec<_>>(), is_replaced);
-            // If an unordered list contains a desired item several times, pair all copies with one current item, so
-            // that the copies inherit the same values.
+            // For an unordered list, `items` omits the duplicates in `desired`. Expand the result to one entry per item
+            // of `desired`, so that duplicates get the same counterpart and copy the same values.
             let counterparts: Vec<_> = desired
                 .iter()
                 .enumerate()
@@ -272,9 +274,9 @@ fn pair_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_replac
     let candidates: Vec<Vec<usize>> = desired
         .iter()
         .map(|desired| {
-            // Pass the list's name only for an item that is an object. If the item is itself a list, such as one entry
-            // of `constraints`, its order matters. But `matches` would ignore that order if given a name from
-            // `UNORDERED_LISTS`.
+            // `matches` ignores the order of a list if `name` is in `UNORDERED_LISTS`. That is right for `constraints`
+            // itself, but each constraint is also a list, and its order matters. So pass `name` only for items that are
+            // objects.
             let name = if desired.is_object() { name } else { "" };
             let is_match = |index: &usize| matches(name, desired, current.get(*index).copied(), is_replaced);
             (0..current.len()).filter(is_match).collect()
@@ -396,8 +398,8 @@ mod tests {
         ] {
             assert_eq!(differences(&same, &current), [""; 0], "{same}");
         }
-        // A desired item without an interval matches both current items. The pairing must succeed whether that item
-        // comes first or last.
+        // The desired item without an interval matches both items of `twice`, but the other desired item matches only
+        // one. Both desired items must find a partner, in either order.
         let twice = json!([{ "path": "/a", "intervalSeconds": 5 }, { "path": "/a", "intervalSeconds": 60 }]);
         for same in [
             json!([{ "path": "/a" }, { "path": "/a", "intervalSeconds": 5 }]),
@@ -482,8 +484,9 @@ mod tests {
                 "container": { "portMappings": [{ "containerPort": 80, "servicePort": 10001 }] },
             })
         );
-        // Marathon has two checks, with delays of 5 s and 6 s. The definition has three checks. The one that sets 5 s
-        // is paired with Marathon's first check, so the two without a delay must inherit 6 s.
+        // The current app has two health checks, with delays of 5 s and 6 s. The desired check that sets 5 s is paired
+        // with the first. The two identical desired checks without a delay are both paired with the second, so they get
+        // 6 s.
         let checks = |checks: Json| json!({ "healthChecks": checks });
         assert_eq!(
             keep_current_values(

@@ -126,7 +126,7 @@ impl MarathonApp {
             (None, None) => {}
             (None, Some(app)) => diff.push("app", summarize_app(app), Shown::Absent),
             (Some(desired), None) => {
-                // Resolve the secrets only to validate them, so that an unusable secret is reported as early as `plan`.
+                // Read the secrets and discard their values, so that `plan` already reports a secret that is unusable.
                 reveal_secrets(desired, system)?;
                 diff.push("app", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }

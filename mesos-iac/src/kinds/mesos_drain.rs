@@ -278,7 +278,8 @@ impl MesosDrain {
         if DrainStatus::read(&leader, &agent.id)? == DrainStatus::Active {
             Journal::update(system, |journal| journal.agent_id = Some(agent.id.clone()))?;
         }
-        // Send the grace period as `seconds`. Mesos rejects a duration string here, and reads `nanoseconds` as 0.
+        // Send the grace period in the field `seconds`. Mesos rejects a duration string here, and treats a value in the
+        // field `nanoseconds` as 0.
         let seconds = self.grace_period.0.as_millis().div_ceil(1000);
         let drain = json!({"agent_id": {"value": agent.id}, "max_grace_period": {"seconds": seconds}});
         leader.post(
@@ -306,8 +307,9 @@ impl MesosDrain {
             return Ok(Check::NoChange);
         };
         let must_wait = match self.uses_drain_call(&agent) {
-            // Stop waiting once the agent has no tasks, without requiring the state DRAINED. If a framework never
-            // acknowledges the end of a task, the agent stays DRAINING until the agent restarts.
+            // Stop waiting once the agent has no tasks, even if its state is not yet DRAINED. That state may never
+            // come: if a framework does not acknowledge the end of a task, the agent stays DRAINING until it is
+            // restarted.
             true => agent.task_count() > 0 && self.read_drain_status(&agent, system)? != DrainStatus::Drained,
             // With a maintenance window, wait no longer than the grace period. The window only asks frameworks to move
             // their tasks, and many frameworks ignore the request.

@@ -229,8 +229,8 @@ fn read_labels(parent: &Node) -> impl Iterator<Item = (&str, String)> {
 }
 
 fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {
-    // Without a `docker` object, read the image (`docker:///NAME`) from the container object. This is the format of
-    // Deimos, which ran Docker containers before Mesos 0.20.
+    // Deimos, which ran Docker containers before Mesos 0.20, uses no `docker` object. In its format, the image
+    // (`docker:///NAME`) is a field of the container object itself.
     let options = node.get("docker").unwrap_or(node);
     let image = options.read_field::<String>("image");
     let image = image.as_deref().map(|image| image.trim_start_matches("docker:///"));

@@ -89,8 +89,9 @@ impl ImportedApp<'_> {
                 );
                 self.app = call!(self.app, secret_at(pointer, secret));
             } else if self.is_from_server && !pointer.starts_with("/env/") && lacks_field(&original, &pointer) {
-                // The conversion has added a field that the running app lacks. Marathon treats any added field as a
-                // change, even a field with its default value, such as the network `HOST`. So remove the field again.
+                // The conversion has added a field that the running app lacks, such as the default network `HOST`.
+                // Marathon would treat that as a change to the app, even though the value is the default. Remove the
+                // field by setting it to `null`.
                 self.app = call!(self.app, unchecked_json(pointer, "null"));
             }
         }

@@ -110,8 +110,8 @@ impl Cond {
             release: self.release,
             attribute: &attribute,
         };
-        // An entity such as `&NAME;` is replaced by the attribute's value as plain text, which can change the syntax of
-        // the condition. So parse the condition again with the real values.
+        // `Self::parse` used a dummy value for each XML entity (`&NAME;`). The real attribute values are inserted as
+        // plain text and can change the syntax of the condition, so parse it again with those values.
         let parsed = syntax::parse(&expand_entities(&self.text, &attribute)?, self.release);
         match parsed.and_then(|parsed| interpreter.holds(&parsed.expr)) {
             Err(CondError::Syntax | CondError::Exception) if self.release == Release::Stacki5 => Ok(false),

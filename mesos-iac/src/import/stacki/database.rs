@@ -237,11 +237,11 @@ impl Database {
         match cond.release {
             Release::Rocks if name == "os" => Some("linux"),
             _ if LIST_ATTRIBUTES.contains(&name) || matches!(name, "os" | "arch") => None,
-            // Stacki 5 accepts `&NAME;` on every host if at least one host defines the attribute NAME, so no fallback
-            // is needed.
+            // In Stacki 5, once any host defines the attribute NAME, a condition may use `&NAME;` even on the hosts
+            // that do not define it. Those hosts therefore need no fallback value.
             Release::Stacki5 if self.values.contains_key(name) => None,
-            // An entity without a value expands to empty text, and an empty condition is true on all hosts. To prevent
-            // this, assume `False` if the entity is a whole operand, as in the condition `&master;`.
+            // If the attribute `master` is undefined, the condition `&master;` expands to empty text, which counts as
+            // true. To prevent this, fall back to `False` for an entity that stands alone as an operand.
             _ => cond
                 .text
                 .split([' ', '(', ')'])

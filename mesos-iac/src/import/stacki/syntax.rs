@@ -141,8 +141,8 @@ fn tokenize(text: &str, release: Release) -> Result<Vec<Token>> {
 }
 
 fn read_word(word: &str, release: Release) -> Result<Token> {
-    // Accept a word with a dot only if it is a floating-point number. This affects only Rocks conditions: `parse` has
-    // already replaced the dots in Stacki conditions.
+    // Accept a word with a dot only if it is a floating-point number. Such words occur only in Rocks conditions,
+    // because `parse` replaces each dot in a Stacki condition with `DOT_PLACEHOLDER`.
     if word.contains('.') {
         let number = word
             .parse()
@@ -150,8 +150,8 @@ fn read_word(word: &str, release: Release) -> Result<Token> {
         return Ok(Token::Constant(Value::Float(number)));
     }
     if let Ok(truth) = word.to_lowercase().parse() {
-        // In Python 2, `True` and `False` are ordinary names, not keywords. Rocks therefore looks them up as
-        // attributes, which are undefined and evaluate to `None`.
+        // Rocks evaluates conditions with Python 2, where `True` and `False` are ordinary names, not keywords. Rocks
+        // looks up every name as an attribute. These two are undefined, so they evaluate to `None`.
         return Ok(Token::Constant(if release == Release::Rocks {
             Value::None
         } else {

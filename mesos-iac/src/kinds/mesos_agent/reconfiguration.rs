@@ -146,8 +146,8 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
         verdict(old.domain.is_none()),
     );
 
-    // Automatically detected resources belong to the default role. If the agent detects any resource, changing that
-    // role therefore requires a new agent ID. Explicitly configured resources are compared further below.
+    // The agent detects each of `DETECTED_RESOURCES` that is not configured, and assigns it to the default role.
+    // Changing the default role moves those resources to another role, which requires a new agent ID.
     let detects_resources = |agent: &AgentDescription| {
         DETECTED_RESOURCES
             .iter()

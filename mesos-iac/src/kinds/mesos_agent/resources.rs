@@ -250,8 +250,8 @@ impl AgentResource {
             value: Value::read(value),
             ..Self::new(name, 0)
         };
-        // Check for overlapping ranges separately. Mesos rejects overlaps in resources, but `Value::read` follows the
-        // rule for attributes and silently merges the ranges.
+        // Mesos rejects overlapping ranges in a resource, but merges them in an attribute. `Value::read` always merges
+        // them, so check the original text for overlaps.
         reject_overlaps(value).map_err(|reason| invalid(&reason))?;
         resource.check()?;
         Ok(resource)

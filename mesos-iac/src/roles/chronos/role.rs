@@ -152,8 +152,8 @@ impl Declares for Chronos {
         let flags = self.build_flags(cx, &mut changes)?;
         let mut settings = LaunchSettings {
             variables: render_environment(&self.mesos.tls_environment()?),
-            // The start scripts of early packages ignore the environment file, so assume that this package's script
-            // does too.
+            // The start scripts of early Chronos packages do not read the file with the environment variables. To be
+            // safe, assume this for every version.
             are_variables_read: false,
             arguments: Vec::new(),
         };
@@ -205,14 +205,15 @@ fn render_unit_arguments(flags: &[CheckedFlag]) -> Result<(Content, Vec<String>)
             arguments.extend(flag.words().map_err(Problems::from)?);
             continue;
         }
-        // systemd passes the variable's value as a command-line argument, so check that the value is a valid argument.
-        // Skip secrets, whose values are not known yet.
+        // The value goes into a variable, but systemd later expands that variable on the command line. So call `words`
+        // to check that the value is valid as an argument. Secrets cannot be checked, because their values are not
+        // known yet.
         if let (FlagText::Text(_), Err(problem)) = (flag.value(), flag.words()) {
             problems.push(problem);
             continue;
         }
-        // Use the prefix `FLAG_`, because the start script turns every `CHRONOS_…` variable into an argument. With that
-        // prefix, Chronos would receive each flag twice.
+        // Name the variable `FLAG_…`, not `CHRONOS_…`. The start script turns every `CHRONOS_…` variable into an
+        // argument, which would duplicate the argument that is added here.
         match flag.environment_as("FLAG_") {
             Ok(Some(line)) => {
                 arguments.push(format!("--{} ${{{}}}", flag.name(), line.name));

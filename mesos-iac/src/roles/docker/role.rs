@@ -129,8 +129,8 @@ impl Declares for Docker {
         if is_old && !(is_rpm && options.is_empty()) {
             if is_rpm {
                 self.require_red_hat_package(cx)?;
-                // The package's own options file enables SELinux support. The role overwrites that file, so enable
-                // SELinux by default here too.
+                // The options file that comes with the package enables SELinux support. This role overwrites that file,
+                // so keep the option unless the user has set it.
                 options.entry("selinux-enabled").or_insert(Json::Bool(true));
             }
             let text = defaults::render_options_file(options_file, &options)
