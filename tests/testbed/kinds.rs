@@ -44,13 +44,16 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     bed.run_on(host, "rm -rf /var/lib/mesos-iac");
     let repository = PackageRepository::build(CREATE_PACKAGES);
     repository.copy_to(bed, host, "/srv/own");
-    // Put unmanaged files in `/etc/own-flags` before `apply` installs the package that owns this directory.
+    // `apply` must remove unmanaged entries from `/etc/own-flags`, except for `*.local` files. Create such entries now,
+    // before the package that owns this directory is installed.
     bed.run_on(host, "mkdir -p /etc/own-flags/old.d && touch /etc/own-flags/old.d/x /etc/own-flags/zk.local && ln -sf /srv /etc/own-flags/link");
-    // Make /proc/sys writable. The tested parameters affect only the container's own network.
+    // The test sets kernel parameters, so `/proc/sys` must be writable. This is safe, because these parameters affect
+    // only the network of the test container.
     bed.run_on(host, "mount -o remount,rw /proc/sys");
     let program = kinds_program(suite, &suite.builds.kinds, host, &repository.key);
 
-    // The first plan must succeed, although `apt` does not know the package until it has read the new repository.
+    // `plan` does not add the new repository, so `apt` does not know the package `own-flags` yet. The plan must succeed
+    // anyway.
     let plan = program.run(&["plan", "--detailed-exitcode"], 2);
     plan.assert_output_contains("package[own-flags]")
         .assert_output_contains("apt-repository[own]");
@@ -90,7 +93,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         "edited by hand\ncomes with 1.1\ncomes with 1.1\n"
     );
 
-    // The kernel parameter is set immediately and for the next boot.
+    // `apply` must set the kernel parameter both in the running kernel and in the file that is read at boot.
     let forwards = || {
         bed.run_on(
             host,
@@ -110,7 +113,8 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     );
     assert_eq!(forwards(), "1\nnet.ipv4.ip_forward = 1\n");
 
-    // `apply` removes an unmanaged flag file, and restarts the service without that flag.
+    // Add the unmanaged flag file `port`, and restart the service to make it read the file. `apply` must then remove
+    // the file and restart the service again.
     bed.run_on(
         host,
         "echo x >/etc/own-flags/port; systemctl restart own-flags; sleep 1",
@@ -143,8 +147,8 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         "the old job is still running"
     );
 
-    // If the package lists are missing, `apply` must download them again. If the repository is unreadable, `apply` must
-    // not leave `own.sources` behind.
+    // Delete apt's package list for the repository `own`. `apply` must download the list again. Then delete the
+    // repository and its `own.sources` file. `apply` must now fail, and must not leave a new `own.sources` behind.
     bed.run_on(host, "rm /var/lib/apt/lists/_srv_own*");
     assert_eq!(
         edited

@@ -243,7 +243,7 @@ fn run_all(suite: &Suite, [lab, stage, alone]: &[Vec<&Test>; 3]) -> ExitCode {
         [run_tests(suite, lab), stage.join().expect("panics of tests are caught")]
     });
     if !alone.is_empty() && !lab.is_empty() {
-        // Reset the lab hosts, because they still have the state that the parallel tests left.
+        // The tests in `alone` reuse the `LAB` hosts, so remove the state that the tests in `lab` left there.
         suite.bed.reset(&suite::LAB);
     }
     let failed = [rows.concat(), run_tests(suite, alone)].concat();

@@ -95,8 +95,8 @@ fn embed_tasks_in_apps(apps: &str, tasks: &str) -> String {
             let (host, port) = server.rsplit_once(':')?;
             Some((host, port.parse().ok()?))
         });
-        // Convert the app name back to an app ID. In the task list, `_` replaces `/`, and the two characters `\n`
-        // replace a line break.
+        // Convert the app name from the task list back to an app ID. The task list writes each `/` of the ID as `_`,
+        // and each line break as the two characters `\n`.
         let id = format!("/{}", app.replace('_', "/").replace("\\n", "\n"));
         services.entry(id).or_default().push((port, servers.collect()));
     }

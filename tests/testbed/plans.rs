@@ -117,8 +117,8 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
         assert_eq!(bed.run_on(host, "cat /etc/plain/plain.conf"), expected, "{host}");
     }
 
-    // A saved plan contains exact package versions. `apply` must therefore also reject the plan if the host's
-    // repository now offers a newer version.
+    // A saved plan records exact package versions. Publish a newer version of `tree` after saving the plan. `apply`
+    // must then reject the plan.
     let host = LAB[8];
     bed.run_on(host, "apt-get -qq remove tree");
     edited

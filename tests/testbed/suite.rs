@@ -51,13 +51,14 @@ impl Suite {
                 "the tests need Debian 12: hosts have the release of this machine, and the definitions declare Debian 12".to_owned(),
             );
         }
-        // Installing Java is slow, so use hosts that already have Java. The exception is the master of `stacki_mesos`,
-        // which installs Java during the test.
+        // Installing Java is slow, so the suffix `:java` requests hosts that already have it. The Mesos master
+        // `STACKI[0]` starts without Java, and installs it during the test.
         let hosts_with_java = STACKI[1..].iter().chain(&STAGE);
         let hosts_with_java: Vec<String> = hosts_with_java.map(|host| format!("{host}:java")).collect();
         let mut hosts = [&STACKI[..1], &LAB].concat();
         hosts.extend(hosts_with_java.iter().map(String::as_str));
-        // Start the hosts first, so that a missing requirement is reported before the long build.
+        // Start the hosts before building the programs. If this machine cannot run the hosts, the error then appears
+        // before the long build.
         let bed = Bed::create(&hosts)?;
         let builds = Builds::build_all()?;
         Ok(Self {

@@ -118,7 +118,8 @@ pub(crate) fn pinned_host_key_overrides_known_hosts(suite: &Suite) -> String {
     let log = SshdLog::start(suite);
     for transport in TRANSPORTS {
         let lab = suite.lab().limit(&[HOST]).with_transport(transport);
-        // The pinned key takes precedence, so a wrong pin fails even if the known-hosts file is correct.
+        // `LAB_HOST_KEY` pins a host key in the definition, and that key overrides the known-hosts file. A wrong key
+        // must therefore fail the run, even though the file has the right one.
         lab.clone()
             .with_env_var("LAB_HOST_KEY", wrong)
             .run(&["apply"], 5)

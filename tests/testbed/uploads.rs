@@ -54,7 +54,8 @@ pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
     ] {
         assert_eq!(is_static(build), linked == "static");
         remove_agents(suite, host);
-        // Copy the program out of the target directory, so that it cannot find the static agent.
+        // The program uploads itself only if it finds no separately built agent. It would find one in Cargo's target
+        // directory, so run a copy from an empty directory.
         let alone = suite.bed.path(linked);
         std::fs::create_dir(&alone).unwrap();
         let program = alone.join("lab");
@@ -121,7 +122,8 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
     let hosts = &LAB[1..5];
     let lab = suite.lab().limit(hosts);
     let (mut converged, mut locked) = (0, 0);
-    // In the second round, a pause makes the runs overlap, so that one of them probably finds the host locked.
+    // Each round starts two runs at once. In the second round, the runs pause for 4 seconds, so one run probably finds
+    // the host locked by the other.
     let pauses = ["0", "4"];
     for (round, pause) in pauses.into_iter().enumerate() {
         hosts.iter().for_each(|host| remove_agents(suite, host));
@@ -228,8 +230,8 @@ pub(crate) fn upload_ignores_login_messages(suite: &Suite) -> String {
         let lab = suite.lab().limit(&[host]).with_transport(transport);
         lab.run(&["apply"], 0).assert_safe_output();
         lab.run(&["apply", "--detailed-exitcode"], 0).assert_safe_output();
-        // Confirm that a login really prints the welcome message. The subcommand `run` includes that message in its
-        // output.
+        // The checks above prove nothing unless a login really prints the `Welcome` message with its escape sequences.
+        // Verify this with the subcommand `run`, whose output includes the message.
         lab.run(&["run", "--", "echo", "through"], 0)
             .assert_output_contains("through")
             .assert_output_contains("Welcome")

@@ -63,7 +63,7 @@ pub(crate) fn dnf_installs_from_declared_repository(suite: &Suite) -> String {
     let exists = |file: &str| bed.succeeds_on(host, &format!("test -e {file}"));
     let output = bed.run_on(host, &dnf_command("install own-signed"));
     assert!(exists("/usr/share/own-signed"), "{output}");
-    // `dnf` imports the key from the file that `apply` has written.
+    // `dnf` must have imported the repository's signing key from the file that `apply` wrote.
     assert!(output.contains("/etc/pki/rpm-gpg/RPM-GPG-KEY-own"), "{output}");
     let output = bed.run_on(host, &dnf_command("install own-unsigned"));
     assert!(

@@ -107,8 +107,8 @@ fn tls_life_cycle(host: &Host<'_>) {
     }
     .verify(host);
 
-    // Declare `spare.key` first as a `file`, and then as a private key. The `file` resource is now orphaned, but
-    // pruning it must not delete the key.
+    // Declare `spare.key` first with a `file` resource, and then with a `private_key` resource instead. This orphans
+    // the `file` resource. Pruning must not delete the file, because `private_key` now manages it.
     host.sh("rm /srv/tls/spare.key");
     host.apply("key-as-file");
     host.sh("openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-384 >/srv/tls/spare.key");

@@ -65,7 +65,8 @@ const TESTS: &[Test] = &[
         .verify(host);
     }),
     ("sysctl", |host| {
-        // Make /proc/sys writable. The parameter affects only the network of the test host.
+        // The test sets a kernel parameter, so `/proc/sys` must be writable. This is safe, because the parameter
+        // affects only the network of the test host.
         host.sh("mount -o remount,rw /proc/sys");
         LifeCycle {
             case: "sysctl",

@@ -108,7 +108,7 @@ fn port_check_script(port: u16) -> String {
 
 fn verify_life_cycle(host: &Host<'_>, engine: &str, port: u16) {
     build_image(host, engine);
-    // The mask 0x1000 contains only `CAP_NET_ADMIN`.
+    // Check that the container is limited to the capability `CAP_NET_ADMIN`, whose bit in the `CapBnd` mask is 0x1000.
     let has_capabilities =
         format!("grep '^CapBnd:.0*1000$' /proc/$({engine} inspect -f '{{{{.State.Pid}}}}' web)/status");
     LifeCycle {
@@ -310,8 +310,8 @@ fn apply_waits_until_container_is_healthy(host: &Host<'_>) {
     host.assert_apply_fails("docker-unhealthy", "ended with status 7 and printed \"no database\"")
         .assert_output_contains("the old container is restored");
     assert_eq!(host.sh("docker ps -qf name=probe"), id);
-    // The restored container may still be starting. Run `apply` to wait until the container is healthy, and only then
-    // make it unhealthy.
+    // The next step makes a healthy container unhealthy, but the restored container may still be starting. Run `apply`
+    // first, because it waits until the container is healthy.
     host.program("docker-healthy").run(&["apply"], 0);
     let wait = format!(
         "for _ in $(seq 300); do {} && exit; sleep 0.2; done; exit 1",

@@ -99,7 +99,8 @@ fn nftables_table_survives_bad_runs_and_reboot(host: &Host<'_>) {
 fn ufw_life_cycle(host: &Host<'_>) {
     host.program("ufw-package").run(&["plan"], 0);
     host.apply("ufw-package");
-    // Stop managing these resources, so that applying the next definition with `--prune` does not remove them.
+    // The life cycle test below ends with `apply --prune`, which would also remove the resources of `ufw-package`. Stop
+    // managing them to prevent that.
     host.program("empty").run(
         &[
             "forget",
@@ -129,7 +130,8 @@ fn ufw_lockouts_are_reverted(host: &Host<'_>) {
     assert_lockout_is_reverted(host, "ufw-lockout", state);
     host.sh("ufw allow 22/tcp && ufw --force enable");
     assert_lockout_is_reverted(host, "ufw-lockout", state);
-    // Stop the firewall, but leave it enabled for the next boot. The revert must restore this state too.
+    // Stop the firewall, but leave it enabled for the next boot. After the lockout is reverted, the firewall must again
+    // be stopped but enabled.
     host.sh("/lib/ufw/ufw-init force-stop && grep -x ENABLED=yes /etc/ufw/ufw.conf");
     assert_lockout_is_reverted(host, "ufw-lockout", &format!("{state} /etc/ufw/ufw.conf"));
 }
@@ -166,8 +168,8 @@ fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
 fn firewalld_life_cycle_while_running(host: &Host<'_>) {
     install(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld && firewall-cmd --add-service dhcpv6-client");
-    // The drift script changes only rules, because repairing a zone would reload firewalld. The reload would restore
-    // the removed `https` service even if the repair of that rule were broken.
+    // Let only rules drift, not zones. To repair a zone, `apply` reloads firewalld. That reload would bring back the
+    // `https` service from the permanent configuration, and so hide a bug in the repair of rules.
     let both = |script: fn(&str) -> String| script("firewall-cmd") + " && " + &script("firewall-cmd --permanent");
     LifeCycle {
         case: "firewalld",

@@ -63,7 +63,8 @@ fn start_server(host: &Host<'_>) {
 
 fn request_life_cycle(host: &Host<'_>) {
     start_server(host);
-    // Configure a proxy on a port where nothing listens. The test then fails if a request uses the proxy.
+    // Requests to a loopback address must bypass the proxy in `/etc/environment`. Set a proxy on a port where nothing
+    // listens, so that any request through it fails.
     host.sh("echo http_proxy=http://127.0.0.1:1 >/etc/environment");
     LifeCycle {
         case: "request",

@@ -151,7 +151,8 @@ fn one_run_installs_and_uses_tools(host: &Host<'_>) {
     host.program("tools").run(&["plan"], 0);
     host.apply("tools");
     host.sh("locale -a | grep -x de_DE.utf8 && grep -x 'de_DE.UTF-8 UTF-8' /etc/locale.gen");
-    // Delete the ledger, so that the other tests do not prune the installed packages.
+    // Later tests on this host run `apply --prune`, which would remove the packages that this test installed. Delete
+    // the ledger in `/var/lib/mesos-iac`, so that the packages are no longer managed.
     host.sh("rm -r /var/lib/mesos-iac /usr/local/share/ca-certificates/test.crt");
 }
 

@@ -112,8 +112,8 @@ fn missing_terraform_state_is_an_error() {
     for command in [launch, "fleet terminate --yes"] {
         project.run_and_expect(command, 1, "missing Terraform state");
     }
-    // An interrupted `terminate` leaves an empty Terraform state. The program must accept an empty state, although it
-    // rejects a missing state.
+    // Simulate a `terminate` that was interrupted after Terraform had destroyed the machines. The Terraform state is
+    // then empty rather than missing, so the next `terminate` must succeed.
     let destroy = "cd backup/fleet/providers/* && $(command -v terraform || command -v tofu) destroy -auto-approve";
     project.sh(destroy).expect(0);
     project.run_and_expect("fleet terminate --yes --machines backup", 0, "- destroy node-2");

@@ -45,8 +45,8 @@ fn seeded_key_is_valid_only_for_first_login() {
             "fleet launch --inputs in.toml --user admin --yes --wait 30s",
             "fleet run --inputs in.toml",
         );
-        // The first login must require the host key from the cloud-init seed, even if the known-hosts file trusts
-        // another key.
+        // `launch` generates a host key and puts it into the machine's cloud-init data (the seed). The first login must
+        // accept only that key. Trust the machine's current key, and check that `launch` still rejects it.
         project.sh("fleet trust first --yes --inputs in.toml").expect(0);
         project.run_and_expect(&launch.replace("30s", "0s"), 5, "the machine has not read its seed");
         project.run_and_expect(&format!("{run} -- true"), 1, "has not completed the first login");
@@ -61,7 +61,8 @@ fn seeded_key_is_valid_only_for_first_login() {
             "cannot change the image",
         );
 
-        // Run cloud-init again to simulate the next boot. This run must not restore the initial host key from the seed.
+        // The first login has replaced the host key from the seed with a new key. Run cloud-init again, as the next
+        // boot would. It must not bring back the old key.
         project
             .sh("$ON_HOST sh -c 'cloud-init init && systemctl restart ssh'")
             .expect(0);

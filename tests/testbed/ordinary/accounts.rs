@@ -70,7 +70,8 @@ fn new_user_gets_uid_of_removed_one(host: &Host<'_>) {
 
 fn cron_runs_commands_as_written(host: &Host<'_>) {
     host.apply("cron");
-    // Remove `/run/crond.reboot`, so that cron runs the `@reboot` jobs again.
+    // cron runs `@reboot` jobs at startup only if `/run/crond.reboot` does not exist. Remove that file and restart
+    // cron, to run the jobs without a reboot.
     host.sh("systemctl stop cron; rm -f /run/crond.reboot; systemctl start cron");
     let year = host.sh("date +%Y");
     let output = host.sh("for i in $(seq 50); do test -s /run/cron-job && break; sleep 0.1; done; cat /run/cron-job");

@@ -290,7 +290,8 @@ fn local_run_reads_password_without_echo(host: &Host<'_>) {
             "{output}"
         );
     }
-    // Run the program in a terminal with `script`, and type the keystrokes once the password prompt appears.
+    // The `script` command gives the program a terminal. At the password prompt, type either a few characters and
+    // Ctrl-C, or the password and Enter.
     for (keys, code) in [("$horse\u{3}".to_owned(), 130), (format!("{PASSWORD}\n"), 0)] {
         let screen = host.sh(&format!(
             "rm -f /etc/notice /tmp/screen; \

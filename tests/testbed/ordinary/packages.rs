@@ -121,7 +121,7 @@ pub(crate) fn ambiguous_package_error_shows_providers(host: &Host<'_>) {
 }
 
 pub(crate) fn apply_waits_for_apt_archive_lock(host: &Host<'_>) {
-    // Take the lock with Perl, because apt uses `fcntl` locks and the `flock` command does not.
+    // Hold apt's lock from a Perl script. The `flock` command would not block apt, because apt uses `fcntl` locks.
     const HOLD_APT_LOCK: &str = r#"mkdir -p /var/cache/apt/archives/partial
 (perl -e 'use Fcntl; my $all = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0);
 open(my $lock, ">", "/var/cache/apt/archives/lock") or die;

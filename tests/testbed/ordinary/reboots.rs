@@ -65,8 +65,9 @@ fn rolling_update_continues_after_reboot(host: &Host<'_>) {
     let expected = [&["DrainStarted"][..], &turn, &["DrainFinished"], &turn].concat();
     let events: Vec<_> = ran.stdout.split('"').filter(|word| expected.contains(word)).collect();
     assert_eq!(events, expected, "{}", ran.stdout);
-    // Check that the drain ended after the reboot, by comparing the modification times of two files. The balancer's
-    // state file is last written when the drain ends. Both hosts share a clock, so the times are comparable.
+    // Check that the drain ended after the reboot. `/etc/boots` is written right after the reboot, and
+    // `/etc/state-of-node-1` is last written when the drain ends. Both hosts share a clock, so the modification times
+    // of these files are comparable.
     let modified = |node: &Host<'_>, path| node.sh(&format!("date -r {path} +%s%N")).trim().parse::<u64>().unwrap();
     assert!(modified(host, "/etc/boots") <= modified(balancer, "/etc/state-of-node-1"));
     assert_eq!(balancer.sh("cat /etc/state-of-node-1"), "ready");

@@ -151,7 +151,8 @@ fn crashing_service_fails_apply(host: &Host<'_>) {
         host.assert_apply_fails(case, "no database");
         host.assert_apply_fails(case, "no database");
     }
-    // Exhaust systemd's start limit, so that `apply` has to reset the unit before starting it.
+    // Restart the unit until it hits systemd's start limit. systemd then refuses to start the unit, so `apply` must
+    // first reset its failed state.
     host.sh("for start in 1 2 3 4 5 6; do systemctl restart crash || break; done 2>/dev/null");
     host.apply("repaired");
 }

@@ -148,8 +148,8 @@ impl<'b> Site<'b> {
             }
         };
         let (mut previous, mut most) = (BTreeSet::new(), 0);
-        // Count an app only if it is unavailable in two consecutive samples. Each sample checks the apps one by one, so
-        // a single sample could list apps that were never down at the same time.
+        // `unavailable_apps` checks the apps one after the other, so one sample can list two apps that were never down
+        // at the same time. Count only the apps that are unavailable in two consecutive samples.
         let sample = || {
             let current = self.unavailable_apps();
             most = most.max(current.intersection(&previous).count());
@@ -204,7 +204,8 @@ fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
     eventually("a session on the first app", TIME_LIMIT, || {
         site.statistics_column(SESSIONS_COLUMN)[0] != "0"
     });
-    // Reload HAProxy, so that the open sessions belong to an old worker process when the drain starts.
+    // After a reload, HAProxy leaves open sessions with its old worker process. Reload now, to test that the drain also
+    // waits for such sessions.
     site.refresh_haproxy("reload");
     std::thread::scope(|scope| {
         scope.spawn(|| site.apply_broken_release());
@@ -220,8 +221,8 @@ fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
         site.refresh_haproxy(action);
         assert_eq!(site.statistics_column(STATUS_COLUMN)[0], "MAINT");
     }
-    // Remove `app-4` from the HAProxy configuration. The next run must then add `app-4` again and reload HAProxy before
-    // draining that server.
+    // Remove the server `app-4` from the HAProxy configuration. HAProxy can drain only servers that it knows, so the
+    // next run must restore the configuration and reload HAProxy before it drains `app-4`.
     balancer.sh("sed -i /app-4/d /etc/haproxy/haproxy.cfg");
     site.refresh_haproxy("reload");
     site.program("5").run(&["apply"], 0);
@@ -244,16 +245,16 @@ fn killed_updates_keep_enough_apps_available(balancer: &Host<'_>) {
             locked_runs: 0,
         };
         site.run_under_load(limit, || {
-            // Measure a complete update, and derive the longest delay before a kill from that duration. This spreads
-            // the kills over the time it takes to update one host, even on a slow machine.
+            // Kills should be spread over the time it takes to update one host, and that time depends on the machine.
+            // Measure an update of all four apps, and use a quarter of the result as the longest delay before a kill.
             let started = Instant::now();
             update.finish_current_release();
             let longest = (started.elapsed() / 4).min(Duration::from_secs(2));
             let (mut kills, mut in_turn) = (0, 0);
             for random in delays.by_ref().take(200) {
                 let delay = longest * u32::try_from(random % 1000).unwrap() / 1000;
-                // Kill some runs right after they start, while they are resuming a host update that the previous kill
-                // interrupted.
+                // If an app is unavailable, the previous kill interrupted its update, and the next run begins by
+                // resuming that update. Sometimes kill the run during this early phase.
                 let is_early = random % 7 == 0 && !site.unavailable_apps().is_empty();
                 if update.apply_and_kill_after(delay, is_early) {
                     kills += 1;
@@ -307,8 +308,8 @@ impl ReleaseSeries<'_> {
         if ran.status.is_none() {
             return true;
         }
-        // Tolerate locked hosts, because the agents of a killed run keep their locks until they finish their current
-        // step.
+        // This run may have found a host locked, which is not an error. After an earlier run was killed, its agents
+        // keep their locks until they finish their current step.
         if HOSTS.iter().all(|host| ran.report().result(host) != "locked") {
             ran.expect(0);
             self.site.assert_serves(&self.release.to_string());
