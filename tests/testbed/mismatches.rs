@@ -45,8 +45,8 @@ fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
 }
 
 pub(crate) fn host_with_other_os_is_not_changed(suite: &Suite) -> String {
-    // Declare the host `foreign` with the real address of `HOST`. Two hosts must not share an address, so declare
-    // `HOST` itself with a dummy address.
+    // The definition declares Ubuntu for the host `foreign`. Give `foreign` the address of `HOST`, which runs Debian.
+    // Two hosts must not share an address, so give `HOST` a dummy address.
     let inputs = format!(
         "[host.foreign]\naddress = \"{}\"\n[host.{HOST}]\naddress = \"198.18.99.99\"\n",
         suite.bed.address(HOST)
