@@ -211,7 +211,8 @@ fn missing_secret_is_reported_with_its_resources() {
         "secrets_missing",
         lab.run(&["apply", "--sandbox", "{lab}/hosts"]).expect(1),
     );
-    // The `orphans` command does not check any resource, so it needs no secrets.
+    // The secret is still missing, but `orphans` succeeds. That command compares no resource with the host, so it needs
+    // no secrets.
     lab.run(&["orphans", "--sandbox", "{lab}/hosts"]).expect(0);
     // This run succeeds, because the host `proxy` uses no secrets.
     lab.run(&["apply", "--sandbox", "{lab}/hosts", "--limit", "proxy"])

@@ -378,8 +378,9 @@ fn commands_receive_values_and_secrets_unchanged() {
             };
             cx.add(declared);
         }));
-        // `local_system()` knows the password and always redacts it, so use it only if `origin` is "secret". In the
-        // other two cases, redaction must depend only on whether the observed value is declared as secret.
+        // Only the case "secret" needs `local_system()`, which knows the password and always redacts it. The other two
+        // cases read the password from a file, and test that it is redacted only if marked with `.secret()`. They need
+        // a system that does not know the password.
         let system = || {
             if origin == "secret" {
                 local_system()

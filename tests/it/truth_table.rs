@@ -338,7 +338,8 @@ fn run_row(row: &str, relation: RefreshKind) -> (String, String) {
         }),
         "is changed, and the run is killed" => host.run_killed_after_cause_changes(),
         "is about to be changed, and the run is killed before the change" => {
-            // Make the first change fail, so that the run ends after writing the journal but without changing the host.
+            // The run writes the journal and then makes its first change. Make that change fail, and kill the run when
+            // it reports the failure. The journal is then written, but the host is unchanged.
             host.system = std::mem::take(&mut host.system).failing_at(1);
             host.run(|event, _| {
                 matches!(
@@ -416,7 +417,8 @@ fn every_row_is_correct_for_all_refreshes() {
     );
     for [row, first, next] in rows {
         for relation in refresh_kinds() {
-            // A reboot makes a pending restart unnecessary, but a pending command must still run.
+            // After a reboot, a pending restart or reload is no longer needed, and the table expects that. A reboot
+            // does not run a pending command, so for `Rerun` the next run must still deliver the refresh.
             let is_unsatisfied = row.ends_with("boots") && relation.action == RefreshAction::Rerun;
             let next = if is_unsatisfied { "delivered" } else { next };
             let found = run_row(row, relation);

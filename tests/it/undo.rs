@@ -165,7 +165,8 @@ fn revert_restores_everything_except_packages() {
         restarted.map(|times| times + 1),
         "sshd reads its old file again"
     );
-    // An interrupted revert is repeated, so a second revert must leave the same state.
+    // If a revert is interrupted, it is later repeated from the start. Reverting twice must therefore give the same
+    // state as reverting once.
     undo(&steps, &system, UndoOptions::default());
     assert_eq!(revertible_state(&system), before);
 }
@@ -189,7 +190,8 @@ fn run_can_be_reverted_after_each_of_its_changes() {
         let (steps, _) = UndoLog::of(directory.path()).steps().unwrap();
         let mut undone = undo(&steps, &system, UndoOptions::default());
         if !undone.is_whole {
-            // The injected failure occurred during the revert instead of the run, so repeat the revert.
+            // If `nth` is beyond the run's last change, the simulated failure hits the revert instead. A second revert
+            // must then complete the work.
             undone = undo(&steps, &system, UndoOptions::default());
         }
         assert!(undone.is_whole);
@@ -230,7 +232,8 @@ fn next_run_reverts_an_unconfirmed_run() {
         },
     );
     assert_eq!(revertible_state(&system), before, "{notes:#?}");
-    // The revert also restores the ledger, so the reverted resources are no longer managed and do not become orphans.
+    // The catalog is empty, so any resource still in the ledger would be an orphan. There must be none, because the
+    // revert also removed the unconfirmed run's resources from the ledger.
     assert_eq!((orphans, store.ledger().owned.len()), (0, 0));
     assert!(
         notes[0].starts_with("an earlier run was not confirmed over a new connection, so it was reverted"),

@@ -249,8 +249,8 @@ fn scan_file(file: &Path, content: &str) -> Vec<Finding> {
 
 /// Checks the string literals and the function name in a line of code.
 fn scan_code(line: &str) -> Vec<(String, Severity)> {
-    // Replace escaped quotes, so that after splitting at `"` every second piece is a string literal. Skip literals
-    // without spaces, which are identifiers rather than prose.
+    // Split the line at `"`, so that every second piece is a string literal. Escaped quotes would break that pattern,
+    // so replace them first. Skip literals without spaces, which are identifiers rather than prose.
     let line = line.replace(r"\\", "/").replace(r#"\""#, "'");
     let strings = line.split('"').skip(1).step_by(2).filter(|string| string.contains(' '));
     let mut found: Vec<_> = strings.flat_map(find_phrases).collect();

@@ -420,7 +420,7 @@ fn apps_are_ordered_by_dependencies() {
     let after: Vec<String> = entries[2].after.iter().map(|edge| edge.on.to_string()).collect();
     assert_eq!(after, ["marathon-app[/data/cache]", "marathon-app[/data/db]"]);
     assert_eq!(deployment.workloads[2].json["labels"]["mesos-iac.cluster"], "lab");
-    // The apps are only in the deployment's catalogs, so each host's catalog is empty.
+    // Apps belong to the deployment, so they must not appear in the catalog of any host.
     assert!(compiled.hosts.iter().all(|host| host.catalog.entries.is_empty()));
 }
 

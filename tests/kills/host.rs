@@ -95,7 +95,8 @@ impl Host {
         let run = fs::canonicalize(self.0.path().join("run")).unwrap();
         let mut steps: Vec<Step> = Vec::new();
         for line in fs::read_to_string(trace.path()).unwrap().lines() {
-            // Lines have the form `PID write(7</path>, …`. Lines without a call report the exit of a process.
+            // A system call appears as `PID write(7</path>, …`. Skip the other lines, which report events such as the
+            // exit of a process.
             let call = line
                 .split_once(' ')
                 .and_then(|(_, call)| call.trim_start().split_once('('));
@@ -121,7 +122,8 @@ impl Host {
         if output.status.success() {
             return false;
         }
-        // `strace` dies from the same signal as the traced program, so expect SIGKILL.
+        // If a signal kills the traced program, `strace` kills itself with the same signal. Check that the run ended
+        // with SIGKILL (9) and did not fail for another reason.
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.signal(), Some(9), "{:?}: {stderr}", output.status);
         true

@@ -107,8 +107,8 @@ impl Converge for Daemon {
     }
 
     fn effects(&self) -> Effects {
-        // A killed run can leave temporary files next to the daemon's file in `/run`. Declare that file as an effect,
-        // so that the next run removes the temporary files.
+        // A run that is killed while it writes `/run/NAME` can leave a temporary file next to that path. Declare the
+        // path as an effect, so that the next run looks there and removes the temporary file.
         match self.digest_path() {
             Ok(path) => Effects::none().write(Effect::Path(path)),
             Err(_) => Effects::none(),

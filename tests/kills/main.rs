@@ -52,7 +52,7 @@ fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["converge", root, edition] => lab::converge_at(root.as_ref(), edition.parse().unwrap()),
-        // Ignore the options that Cargo passes to test programs.
+        // Any other arguments are options that Cargo passes to test programs. Ignore them and run all scenarios.
         _ => run_all_scenarios(),
     }
 }
@@ -142,7 +142,7 @@ fn kill_change_and_its_revert(first: &Host) -> Totals {
         .iter()
         .position(|step| step.is_restart)
         .expect("the run restarts a daemon");
-    // Begin two steps before the first restart, to include the steps that sync the journal.
+    // The two steps before the first restart sync the journal to disk. Kill the run at those steps too.
     let restart_steps = &steps[restarts - 2..];
     let count = sum_in_parallel(restart_steps, |at, step| {
         let mut totals = Totals::default();

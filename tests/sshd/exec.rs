@@ -48,8 +48,8 @@ fn exec_reports_fatal_signal() {
         let (_, _, status) = run(&session, "kill -KILL $$").await;
         assert_eq!(status, ExitStatus::signalled("KILL"));
         assert!(!status.success());
-        // Expect `Lost`, because the `ssh` program exits with the same status whether a signal killed the remote
-        // command or the connection was lost.
+        // With OpenSSH, a killed command is reported as a lost connection. The `ssh` program exits with the same status
+        // in both cases, so the transport cannot tell them apart.
         let session = sshd.open_session(Method::OpenSsh).await;
         let channel = session.exec("kill -KILL $$").await.unwrap();
         assert!(matches!(channel.wait().await, Err(TransportError::Lost { .. })));
@@ -101,7 +101,8 @@ fn stdin_works_after_outputs_are_closed() {
             } = session.exec(&command).await.unwrap();
             let mut nothing = Vec::new();
             stdout.read_to_end(&mut nothing).await.unwrap();
-            // The `ssh` program keeps standard error open, so wait for the end of that stream only when using libssh2.
+            // The remote command has closed its standard error, but only libssh2 reports the end of that stream. The
+            // `ssh` program keeps the stream open, so reading to the end would hang.
             if method == Method::Libssh2 {
                 stderr.read_to_end(&mut nothing).await.unwrap();
             }
@@ -126,7 +127,7 @@ fn unread_input_does_not_block() {
             let captured = channel.capture(&input, MEGABYTE).await.unwrap();
             assert_eq!(captured.stdout, b"done\n", "{method:?}");
             assert!(captured.status.success(), "{method:?}");
-            // The unread input must not keep the session from running another command.
+            // `echo` exited without reading its input. The session must still be able to run another command.
             assert_eq!(run(&session, "echo more").await.0, "more\n", "{method:?}");
         }
     });

@@ -142,8 +142,9 @@ fn pinned_key_of_any_type_is_accepted() {
         };
         let connect_with = |method| on_ssh_thread(async || try_connect(method, &target, &sshd.options()).await);
         assert_eq!(describe_outcome(connect_with(Method::Libssh2)), "accepted", "{kind}");
-        // OpenSSH asks the server for an RSA or ECDSA host key only if a known-hosts file lists that key. The
-        // connection therefore fails until the test adds the key to that file.
+        // Unlike libssh2, OpenSSH asks the server for its RSA or ECDSA key only if `known_hosts` lists that key.
+        // Otherwise it receives a key of another type, which is not the pinned one. `trust` adds the pinned key to
+        // `known_hosts`.
         assert_eq!(describe_outcome(connect_with(Method::OpenSsh)), "not pinned", "{kind}");
         sshd.trust(kind);
         assert_eq!(describe_outcome(connect_with(Method::OpenSsh)), "accepted", "{kind}");
@@ -217,7 +218,8 @@ fn trusted_key_is_accepted() {
 
 #[test]
 fn host_certificate_is_not_requested() {
-    // The server has both a host certificate and a plain host key. The client must ask for the plain key.
+    // Give the second server below a host certificate in addition to its plain host keys. The libssh2 transport cannot
+    // verify certificates, so it must ask for a plain key.
     let sshd = Sshd::start();
     crate::sshd::generate_key("ed25519", &sshd.path("ca"));
     let status = std::process::Command::new("ssh-keygen")

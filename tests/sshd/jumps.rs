@@ -75,7 +75,8 @@ fn each_hop_is_verified_before_its_login() {
     let home = home_with_jump_chain(&[&gate, &web], "");
     let route = home.route("web").unwrap();
     on_ssh_thread(async || {
-        // The jump host's key is not trusted if `known_hosts` lists it under the destination's name.
+        // Add the key of the jump host `gate` to `known_hosts`, but under the name of the destination `web`. That entry
+        // must not make the client trust `gate`.
         append(&gate.path("known_hosts"), &target("web"), &gate.host_key("ed25519")).unwrap();
         let error = route.scan_host_key().await.unwrap_err();
         assert!(
@@ -95,8 +96,9 @@ fn each_hop_is_verified_before_its_login() {
         );
         assert!(!web.log().contains("userauth-request"));
 
-        // Pin the RSA key to force repeated connections through the jump host. The client requests an RSA host key only
-        // on its third attempt, and each attempt needs a new tunnel.
+        // The client reconnects for each type of host key until it gets the pinned key, and RSA is the third type that
+        // it tries. Pin the RSA key, to test that the client can open a new tunnel through the jump host for each
+        // attempt.
         let pinned = Target {
             host_keys: vec![web.fingerprint("rsa")],
             ..target("web")

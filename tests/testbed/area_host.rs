@@ -88,8 +88,8 @@ impl<'b> Host<'b> {
     /// Verifies that a plan is empty and that a run changes nothing.
     #[track_caller]
     pub(crate) fn assert_converged(&self, case: &str) {
-        // `--detailed-exitcode` would count the orphaned resources of earlier tests as differences, so inspect the
-        // report instead.
+        // Read the report instead of using `--detailed-exitcode`. Earlier tests leave orphaned resources on this host,
+        // and the exit code would count them as differences.
         let plan = self.program(case).run_and_parse_report(&["plan"], 0);
         assert!(
             plan.planned_resources().is_empty(),

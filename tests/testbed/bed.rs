@@ -235,8 +235,8 @@ impl Bed {
     /// Returns a command that runs a program in the network of the test hosts. The program does not inherit the
     /// environment variables of this process.
     pub(crate) fn controller_command(&self, program: &Path) -> Command {
-        // Restore the default handling of SIGINT. If the suite runs in the background, its children would otherwise
-        // ignore Ctrl-C.
+        // If the suite was started in the background, it ignores SIGINT (Ctrl-C), and its child processes inherit that
+        // setting. Restore the default, so that SIGINT can interrupt the program.
         let mut command = self.script.command(&["controller", "env", "--default-signal=INT"]);
         command
             .arg(program)
@@ -265,7 +265,7 @@ impl Drop for Disruption<'_> {
         if let Err(why) = self.bed.script.run(&[self.repair, self.host]) {
             println!("  {why}");
         }
-        // The kernel still treats the host as unreachable for a few seconds after the repair, so wait until the host
+        // After the repair, the kernel can still treat the host as unreachable for a few seconds. Wait until the host
         // accepts connections.
         for _ in 0..100 {
             if self.bed.is_reachable(self.host) {

@@ -75,7 +75,8 @@ impl Builds {
             examples.extend(["--example", name]);
         }
         let edited_lab = build_lab("edited", "build", &[], &[("LAB_GREETING", EDITED_GREETING)])?;
-        // `cargo rustc` passes `+crt-static` only to the final crate, so the libraries are not rebuilt.
+        // Link statically with `cargo rustc`, which applies `+crt-static` only to the program's own crate. Its
+        // dependencies then need no rebuild.
         let static_lab = build_lab("static", "rustc", &["--", "-Ctarget-feature=+crt-static"], &[])?;
         let built = run_cargo(&examples, &[])?;
         let by_name = EXAMPLES

@@ -84,7 +84,8 @@ pub(crate) fn run_passes_arguments_without_a_shell(suite: &Suite) -> String {
 }
 
 pub(crate) fn facts_command_ignores_the_declared_os(suite: &Suite) -> String {
-    // The definition declares Ubuntu for this host, but the test host runs Debian.
+    // The definition declares Ubuntu for the host `foreign`. Give that host the address of a test host that runs
+    // Debian.
     let inputs = format!("[host.foreign]\naddress = \"{}\"\n", suite.bed.address(LAB[3]));
     let inputs = suite.bed.write("facts.toml", inputs);
     let (known, foreign) = (LAB[2], "foreign");

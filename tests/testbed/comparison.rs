@@ -84,8 +84,8 @@ impl Comparison<'_> {
                 let is_sure = unknown["doubt"] == "How";
                 assert!(!is_sure || outcome.get("Changed").is_some(), "{}: {outcome}", place(id));
             } else if let Some(skipped) = planned.get("Skipped") {
-                // Do not compare the reasons for skipping: `apply` names the root cause, but `plan` names the direct
-                // dependency.
+                // Check only that `apply` also skipped the resource, because the reported reasons can differ. If A
+                // fails, B depends on A, and C depends on B, then `plan` blames B for skipping C, but `apply` blames A.
                 assert!(
                     outcome.get("Skipped").is_some(),
                     "{}: planned {skipped}, but was {outcome}",

@@ -98,7 +98,7 @@ fn assert_default_settings_are_used(stage: &Stage<'_>, host: &str, id: u8) {
             "quorumPort=2888",
         ],
     );
-    // If ZooKeeper rejects the command `dump`, it must have read the list of allowed commands.
+    // `dump` is not on the list of allowed commands, so ZooKeeper must reject it.
     assert!(stage.query_zookeeper(host, "dump").contains("not in the whitelist"));
     assert!(
         stage
@@ -176,7 +176,8 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     let elected = began.elapsed();
     let output = stage.run_zookeeper_cli(second, "create /meanwhile x");
     assert!(output.contains("Created /meanwhile"), "{output}");
-    // After its reboot, the old leader becomes a follower and catches up on the writes that it missed.
+    // Dropping `dead` powers the old leader on again. It must become a follower and catch up on the write that it
+    // missed.
     drop(dead);
     assert_eq!(stage.wait_for_leader(&masters), second);
     let known = stage.run_zookeeper_cli(first, "ls /");
@@ -269,8 +270,8 @@ pub(crate) fn ansible_mesos_is_updated_and_deploys_an_app(suite: &Suite) -> Stri
     assert_failures_stop_updates(&stage, masters, agents);
     let rolled = began.elapsed();
 
-    // The simulated API will run only on the second master, so `deploy` must fall back from the first master to the
-    // second.
+    // Stop Marathon on all masters. Below, a simulated Marathon API starts only on the second master, to test that
+    // `deploy` tries the next master if the first does not answer.
     for host in masters {
         stage.run_on(host, "systemctl stop marathon");
     }
@@ -303,8 +304,9 @@ const PHOTON_HOSTS: [&str; 3] = ["photon-1", "photon-2", "photon-3"];
 pub(crate) fn photon_agents_start_without_packages(suite: &Suite) -> String {
     let stage = Stage::new(suite, "photon_agents", &PHOTON_HOSTS);
     for (host, number) in PHOTON_HOSTS.into_iter().zip(1..) {
-        // Imitate a Photon image: provide unconfigured Docker and Mesos binaries, and add the network interface that
-        // the definition expects. The host then identifies itself as Photon, which lacks Debian's tools.
+        // Make this Debian host look like a Photon image, which comes with Docker and Mesos installed but not
+        // configured. Add the `eno*` network interface that the definition expects. Finally, replace `/etc/os-release`,
+        // so that the host is detected as Photon.
         let image = format!(
             "{DISABLE_DOCKER_FORWARDING} && apt-get install -y docker.io >/dev/null && dpkg -x /srv/apt/mesos_1.11.0-fixture1_*.deb /run/x && \
              mkdir -p /usr/share/mesos && cp -r /run/x/usr/share/mesos/. /usr/share/mesos && cp /run/x/usr/sbin/mesos-slave /usr/sbin/ && \

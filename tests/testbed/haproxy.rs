@@ -266,8 +266,8 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         exit_status_of_bridge(bed, BY_PORT_HOST) == "4"
     });
     assert_eq!(configuration(BY_PORT_HOST), now);
-    // Keep port 5999 occupied until the app `listener` is gone from the task list. Otherwise the bridge would start to
-    // serve that app.
+    // Stop the unit `other`, which occupies port 5999. Do this only now that the app `listener` is gone from the task
+    // list. Any earlier, the bridge would have started to serve that app on the freed port.
     bed.run_on(BY_PORT_HOST, "systemctl stop other");
     assert!(serves(BY_PORT_HOST, 80, "x", &["task 31001"]));
     program.run(&["apply"], 0);

@@ -60,7 +60,7 @@ fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
         "exec bash -c 'exec 3<>/dev/tcp/{}/2181 && echo srvr >&3 && timeout 5 cat <&3' | grep -q '^Mode: standalone'",
         suite.bed.address(STACKI[0])
     );
-    // Connect from another host, as the daemons do.
+    // Query ZooKeeper from a different host, because the Mesos slaves must reach it over the network.
     eventually("ZooKeeper answers", Duration::from_secs(60), || {
         suite.bed.succeeds_on(STACKI[1], &ask)
     });
@@ -119,8 +119,8 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
             "file[/etc/mesos-slave/ip] content",
-            // `apply` changes `mesos-master` before `mesos-slave`. On a slave host, `mesos-master` does not have to
-            // wait for any file.
+            // `mesos-master` comes first although it is declared later. On a slave host that service is only disabled
+            // and depends on no file, whereas `mesos-slave` waits for its configuration files.
             "service[mesos-master] enabled",
             "service[mesos-slave] running"
         ]

@@ -41,7 +41,8 @@ impl<'b> Victim<'b> {
             .agent(&suite.builds.agent)
             .limit(&[host]);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        // Seed from the clock, so that the delays differ between hosts and between runs of the suite.
+        // Seed the generator of random delays from the clock, so that the delays differ between hosts and between runs
+        // of the suite.
         let state = u64::from(now.subsec_nanos()) | 1;
         // Remove the agent binary and the state directory left on the host by earlier tests.
         suite.bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
@@ -158,7 +159,8 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     again.assert_output_contains("terminated processes of an interrupted run");
     program.run(&["apply", "--detailed-exitcode"], 0);
 
-    // Also kill a run while it waits for a guard command. At that point the run has not changed anything yet.
+    // Repeat the test with an `only_if` guard that never exits. Guards run before any change, so this run is killed
+    // before it has changed anything. The next run must still stop the leftover processes.
     let asking = program.clone().with_options(["--set", "kills.stray_guard=true"]);
     let run = asking.start(&["apply"]);
     eventually("start of the endless guard", Duration::from_secs(60), || count() == 2);

@@ -119,8 +119,8 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     assert_eq!(inodes(), before);
     assert_serves_only_packages(server);
 
-    // Make `apply` fail on the mirror server by adding a non-empty subdirectory to the package pool. `apply` refuses to
-    // delete that subdirectory.
+    // The clients depend on the mirror server, so `apply` must not touch them if it fails on the server. To cause a
+    // failure, add a non-empty subdirectory to the package pool, which `apply` refuses to delete.
     server.sh(&format!("mkdir {POOL}/own && touch {POOL}/own/file"));
     let report = program.run_and_parse_report(&["apply", "--fail-fast"], 4);
     for client in clients {
@@ -128,8 +128,8 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     }
     server.sh(&format!("rm {POOL}/own/file && rmdir {POOL}/own"));
 
-    // Publish the new version on the mirror, so that the test can corrupt it below. dnf must then fail instead of using
-    // the intact copy from another repository.
+    // Test that the clients reject corrupt packages from the mirror. In particular, dnf must not fall back to an intact
+    // copy in another repository. First, publish the new version on the mirror server only.
     let program = PackageDirectory::create_with_lock_file(first, "served", NEW).program("other-port");
     program.clone().limit(&[server.name]).run(&["apply"], 0);
     assert!(!inodes().contains(OLD));

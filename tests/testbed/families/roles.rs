@@ -59,7 +59,8 @@ fn all_roles_converge_and_upgrade(host: &Host<'_>) {
         0
     );
 
-    // The Marathon bridge writes configuration files to this directory, so HAProxy must load them.
+    // HAProxy must load the files in `/etc/haproxy/marathon`, where the Marathon bridge writes its configuration. Test
+    // that with a file that opens port 9100.
     host.sh(r"printf 'frontend extra\n bind 127.0.0.1:9100\n monitor-uri /\n' >/etc/haproxy/marathon/extra.cfg");
     host.sh("systemctl reload haproxy");
     for port in [9089, 9100] {

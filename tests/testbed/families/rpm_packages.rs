@@ -211,8 +211,8 @@ fn provider_satisfies_capability_or_old_name(host: &Host<'_>) {
     host.reset_packages_to("");
     host.converge("server(smtp) old-name");
     host.sh("rpm -q --whatprovides MTA old-name");
-    // Skip this check for zypper. If a repository still has `old-name`, zypper installs that package instead of its
-    // replacement `new-name`.
+    // `new-name` replaces `old-name`, so requesting `old-name` must install `new-name`. zypper is exempt, because it
+    // installs `old-name` itself as long as a repository has that package.
     assert!(host.uses_zypper() || host.installed_versions("new-name") == "2.0");
 }
 
@@ -293,8 +293,8 @@ fn old_systemd_is_hidden_from_rpm_scripts(host: &Host<'_>) {
 
 fn failed_scripts_are_reported(host: &Host<'_>) {
     host.reset_packages_to("bad-preun");
-    // Remove the signing keys. dnf then imports them again, and its messages about the import must not be mistaken for
-    // a signature error.
+    // Remove the signing keys, so that dnf imports them again and prints messages about keys. `apply` must still report
+    // the failed script, and not mistake those messages for a signature error.
     host.sh("command -v zypper || rpm -e --allmatches gpg-pubkey; true");
     host.assert_command_fails("apply", "bad-pre", &["a script of a package failed", "bad-pre"]);
     host.assert_command_fails(
@@ -329,7 +329,8 @@ fn apply_waits_for_other_package_tools(host: &Host<'_>) {
         wait_for("pgrep -fx 'sleep 999'");
         record_tool_calls(host, || {
             let running = host.program_with_resources("locked-like").start(&["apply"]);
-            // Wait until `apply` has retried the package manager, or until the package manager blocks on its lock.
+            // Wait until `apply` is held up by the other tool's lock. Either `apply` keeps retrying dnf or zypper
+            // (three calls in `/run/calls`), or a process is blocked on the lock (`->` in `/proc/locks`).
             wait_for("test $(grep -cv rpm /run/calls) -ge 3 || grep -e '->' /proc/locks");
             host.sh("test ! -e /usr/share/locked-like && kill $(pgrep -fx 'sleep 999')");
             running.wait().expect(0);

@@ -74,8 +74,8 @@ fn new_paths_are_labeled_according_to_policy(host: &Host<'_>) {
             ("/etc/motd", "own_t"),
             ("/opt/bin", "bin_t"),
             ("/usr/local/lib/mesos-iac/agent", "bin_t"),
-            // A directory and a link get `etc_t`, because the policy gives `net_conf_t` only to regular files with
-            // these names.
+            // The policy gives `net_conf_t` to names like the next two, but only if they are regular files. These are a
+            // directory and a link, so they get `etc_t`.
             ("/etc/hosts.deny.d", "etc_t"),
             ("/etc/hosts.deny.link", "etc_t"),
             ("/usr/bin/moved", "bin_t"),
@@ -114,8 +114,8 @@ fn downloads_and_archives_are_labeled(host: &Host<'_>) {
             ("/opt/app/README", "usr_t"),
             ("/opt/app/lib/link", "lib_t"),
             ("/etc/hostname", ""),
-            // This label depends on the final name of the unpacked directory: `/opt/libexec` gets `bin_t`, unlike
-            // `/opt/app`.
+            // The same archive is also unpacked to `/opt/libexec`. Labels must follow the destination path, so this
+            // `README` gets `bin_t`, while the one in `/opt/app` gets `usr_t`.
             ("/opt/libexec/README", "bin_t"),
         ],
     );

@@ -38,7 +38,7 @@ impl Declares for Mirrored {
         };
         let package = mirror.package(cx, "httpd-like")?;
         cx.add(package);
-        // Use the mirror a second time, to test that several roles of a host can share it.
+        // Use the mirror a second time, as another role on the same host would. The two uses must not conflict.
         Source::packages(["httpd-like"])
             .repository(&mirror)
             .declare(cx, |package| package);

@@ -46,8 +46,8 @@ impl Declares for SelectedCase {
             .flat_map(|(_, cases)| *cases);
         match cases.into_iter().find(|(name, _)| *name == selected) {
             Some((_, declare)) => declare(cx),
-            // All hosts are compiled, even those that `--limit` excludes. The selected case may therefore belong to
-            // another host. If so, declare nothing instead of failing.
+            // The selected case may belong to another host. This host is still compiled, even if `--limit` excludes it,
+            // so declare nothing instead of failing.
             None => Ok(()),
         }
     }

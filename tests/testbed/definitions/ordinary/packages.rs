@@ -46,7 +46,8 @@ pub(super) const CASES: &[Case] = &[
         Ok(())
     }),
     ("version_without_epoch", |cx| {
-        // An apt pin for another package must not hide the error about the missing epoch.
+        // The repository has version `1:2.0-1`, so requesting `2.0-1` without the epoch `1:` must fail. Add an apt pin
+        // for an unrelated package, to test that the pin does not hide this error.
         cx.add(apt_pin("other").package("own-other").version("1.*").priority(900));
         cx.add(package("own-versioned").version("2.0-1"));
         Ok(())
