@@ -93,8 +93,9 @@ impl Apps {
             if services.is_empty() {
                 tasks.lines += 1;
             }
-            // `next_port` is an index into `task.ports`. It can lag behind the index of the service port, because a
-            // task lists only the ports that are mapped to its host.
+            // `task.ports` has entries only for the service ports that are mapped to a port on the task's host
+            // (`is_on_host`). It therefore needs its own index, `next_port`, which advances only for those service
+            // ports.
             let mut next_port = 0;
             for (index, service) in services.iter().enumerate() {
                 let mut servers = Vec::new();

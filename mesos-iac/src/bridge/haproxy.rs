@@ -141,8 +141,8 @@ impl ConfigWriter<'_> {
             "\nfrontend http-in\n    bind {bind}\n    option forwardfor"
         ));
         self.rendered.ports.insert(port);
-        // Reserve the default host names, so that another app cannot claim them in a label. A default name applies only
-        // to a service port without a `HAPROXY_<n>_VHOST` label.
+        // An app without a `HAPROXY_0_VHOST` label gets a default host name, derived from its ID. Record the owner of
+        // each default name, so that another app cannot claim that name in a label.
         let owners: BTreeMap<String, &ServicePort> = tasks
             .services
             .iter()
@@ -269,8 +269,9 @@ fn effective_host_names(service: &ServicePort, names: &HostNames, domain: &str) 
 /// `web.shop.example.com`. Returns `None` if the name would be invalid or ambiguous.
 #[must_use]
 pub fn own_host_name(app: &str, domain: &str) -> Option<String> {
-    // Give no default name to an app whose ID contains a dot. Otherwise `/a/z` and `/z.a` would both get the name
-    // `z.a`, and one app could receive the other app's requests.
+    // The host name is the app's path in reverse, joined with dots, so `/a/z` gets `z.a.<domain>`. An app named `/z.a`
+    // would get the same name and could receive the other app's requests. So an app with a dot in its ID gets no
+    // default name.
     if app.contains('.') {
         return None;
     }
@@ -424,8 +425,8 @@ mod tests {
             "x\u{85}y",
             "\u{202e}x",
         ] {
-            // If the app name contains a line break, the parser reads the rest as a separate line and skips it as
-            // invalid.
+            // The malicious app must leave no trace in the configuration. A line break in its name splits the input
+            // into two lines, and the parser skips both as invalid.
             assert_eq!(
                 render_with_port_routing(80, &format!("{app}\t80\th:1\ngood\t90\th:1\n")).text,
                 clean,

@@ -18,8 +18,8 @@ pub fn render_every_template() -> Result<usize, String> {
     let mut failures = Vec::new();
     let templates = registry::templates();
     for template in &templates {
-        // Provide the built-in variables to every template. This hides no errors, because the macros already reject a
-        // forbidden use of a built-in variable at compile time.
+        // Provide the built-in variables (`host` and `cluster`) even to templates that may not use them. This hides no
+        // errors: if such a template used one, it would already fail to compile.
         let names = template.fields.iter().chain(&BUILT_INS);
         let values = names.map(|name| (*name, Value::from_object(PlaceholderValue)));
         if let Err(error) = render_values(&template.source, values.collect()) {

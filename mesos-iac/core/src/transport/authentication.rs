@@ -65,7 +65,8 @@ struct Login<'a> {
 
 impl Login<'_> {
     async fn try_all_keys(&mut self, identities: &[Identity], agent_socket: Option<&Path>, keys: LoginKeys) -> bool {
-        // With `LoginKeys::Named`, contact the SSH agent only if some private key cannot be read from its file.
+        // `LoginKeys::Named` allows only the keys of the configured key files. The SSH agent is then needed only if one
+        // of these files has no usable private key, for example because the key is encrypted.
         let needs_agent = keys == LoginKeys::All || identities.iter().any(|identity| identity.private.is_err());
         let (agent, agent_keys) = match agent_socket.filter(|_| needs_agent) {
             Some(socket) => self.open_agent(socket).await,

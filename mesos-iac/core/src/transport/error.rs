@@ -313,8 +313,8 @@ impl HostKeyError {
         | Self::Changed { host, .. }
         | Self::Revoked { host, .. }
         | Self::NotPinned { host, .. }) = self;
-        // Name only the final host in the hint, without its jump host. `trust` takes the final host as its argument,
-        // and also handles that host's jump hosts.
+        // For an error on a jump host, `host` reads like "zk1's jump host bastion". Keep only "zk1", because
+        // `trust zk1` also covers the jump hosts of zk1.
         let host = host.split(JUMP_HOST_SEPARATOR).next().unwrap_or(host);
         match self {
             Self::Unknown { authority: None, .. } => {

@@ -33,8 +33,8 @@ pub(super) async fn wait_for_version_line(stream: &TcpStream) -> Result<(), Stri
             GreetingStatus::Unfinished if length == 0 || (length == previous_length && ready.is_read_closed()) => {
                 return Err(describe_early_close(&greeting[..length]));
             }
-            // `peek` leaves the bytes in the socket, so the socket stays readable. `ready` would therefore return at
-            // once instead of waiting for new bytes. Sleep to avoid a busy loop.
+            // The greeting is incomplete, so more bytes must arrive. `stream.ready` cannot wait for them: it returns at
+            // once, because `peek` left the earlier bytes in the socket. Sleep to avoid a busy loop.
             GreetingStatus::Unfinished => tokio::time::sleep(Duration::from_millis(10)).await,
         }
         previous_length = length;

@@ -59,8 +59,9 @@ pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, Tran
     });
     let queued = Instant::now();
     let _permit = logins.permits.acquire().await;
-    // Fail at once if another login timed out while this login was queued. Otherwise, a jump host that is down would
-    // cost one full timeout for every `MAX_CONCURRENT_LOGINS` hosts.
+    // Fail at once if another login to this jump host timed out while this login waited for a permit. Only
+    // `MAX_CONCURRENT_LOGINS` logins run at a time. If the jump host is down, each batch would otherwise wait for a
+    // full timeout, one batch after another.
     if let Some((_, stage)) = logins.timed_out.get().filter(|(time, _)| *time > queued) {
         let target = jump.target();
         return Err(TransportError::TimedOut {
@@ -126,8 +127,8 @@ async fn relay(mut channel: Channel, mut socket: UnixStream) {
     };
     let send = async {
         if copy_buf(&mut reader, &mut channel.stdin).await.is_err() {
-            // The tunnel accepts no more input. Discard further input instead of closing the socket, because the
-            // session may still have to read the host's last output.
+            // Writing to the tunnel failed, but the SSH session that uses the tunnel may still have output to read.
+            // Returning now would close that session's socket. So keep reading from the socket, and discard the data.
             copy_buf(&mut reader, &mut tokio::io::sink()).await.ok();
         }
     };

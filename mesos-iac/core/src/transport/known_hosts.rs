@@ -518,7 +518,8 @@ mod tests {
     fn only_invalid_lines_about_the_host_are_errors() {
         let target = target("zk1", "192.0.2.1", 22);
         for (text, expected) in [
-            // Invalid lines are ignored if they name another host or no host.
+            // Invalid lines are ignored if they name another host or no readable host. An invalid key in a
+            // `@cert-authority` line is ignored too.
             ("junk\nzk1 K1", "ok"),
             ("zk2 junk\nzk1 K1", "ok"),
             ("zk2\nzk1 K1", "ok"),
@@ -539,7 +540,8 @@ mod tests {
             ("@revoked *\nzk1 K1", "unreadable"),
             ("@frobnicate zk1 K2\nzk1 K1", "unreadable"),
             ("@Revoked zk1 K1\nzk1 K1", "unreadable"),
-            // An invalid revocation is an error if it might apply to this host.
+            // The host name in this `@revoked` line is unreadable. The line might revoke a key of this host, so it is
+            // an error.
             ("@revoked |1|junk K1\nzk1 K1", "unreadable"),
         ] {
             assert_eq!(verdict(expand_key_placeholders(text), &target), expected, "{text:?}");

@@ -103,7 +103,8 @@ impl Libssh2Session {
 
     pub(super) async fn open(&self, purpose: ChannelPurpose) -> Result<Channel, TransportError> {
         let (reply, opened) = oneshot::channel();
-        // Open the channel in a separate task, so that dropping this future does not interrupt a libssh2 operation.
+        // Open the channel in a separate task, which keeps running if the caller drops this future. An interrupted
+        // libssh2 operation could leave a packet half sent and block the whole connection.
         tokio::task::spawn_local(libssh2_channel::run(self, purpose, reply));
         opened.await.unwrap_or_else(|_| {
             Err(TransportError::Lost {
@@ -222,8 +223,9 @@ async fn connect_and_verify_host_key(
         let stream = dialer.dial(target, options, stage).await?;
         let (session, wire) = match handshake(target, stream, &algorithms, stage).await {
             Ok(connected) => connected,
-            // The handshake failed because the server has no more key types to offer. Report the host keys that earlier
-            // attempts rejected, instead of the handshake error.
+            // Each retry excludes the types of the host keys that were already rejected. If the handshake fails on a
+            // retry, assume that the server has no other key type. Report the rejected keys, which are the real
+            // problem.
             Err(TransportError::Handshake { .. }) if !rejected_keys.is_empty() => {
                 return Err(not_pinned_error(target, rejected_keys));
             }
@@ -340,9 +342,9 @@ async fn handshake(
         let ciphers: Vec<&str> = std::iter::once(PREFERRED_CIPHERS).chain(others).collect();
         session.method_pref(direction, &ciphers.join(",")).await.map_err(ssh)?;
     }
-    // The session still uses a temporary socket instead of the TCP connection. Poll the handshake once, so that the
-    // session writes its SSH version line to that socket. The handshake cannot finish yet, because the socket has no
-    // input.
+    // libssh2 must not read from the server until the server has sent a valid SSH version line, so the session starts
+    // on a temporary socket. Poll the handshake once to make libssh2 write the client's version line to that socket.
+    // The code below forwards the line to the server and checks the answer.
     let first = poll_fn(|cx| Poll::Ready(pin!(session.handshake()).poll(cx))).await;
     if let Poll::Ready(Err(error)) = first {
         return Err(ssh(error));

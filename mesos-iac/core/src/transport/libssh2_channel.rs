@@ -50,15 +50,16 @@ pub(super) fn run(
         connection: session.session.clone(),
         gate: session.gate.clone(),
         host: session.host.clone(),
-        // Hold only a weak reference to `in_use`. A strong one would keep the connection open forever if the server
-        // never answers this request.
+        // The connection stays open as long as a strong reference to `in_use` exists. Use a weak reference, so that a
+        // request that the server never answers cannot keep the connection open forever.
         in_use: Rc::downgrade(&session.in_use),
         purpose,
         reply,
     };
     async move {
         let unused = async {
-            // No value is ever sent: the loop ends when the session and all of its channels are dropped.
+            // Wait until the session and all of its channels are dropped. They share the sender of `in_use` and never
+            // send on it, so `changed` returns only when the sender is gone.
             while in_use.changed().await.is_ok() {}
             tokio::time::sleep(CLOSE_TIMEOUT).await;
         };
@@ -91,7 +92,8 @@ impl OpenRequest {
             Ok(opened) => {
                 let in_use = self.in_use.upgrade().map(|in_use| in_use as Rc<dyn Any>);
                 let (user, ends) = channel(&self.host, in_use);
-                // If the caller has stopped waiting, sending fails and drops `user`, which closes the channel.
+                // If the caller has stopped waiting, `send` fails and drops `user`, the caller's end of the channel.
+                // `drive` then closes the channel.
                 self.reply.send(Ok(user)).ok();
                 ChannelDriver::new(self.host, opened).drive(ends).await;
             }
@@ -244,8 +246,9 @@ impl ChannelDriver {
                 return false;
             }
             let sent = poll_fn(|cx| match Pin::new(&mut *stream).poll_write(cx, chunk) {
-                // Give up the write if the channel is closing and the server's flow-control window is full. That is
-                // safe, because libssh2 has not started a packet in that state.
+                // The channel is closing, and the server accepts no more data (its flow-control window is used up).
+                // Give up the write. This cannot leave a packet half sent, because libssh2 starts no packet while the
+                // window is used up.
                 Poll::Pending if self.closing.get() && self.channel.borrow().write_window().remaining == 0 => {
                     Poll::Ready(None)
                 }
@@ -284,7 +287,7 @@ impl ChannelDriver {
     /// receive data for a closed channel.
     async fn close(&self) {
         let is_first = !self.closing.replace(true);
-        // Yield, so that a send in progress can see that `closing` is set.
+        // A blocked `send` may hold the `sending` lock. Yield, so that it can see that `closing` is set and give up.
         tokio::task::yield_now().await;
         let _sending = self.sending.lock().await;
         if is_first {

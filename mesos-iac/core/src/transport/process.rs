@@ -28,7 +28,8 @@ pub(super) fn start(
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        // Use a separate process group, so that Ctrl-C in the terminal reaches only this program, which handles it.
+        // Start the child in its own process group, so that Ctrl-C in the terminal does not reach the child. This
+        // program handles Ctrl-C itself.
         .process_group(0)
         .spawn()?;
     let (user, ends) = channel(host, None);
@@ -108,7 +109,8 @@ async fn forward_and_keep_tail(
     let mut buffer = vec![0; CHUNK_BYTES];
     loop {
         let closed_late = async {
-            // Waiting cannot fail, because the sender of `has_ended` outlives this function.
+            // Ignore the result: `wait_for` fails only if the sender of `has_ended` is dropped, and the sender outlives
+            // this function.
             has_ended.wait_for(|ended| *ended).await.ok();
             tokio::time::sleep(STDERR_TIMEOUT).await;
         };

@@ -74,9 +74,9 @@ impl Route {
             (target.address, target.port) = (alias.clone(), None);
         }
         if let Some(name) = &self.jump_name {
-            // Look up the keys under the jump host's own name, so that the jump host cannot authenticate with a key of
-            // the final host. The name may be an IPv6 address, so replace the characters that are invalid in host
-            // names.
+            // This route ends at a jump host, but `target.host` still names the final host. Use the jump host's name
+            // instead, or a host key of the final host would be accepted for the jump host. The name may be an IPv6
+            // address, whose `:` and `%` are invalid in host names.
             target.host = name.replace([':', '%'], "-");
         }
         target

@@ -48,7 +48,8 @@ where
                     IS_SSH_THREAD.set(true);
                     let runtime = Builder::new_current_thread().enable_all().build()?;
                     let value = LocalSet::new().block_on(&runtime, make());
-                    // Do not wait for blocking threads, because a DNS lookup may hang.
+                    // Shut down without waiting for the runtime's background threads, because one of them may be stuck
+                    // in a DNS lookup.
                     runtime.shutdown_background();
                     Ok(value)
                 })?;

@@ -193,7 +193,8 @@ mod tests {
             assert!(check_account_name(name).is_ok(), "{name}");
             assert!(check_new_account_name(name).is_ok(), "{name}");
         }
-        // Names from directory services are valid for existing accounts, but not for new ones.
+        // Directory services such as Active Directory allow names like these. They may refer to an existing account,
+        // but are invalid for creating one.
         for name in ["CORP\\domain users", "domain users@corp.example", &"a".repeat(33)] {
             assert!(check_account_name(name).is_ok(), "{name}");
             assert!(check_new_account_name(name).is_err(), "{name}");

@@ -172,8 +172,8 @@ impl SshConfig {
         route.key_alias.clone_from(&alias);
         route.jump_name = is_jump_host.then(|| hop.target.address.clone());
         if has_chosen_keys || is_enabled(settings.get(Keyword::IdentitiesOnly))? {
-            // Offer only the keys of the identity files, because the SSH agent's other keys could use up the login
-            // attempts that the server allows.
+            // Offer only the keys of the configured key files. The server limits the number of login attempts, and
+            // unrelated keys in the SSH agent could use them all up.
             route.keys = LoginKeys::Named;
         }
         if !has_chosen_keys {

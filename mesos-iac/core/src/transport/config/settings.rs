@@ -130,7 +130,8 @@ impl<'c> Settings<'c> {
 
     fn add_line(&mut self, line: &'c Line, applies: BlockMatch<'c>) -> Result<(), SshConfigError> {
         let keyword = match line.keyword {
-            // Store `ProxyCommand` under `ProxyJump`, because only the first line with either keyword takes effect.
+            // `ProxyCommand` and `ProxyJump` count as one setting: whichever comes first takes effect. Store both under
+            // the same keyword, so that the check below ignores the later line.
             Keyword::ProxyCommand => Keyword::ProxyJump,
             keyword => keyword,
         };
@@ -139,8 +140,8 @@ impl<'c> Settings<'c> {
         }
         match applies {
             BlockMatch::No => {}
-            // Fail instead of guessing whether the block applies. After a wrong guess, this program and `ssh` could
-            // connect to different machines.
+            // The line is in a `Match` block whose condition this program cannot evaluate. Fail instead of guessing,
+            // because a wrong guess could connect to a different machine than `ssh` would.
             BlockMatch::Unknown(block, criterion) => return Err(block.unsupported(format!("`Match {criterion}`"))),
             BlockMatch::Yes if keyword == Keyword::IdentityFile => self.identity_files.push(line),
             BlockMatch::Yes => drop(self.first.insert(keyword, line)),
