@@ -399,7 +399,8 @@ impl ReadSystem for LocalSystem {
         if program.contains('/') {
             return match AbsPath::new(program) {
                 Ok(path) => self.is_file(&path),
-                // A relative path depends on the working directory, so assume that the program exists.
+                // The path is relative, so it cannot be checked without knowing the command's working directory. Assume
+                // that the program exists.
                 Err(_) => Ok(true),
             };
         }
@@ -602,7 +603,8 @@ impl System for LocalSystem {
                 self.apt.update_source_lists(source)
             }
             (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.import_keys_and_refresh(source),
-            // Skip a yum repository if the host is not running or does not use rpm.
+            // The source is a yum repository (a `.repo` file). Only a running host that uses rpm can read it, so skip
+            // it here.
             (Some(_), _) => Ok(()),
         }
     }
@@ -743,8 +745,8 @@ fn read_own_program() -> Result<Vec<u8>> {
     let length = std::fs::metadata(PROGRAM)
         .map_err(|error| fail(error.to_string()))?
         .len();
-    // Reject a program that is larger than `MOST_BYTES`. Later runs must read the installed copy to compare it with the
-    // running program, and cannot read more than that limit.
+    // This program gets installed on the host as the agent, and later runs read the installed file to check that it is
+    // up to date. They cannot read files larger than `MOST_BYTES`, so reject such a program now.
     if length > MOST_BYTES {
         let mebibytes = MOST_BYTES / 1024 / 1024;
         return Err(fail(format!(

@@ -38,10 +38,11 @@ pub(super) trait PackageManager {
     fn install_groups(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
         let groups = options.group_by_recommends(packages);
         let installed = groups.iter().try_for_each(|group| self.install(group, options));
-        // Set the holds even if the installation failed, because the transaction may already have released them.
+        // Installing a held package can remove its hold, even if the installation then fails. So set the declared holds
+        // before returning any error in `installed`.
         let marked = packages.iter().try_for_each(|PackageRequest { name, .. }| {
-            // Mark the package as manually installed. If it was first installed as a dependency, an upgrade alone would
-            // leave it marked as automatically installed.
+            // A requested package may already have been installed as a dependency. Upgrading it keeps its
+            // "automatically installed" mark, so change the mark explicitly.
             if installed.is_ok() && self.is_automatic(name)? {
                 self.mark_as_manual(name)?;
             }
@@ -66,7 +67,8 @@ pub(super) trait PackageManager {
         let mut groups = options.group_by_recommends(install).into_iter();
         let mut forecast = self.forecast(&groups.next().unwrap_or_default(), remove, options)?;
         for group in groups {
-            // Add the packages of the earlier groups to this simulation, because a real run has installed them by then.
+            // In a real run, the earlier groups are already installed when this group starts. A simulation installs
+            // nothing, so simulate their packages together with this group.
             let is_requested = |change: &PackageChange| group.iter().any(|package| package.name == change.name);
             let earlier = forecast.changes.into_iter();
             let earlier = earlier.filter(|change| change.to.is_some() && !is_requested(change));
@@ -128,8 +130,9 @@ impl PackageForecast {
                     self.refused.insert(name(single), error);
                 }
                 (Err(error), [single]) => {
-                    // Simulate this package by itself, because a real run would install it that way. The forecast then
-                    // reports the same error as the run.
+                    // This package failed in a simulation together with the accepted packages. A real run would install
+                    // it alone, which may give a different error. Simulate it alone too, so that the forecast reports
+                    // the same error as the run.
                     let error = simulate_changes(&group).err().unwrap_or(error);
                     self.refused.insert(name(single), error);
                 }

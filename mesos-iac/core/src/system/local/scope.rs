@@ -40,12 +40,12 @@ pub(super) fn enter_new_scope(systemd: &Systemd, run: &str) -> Result<bool> {
         ("TimeoutStopUSec", Property::Microseconds(KILL_DELAY_MICROS)),
         ("CollectMode", Property::Text("inactive-or-failed")),
     ];
-    // If the call fails, retry without the last property, `CollectMode`, which needs systemd 236.
+    // systemd before version 236 rejects the last property, `CollectMode`. So if creating the scope fails, retry
+    // without it.
     let [for_old_systemd @ .., _] = &properties;
     create_scope(systemd, &name, &properties)
         .or_else(|error| create_scope(systemd, &name, for_old_systemd).map_err(|_| error))?;
-    // Wait until this process is in the scope. systemd's reply confirms only that the job to create the scope has
-    // started.
+    // systemd replies before it has finished creating the scope. Wait until it has moved this process into the scope.
     let deadline = Instant::now() + MOVE_TIME_OUT;
     while !is_in_scope(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), &name) {
         if Instant::now() > deadline {
@@ -84,7 +84,7 @@ pub(super) fn end_processes(run: &str) -> Result<Vec<String>> {
     }
     let name = scope_name(run);
     let processes = processes_of(&name);
-    // There is nothing to stop: systemd removes a scope when its last process exits.
+    // systemd removes a scope when its last process exits. So if no process is left, the scope is already gone.
     if processes.is_empty() {
         return Ok(processes);
     }

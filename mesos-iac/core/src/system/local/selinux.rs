@@ -71,7 +71,7 @@ impl Label {
 
 fn set_attribute(path: &str, label: &[u8]) -> std::result::Result<(), Errno> {
     match rustix::fs::setxattr(path, LABEL_XATTR, label, XattrFlags::empty()) {
-        // Ignore the error: some file systems, such as FAT, have one label for all their files.
+        // Ignore the error: file systems such as FAT cannot store a label for each file.
         Err(Errno::NOTSUP) => Ok(()),
         result => result,
     }

@@ -148,8 +148,8 @@ impl<'a> ServicePolicyGuard<'a> {
         if self.method != DenialMethod::Mounted {
             return words;
         }
-        // With `--propagation slave`, the host's mounts reach the new namespace, but this bind mount does not reach the
-        // host.
+        // Mount the mesos-iac script over the host's `policy-rc.d`, in a new mount namespace. `--propagation slave`
+        // hides this mount from the host, while the command still sees mounts that the host makes later.
         let script = r#"mount --bind -- "$1" "$2" && shift 2 && exec "$@""#;
         let wrapper = [
             "unshare",
@@ -223,7 +223,7 @@ pub(super) fn remove_leftover_policy_script(files: &Files) -> Result<()> {
 
 impl Drop for ServicePolicyGuard<'_> {
     fn drop(&mut self) {
-        // Ignore an error: a leftover script blocks no services once the lock is released.
+        // Ignore errors. The script blocks services only while `self.lock` is held, so a leftover script is harmless.
         let _removed = self.remove_script();
     }
 }
@@ -234,8 +234,8 @@ fn take_lock(files: &Files, denied: DeniedActions) -> Result<FileLock> {
     let flags = OFlags::RDWR | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let opened = rustix::fs::openat(&dir_entry, &dir_entry.name, flags, Bits::RUSR | Bits::WUSR);
     let mut file = File::from(opened.map_err(|error| kernel_error("lock", &lock_path, error))?);
-    // If the transaction of an interrupted run is still in progress, wait for it. Killing dpkg instead would leave
-    // packages half installed.
+    // If the lock is held, the package transaction of an interrupted run is still in progress. Wait for it to end,
+    // because killing it would leave packages half installed.
     let started = Instant::now();
     let failed = |action, error: &io::Error| path_error(action, &lock_path, reason(error));
     let lock = loop {

@@ -81,8 +81,8 @@ impl Systemd {
             }
         };
         let (load, mut active) = (text(load), text(active));
-        // systemd reports a failed unit as "activating" during the delay before an automatic restart. Report this case
-        // as a separate state.
+        // While systemd waits to restart a failed unit, it reports the unit as "activating", as if it were starting
+        // normally. Report `AUTO_RESTART` instead, so that callers can tell the difference.
         if text(sub_state).starts_with(AUTO_RESTART) {
             AUTO_RESTART.clone_into(&mut active);
         }
@@ -98,11 +98,10 @@ impl Systemd {
         let script = ["/etc/init.d/", "/etc/rc.d/init.d/"]
             .into_iter()
             .find_map(|directory| source.strip_prefix(directory));
-        // The unit of a SysV script has the file state `generated`. Old versions of systemd report `bad` or an empty
-        // state instead.
+        // Check whether systemd generated this unit from a SysV init script. Such a unit has the file state
+        // `generated`, or, in old versions of systemd, `bad` or an empty string.
         if let ("generated" | "bad" | "", Some(script)) = (file_state.as_str(), script) {
-            // systemd generates a unit for every SysV script. Links in `/etc/rc?.d` determine whether that unit starts
-            // at boot.
+            // The file state does not show whether the script starts at boot. The links in `/etc/rc?.d` do.
             let is_enabled = sysv_is_enabled(root, script)?;
             file_state = String::from(if is_enabled { "enabled" } else { "disabled" });
         }
@@ -126,8 +125,8 @@ impl Systemd {
             self.reload_if_changed(state.needs_reload)?;
         }
         if is_start {
-            // Reset the failure count. Otherwise systemd may refuse to start the service even after its configuration
-            // is fixed.
+            // systemd refuses to start a service that has failed too often in a short time, even if its configuration
+            // is fixed now. So reset the failure count first.
             self.call_manager("ResetFailedUnit", name)?;
         }
         let changes_links = matches!(
@@ -136,7 +135,8 @@ impl Systemd {
         );
         let since = SystemTime::now();
         let verb = match action {
-            // Use `restart`, because `start` would wait until systemd's restart delay has passed.
+            // The service has failed, and systemd will restart it after a delay. `start` would wait for that delay, so
+            // use `restart`.
             UnitAction::Start if state.active == AUTO_RESTART => UnitAction::Restart.verb(),
             action => action.verb(),
         };
@@ -147,8 +147,8 @@ impl Systemd {
             _ => {}
         }
         if changes_links {
-            // Skip the implicit reload of `systemctl`. `self.reload()` below must run anyway, because it records which
-            // unit files are loaded.
+            // `systemctl` would reload systemd after changing the links. Turn that off to avoid reloading twice:
+            // `self.reload()` below is needed anyway, because it also records which unit files systemd has loaded.
             words.push("--no-reload");
         }
         words.extend(["--", name]);
@@ -164,8 +164,9 @@ impl Systemd {
             }
             return Ok(());
         }
-        // Append the unit's log lines to the output of `systemctl`. The log lines come last, because the one-line form
-        // of this error shows only the last line.
+        // The command failed. Build the error from the output of `systemctl`, followed by the unit's log. The order
+        // matters: when the error is shortened to one line, only its last line is shown, and that should come from the
+        // log.
         let stderr = String::from_utf8_lossy(&output.stderr);
         let is_reference = |line: &&str| SEE_LOGS_PREFIXES.iter().any(|reference| line.starts_with(reference));
         let lines: Vec<&str> = stderr.trim().lines().filter(|line| !is_reference(line)).collect();
@@ -198,14 +199,14 @@ impl Systemd {
         let default = match service_type {
             Value::Text(_) if has_failed => WATCH_TIME_AFTER_FAILURE,
             Value::Text(kind) if matches!(kind.as_str(), "simple" | "exec" | "idle") => WATCH_TIME,
-            // By default, do not watch units of other types, because such units either report their readiness to
-            // systemd or have no process.
+            // Other units need no watching by default. Either systemd waits until they are ready and so notices a
+            // failed start itself, or they have no process.
             _ => Duration::ZERO,
         };
         let limit = time.unwrap_or(default);
         let started = Instant::now();
-        // With the default watch time, stop watching as soon as the service's processes show no activity. Watch for the
-        // full time if the caller requested a watch time, or if the service had failed before.
+        // If `cgroup` is set, the loop below ends early once the processes in that cgroup are idle. Leave it unset to
+        // watch for the full time if the caller passed a `time`, or if the service had failed before.
         let cgroup = match cgroup {
             Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
             _ => None,
@@ -244,8 +245,8 @@ impl Systemd {
     /// Reloads all unit files.
     pub(super) fn reload(&self) -> Result<()> {
         require_systemd()?;
-        // A reload makes systemd send signals about all units to each open connection. Close the connection first to
-        // avoid these signals.
+        // During a reload, systemd sends D-Bus signals about every unit to each connected client. Disconnect first to
+        // avoid receiving them.
         *self.connection.lock().unwrap_or_else(PoisonError::into_inner) = None;
         let command = command(["systemctl", "--no-ask-password", "--quiet", "daemon-reload"])?;
         let sources = UnitFilesDigest::current();
@@ -381,7 +382,7 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
         let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
         format!("--since=@{}.{:06}", since.as_secs(), since.subsec_micros())
     });
-    // Sync the journal first, so that it contains the program's latest output.
+    // Sync the journal first, so that it contains the unit's latest output.
     run_diagnostic(["journalctl", "--sync"]);
     // Pass only one of `--since` and `--lines`. With both, some versions of `journalctl` print the first lines instead
     // of the last.

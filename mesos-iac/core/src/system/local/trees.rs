@@ -91,8 +91,8 @@ impl Walk<'_> {
                 name: &name,
                 stat: &stat,
             };
-            // Check the mount table as well as the device number, because a bind mount may have the same device as its
-            // parent.
+            // Do not descend into mount points. Most have a different device number than their parent directory. A bind
+            // mount may have the same number, so check the mount table too.
             let is_other_device = entry.kind() == FileType::Directory && stat.st_dev != parent.stat.st_dev;
             if is_other_device || self.mount_points.contains(&name) {
                 self.first_mount_point.get_or_insert(name);
@@ -145,7 +145,8 @@ impl Files {
         };
         let Some(stat) = &dir_entry.stat else { return Ok(None) };
         let failed = |error| kernel_error(action, top, error);
-        // Without `/proc`, mount points are recognized only by their device numbers.
+        // If `/proc` is not mounted, continue with an empty mount table. The walk then recognizes a mount point only if
+        // its device number differs from that of its parent directory.
         let table = std::fs::read("/proc/self/mounts").unwrap_or_default();
         let external = self.root().external_path(&dir_entry.path)?;
         let mut walk = Walk {
@@ -190,8 +191,9 @@ impl Files {
             if is_same || (desired.is_kept)(entry.name) {
                 return Ok(());
             }
-            // Reject a file with several hard links in an untrusted directory. The directory's owner could have linked
-            // any file of the host there, and this change would then apply to that file.
+            // An untrusted user who owns the directory could put a hard link to any file there, such as `/etc/shadow`.
+            // Changing the link's owner or mode would change that file. So reject files with several hard links in such
+            // a directory.
             let is_linked = entry.kind() == FileType::RegularFile && entry.stat.st_nlink > 1;
             if is_linked && !self.root().trusts(entry.directory_stat.st_uid) {
                 let reason = format!(
@@ -212,8 +214,8 @@ impl Files {
             count.add(entry.name, entry.kind() == FileType::Directory, bytes.unwrap_or(0));
             Ok(())
         };
-        // If the account does not exist yet, use an ID that no file has. Every file then counts as having a different
-        // owner or group.
+        // If the desired user or group does not exist yet, use an ID that no file has. Every file then counts as
+        // different from the desired state.
         let or_unused = |id: Result<u32>| match id {
             Err(SystemError::Missing { .. }) => Ok(u32::MAX),
             id => id,
@@ -256,7 +258,8 @@ impl Files {
     pub(super) fn remove_tree(&self, top: &AbsPath) -> Result<()> {
         self.walk_tree("remove", top, &|_| false, &mut |entry| {
             let flags = match entry.kind() {
-                // Skip the top directory. `self.remove` below removes it and also flushes its parent.
+                // Skip the top directory. `self.remove` below removes it, and also flushes the parent directory to
+                // disk.
                 _ if entry.name.is_empty() => return Ok(()),
                 FileType::Directory => AtFlags::REMOVEDIR,
                 _ => AtFlags::empty(),

@@ -96,8 +96,8 @@ impl Systemd {
             can_start: can_start != Value::Flag(false),
             can_stop: can_stop != Value::Flag(false),
             can_reload: can_reload != Value::Flag(false),
-            // If a unit is not loaded in memory, systemd reports a failed condition even when the unit has no
-            // conditions. So also check that the unit file declares a condition.
+            // `condition` is false if a `Condition…=` setting failed. But it is also false for a unit that systemd has
+            // not loaded, even one without conditions. So check that the unit file declares a condition.
             fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
             triggers: into_texts(triggers),
             dependents: [wanted, required, bound, upheld]

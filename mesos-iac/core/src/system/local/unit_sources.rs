@@ -66,7 +66,8 @@ impl UnitFilesDigest {
 /// Adds the name and metadata of a directory entry to the digest. Descends two directory levels, which covers the
 /// drop-ins of units.
 fn hash_entry(digest: &mut Sha256, parent: BorrowedFd<'_>, name: &OsStr, depth: u8) {
-    // Follow links, so that a change to a linked unit file changes the digest.
+    // `statat` follows symbolic links here. So if a unit file is a link, editing the file that it points to changes the
+    // digest.
     let Ok(stat) = statat(parent, name, AtFlags::empty()) else {
         return;
     };
@@ -77,8 +78,8 @@ fn hash_entry(digest: &mut Sha256, parent: BorrowedFd<'_>, name: &OsStr, depth: 
         .for_each(|field| digest.update(field.to_le_bytes()));
     digest.update(stat.st_ctime.to_le_bytes());
     digest.update(stat.st_ctime_nsec.to_le_bytes());
-    // Do not descend into `.wants` and `.requires` directories. systemd reads only the names of the links in them, so
-    // the directory's timestamp reveals every change.
+    // Do not descend into `.wants` and `.requires` directories. Only the names of their links matter to systemd.
+    // Adding, removing or renaming a link changes the directory's timestamp, which is hashed above.
     let has_only_links = [".wants", ".requires"]
         .iter()
         .any(|suffix| name.as_bytes().ends_with(suffix.as_bytes()));

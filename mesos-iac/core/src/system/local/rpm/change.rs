@@ -23,7 +23,7 @@ pub(super) struct Change {
 impl Change {
     /// Converts the items of a dry run to changes. The old version of each replaced package comes from `installed`.
     pub(super) fn from_dry_run(items: &[DryRunItem], installed: &[Package], requests: &[PackageRequest]) -> Vec<Self> {
-        // Skip the old version of an upgraded package, which dnf 5 lists as a removal.
+        // dnf 5 lists an upgrade as two items: the new version, and a removal of the old version. Skip that removal.
         let is_old_version = |old: &DryRunItem| {
             let replaces =
                 |new: &DryRunItem| new.action == Action::Replace && is_same_package(&new.package, &old.package);
@@ -96,8 +96,9 @@ pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) 
     let is_allowed = |change: &&Change| match (operation.verb, &change.to) {
         (Verb::Remove, to) => to.is_none() && change.requested_as.is_some(),
         (_, None) => false,
-        // A subpackage, such as `httpd-core`, must always have the same version as its main package. So allow a
-        // downgrade if it has the same old and new versions as a requested package.
+        // Downgrading a requested package, such as `httpd`, also downgrades its subpackages, such as `httpd-core`,
+        // because their versions must match. So allow any downgrade that has the same old and new versions as a
+        // requested package.
         _ if change.is_downgrade() => changes
             .iter()
             .any(|main| main.requested_as.is_some() && (&main.from, &main.to) == (&change.from, &change.to)),
@@ -133,7 +134,8 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
     let mut additions = changes
         .iter()
         .filter_map(|change| Some((change, change.to.as_deref()?)));
-    // Package managers accept a name in the wrong letter case, or with a version appended. Detect both spellings.
+    // Package managers also install `nginx` when asked for `Nginx` or `nginx-1.24`. Detect such inexact names, so that
+    // the error can give the exact one.
     let is_misspelled = |(change, to): &(&Change, &str)| {
         let suffix = name.strip_prefix(&change.name).and_then(|rest| rest.strip_prefix('-'));
         change.name.eq_ignore_ascii_case(name) || suffix.is_some_and(|suffix| version::satisfies(to, Some(suffix)))
@@ -148,7 +150,8 @@ pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> R
         }
         None => match additions.find(is_misspelled) {
             Some((change, _)) => format!("the name of the package is {}; set a version with `.version(…)`", change.name),
-            // Accept the request: the name is a capability that another package provides.
+            // The name is not misspelled, so it must be a capability (a virtual name) that one of the new packages
+            // provides. Accept the request.
             None => return Ok(()),
         },
     };

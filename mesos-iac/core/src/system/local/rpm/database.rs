@@ -176,7 +176,7 @@ impl Database {
                 what: "the content of rpm's database".into(),
             });
         }
-        // Skip the verification of package headers, which would dominate the run time.
+        // In queries, skip the digest and signature checks of each package header. They would take most of the time.
         let unverified = ["--nodigest", "--nosignature"]
             .iter()
             .filter(|_| arguments.contains(&"--query"));
@@ -261,7 +261,7 @@ fn parse_header(row: &Row) -> Option<Package> {
         text_at(offset(VERSION_TAG)?)?,
         text_at(offset(RELEASE_TAG)?)?
     );
-    // Signing keys are stored as packages without an architecture.
+    // rpm stores each signing key as a package that has no architecture. Use `(none)` in that case, as rpm does.
     let arch = offset(ARCH_TAG).map_or(Some("(none)"), text_at)?;
     Some(Package::new(text_at(offset(NAME_TAG)?)?, arch, &version))
 }

@@ -115,8 +115,8 @@ const PHRASES: [(PackageFailure, &[&str]); 10] = [
 ];
 
 pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
-    // Ignore download and checksum errors that concern metadata files. tdnf and zypper use the same wording for
-    // metadata and for packages, so these errors would be classified wrongly.
+    // tdnf and zypper print the same download and checksum errors for repository metadata as for packages. Skip the
+    // lines about metadata, so that they are not mistaken for a failed package download.
     let is_about_metadata = |line: &&String| {
         line.contains(" when downloading ") && line.contains("/repodata/")
             || contains_any(line, &[WRONG_DIGEST]) && !line.contains(".rpm")
@@ -138,8 +138,8 @@ pub(super) fn extract_details(messages: &[String], cause: Option<PackageFailure>
             let mut is_relevant = false;
             let is_match = |index: usize| messages.get(index).is_some_and(|line| contains_any(line, phrases));
             for (index, line) in messages.iter().enumerate() {
-                // An indented line continues the previous message, unless it is a solution that zypper proposes or a
-                // progress line. Progress lines contain ` : `.
+                // An indented line continues the previous message. There are two exceptions: progress lines, which
+                // contain ` : `, and the solutions that zypper proposes.
                 let is_continuation = line.starts_with(' ') && !line.contains(" : ") && !line.starts_with(" Solution");
                 let is_script_output =
                     cause == Some(PackageFailure::Script) && is_match(index + 1) && !line.starts_with(' ');

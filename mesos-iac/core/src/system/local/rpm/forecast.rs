@@ -24,7 +24,7 @@ impl Rpm {
         }
         let interrupted = self.interrupted_changes()?;
         let mut forecast = PackageForecast {
-            // The package lists always count as present, because a dry run downloads any missing metadata.
+            // An rpm dry run downloads missing package lists by itself, so the forecast never lacks them.
             has_lists: true,
             ..PackageForecast::default()
         };

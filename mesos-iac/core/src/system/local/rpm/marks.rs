@@ -50,7 +50,8 @@ impl Rpm {
     pub(super) fn mark_as_manual(&self, name: &str) -> Result<()> {
         let tool = self.tool()?;
         if tool == Tool::Zypper {
-            // Edit the file directly, because zypper has no command to change the mark.
+            // zypper has no command to mark a package as manually installed. So remove the package from the file in
+            // which zypper lists the automatically installed packages.
             let (text, packages) = (self.read_text(ZYPPER_AUTO_INSTALLED)?, self.database.packages()?);
             let package = packages
                 .iter()

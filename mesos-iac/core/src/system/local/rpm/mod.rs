@@ -52,7 +52,8 @@ impl Rpm {
     /// Detects the host's rpm database and package manager. Returns `None` if the host does not manage its packages
     /// with rpm.
     pub(super) fn find(root: &Arc<Root>) -> Option<Self> {
-        // A Debian host that builds rpm packages also has an rpm database. So prefer apt if the host has dpkg.
+        // An rpm database does not prove that the host uses rpm: a Debian host that builds rpm packages has one too. So
+        // return `None` if the host has dpkg and apt.
         if root.has_content("/var/lib/dpkg/status") && root.has_content("/usr/bin/apt-get") {
             return None;
         }

@@ -46,7 +46,8 @@ pub(super) fn extract_messages(tool: Tool, output: &Output) -> Vec<String> {
     if tool == Tool::Zypper {
         let is_message = |tag: &str| tag.starts_with("message ") || tag == "description";
         let messages = xml_tags(&text).filter(|(tag, _)| is_message(tag));
-        // Keep descriptions of dependency problems, but skip package descriptions.
+        // zypper uses the `description` tag both for dependency problems and for package descriptions. Keep only the
+        // problems.
         let messages = messages.filter(|(tag, text)| *tag != "description" || text.contains("Problem: "));
         text = messages.map(|(_, text)| unescape(text) + "\n").collect();
     }
@@ -149,7 +150,8 @@ fn parse_xml_transaction(xml: &str) -> Option<Vec<DryRunItem>> {
                     &xml_attribute(tag, "arch")?,
                     &xml_attribute(tag, "edition")?,
                 );
-                // Skip duplicates, because zypper lists a package twice if its vendor or architecture changes too.
+                // Skip duplicates. zypper lists a package twice if, for example, an upgrade also changes its vendor or
+                // architecture.
                 if !items.iter().any(|item: &DryRunItem| item.package == package) {
                     let repository = xml_attribute(tag, "repository").unwrap_or_default();
                     items.push(DryRunItem {

@@ -69,13 +69,14 @@ impl Rpm {
         let options = journal.options();
         for (verb, packages) in &operations {
             match retry_while_locked(|| self.dry_run(Operation::new(*verb, packages, &options), Mode::DryRun)) {
-                // Ignore conflicts. They result from duplicate versions in the database, which the recovery removes.
+                // Fail on any error except a conflict. The interrupted transaction may have left two versions of a
+                // package in the database. They conflict in this dry run, but the recovery removes the duplicate.
                 Err(error) if PackageFailure::from_error(&error) != Some(PackageFailure::Conflict) => {
                     return Err(recovery_error(&journal, &error));
                 }
                 Err(_) => {}
-                // Check that the dry run includes every package, because the package managers silently skip an
-                // installed package that no repository offers.
+                // A successful dry run is not enough: if a package is installed but no repository offers it, package
+                // managers silently skip it. So check that the result includes every package.
                 Ok(changes) => {
                     let is_skipped =
                         |package: &&PackageRequest| !changes.iter().any(|change| change.is_named(&package.name));
@@ -92,9 +93,9 @@ impl Rpm {
     fn replay_transaction(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
         let with = |wanted| self.select_changes(journal, |progress| progress == wanted);
         let options = journal.options();
-        // Collect the packages that the interrupted transaction had not removed yet. The transactions below are allowed
-        // to remove these packages as a side effect. For example, a full upgrade removes obsolete packages when it
-        // installs their replacements.
+        // `simulate` normally rejects an installation that also removes packages. Exempt the packages that the
+        // interrupted transaction was going to remove anyway. For example, a full upgrade removes obsolete packages
+        // when it installs their replacements.
         let removed: Vec<String> = with(Progress::NotRemoved)?.iter().map(Change::name_and_arch).collect();
         let run = |verb, packages: &[PackageRequest]| match packages {
             [] => Ok(()),
@@ -106,8 +107,9 @@ impl Rpm {
         };
         let replaced = with(Progress::Replaced)?;
         self.unregister(&with(Progress::HalfInstalled)?)?;
-        // Leave new dependencies out of the first pass, because naming them on the command line would mark them as
-        // manually installed. The last pass installs any that are still missing.
+        // Naming a new dependency on the command line would mark it as manually installed. So the first pass names only
+        // requested or already installed packages, and lets them pull in their dependencies. The second pass installs
+        // anything that is still missing.
         for is_last_pass in [false, true] {
             let mut changes = with(Progress::NotInstalled)?;
             changes.retain(|change| is_last_pass || change.requested_as.is_some() || change.from.is_some());

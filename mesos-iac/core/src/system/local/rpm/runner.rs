@@ -120,8 +120,8 @@ impl Rpm {
             result.as_ref().err().and_then(PackageFailure::from_error),
             Some(PackageFailure::NotFound | PackageFailure::Download | PackageFailure::Conflict)
         );
-        // Also download the metadata again if the key that verifies its signature is missing. The download imports that
-        // key, but a dry run never does.
+        // A missing key for the metadata's signature is another reason to refresh the metadata and retry. A refresh
+        // imports that key, but a dry run never does.
         let lacks_metadata_key = result
             .as_ref()
             .is_err_and(|error| error.to_string().contains("repomd.xml") && error.to_string().contains("signature"));
@@ -170,7 +170,8 @@ impl Rpm {
     /// `arguments`, so leave out the options that every call has.
     pub(super) fn command_error(&self, tool: Tool, arguments: &[String], output: &Output) -> SystemError {
         let mut messages = output::extract_messages(tool, output);
-        // Some causes, such as a lock held by `rpm`, appear only in the log of dnf 5. So read that log too.
+        // dnf 5 may print only "Rpm transaction failed" and write the cause, such as a lock held by `rpm`, to its log.
+        // Add the errors from that log.
         if tool == Tool::Dnf5 && messages.iter().any(|line| line.contains("Rpm transaction failed")) {
             let log = std::fs::read(DNF5_LOG).unwrap_or_default();
             messages.extend(last_rpm_errors(&String::from_utf8_lossy(&log)));
@@ -179,8 +180,8 @@ impl Rpm {
         let mut text = failure::extract_details(&messages, cause);
         let mut unreadable = String::new();
         if let (Some(PackageFailure::NotFound), Some(refresh)) = (cause, self.refresh_messages.get()) {
-            // Report the repositories that the tool could not read, because one of them may contain the missing
-            // package.
+            // A package was not found. It may be in a repository that the last metadata refresh could not read, so
+            // report those repositories too.
             unreadable = failure::extract_details(refresh, Some(PackageFailure::Repository));
         }
         if !unreadable.is_empty() {

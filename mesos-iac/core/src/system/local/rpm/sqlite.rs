@@ -168,8 +168,8 @@ fn find_committed_pages(log: &[u8], page_bytes: usize) -> Option<HashMap<usize, 
     let (header, frames) = log.split_at_checked(LOG_HEADER_BYTES)?;
     let (mut committed, mut uncommitted) = (HashMap::new(), Vec::new());
     let frame_bytes = FRAME_HEADER_BYTES + page_bytes;
-    // Accept only frames whose salt equals the salt in the log header. SQLite reuses the log file, so frames with
-    // another salt are left over from an earlier use.
+    // SQLite reuses the log file without clearing it, so old frames may follow the current ones. Each use has its own
+    // marker, the salt. A frame is current only if it has the same salt as the log header.
     let is_current = |frame: &&[u8]| frame.get(8..16) == header.get(16..24);
     let is_big_endian = header.get(3)? & 1 == 1;
     let mut sums = checksum([0, 0], header.get(..24)?, is_big_endian);

@@ -92,8 +92,8 @@ impl Tool {
             Ok("tdnf") => Self::Tdnf,
             _ => Self::Dnf4,
         };
-        // Prefer zypper only if it has repositories. A host that builds images has both dnf and zypper, but only one of
-        // the two has repositories.
+        // A host that builds images can have both dnf and zypper installed, but only the host's own package manager has
+        // repositories. So prefer zypper only if it has repositories.
         let repositories = path(Self::Zypper.repository_directory()).and_then(|directory| root.list(&directory));
         let uses_zypper = matches!(repositories, Ok(Some(files)) if !files.is_empty());
         let preferred = if uses_zypper { Self::Zypper } else { dnf };
@@ -219,8 +219,8 @@ impl Tool {
 
     pub(super) fn package_argument(self, package: &PackageRequest) -> String {
         let name = &package.name;
-        // Drop the epoch for yum, which accepts an epoch only together with an architecture. The result of the dry run
-        // is still compared with the full version, including the epoch.
+        // Drop the epoch for yum, which accepts an epoch only together with an architecture. A wrong epoch is still
+        // detected, because the version that the dry run selects is compared with the full requested version.
         let version = package.version.as_deref();
         let version = if self == Self::Yum {
             version.map(without_epoch)
@@ -231,7 +231,8 @@ impl Tool {
             (None, _) => name.clone(),
             (Some(version), _) if self == Self::Zypper => format!("{name}={version}"),
             (Some(version), Some((name, arch))) if ARCHITECTURES.contains(&arch) => {
-                // The syntax requires a release before the architecture, so use a wildcard if the release is missing.
+                // With an architecture, the argument must have the form `NAME-VERSION-RELEASE.ARCH`. Use `*` if no
+                // release is given.
                 let any_release = if version.contains('-') { "" } else { "-*" };
                 format!("{name}-{version}{any_release}.{arch}")
             }
@@ -253,7 +254,7 @@ fn zypper_arguments(verb: Verb, mode: Mode) -> String {
         Mode::DryRunWithRemovals => ("", "--dry-run --force-resolution"),
         Mode::Real => ("--no-refresh", ""),
     };
-    // Use `as-needed` for dry runs, because zypper would otherwise download all packages even in a dry run.
+    // With `--download in-advance`, zypper downloads all packages even in a dry run. `as-needed` avoids that.
     let download = if mode == Mode::Real { "in-advance" } else { "as-needed" };
     let install =
         format!("{global} install {options} --download {download} --no-recommends --oldpackage --allow-downgrade");

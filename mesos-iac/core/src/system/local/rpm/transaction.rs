@@ -50,7 +50,8 @@ impl Rpm {
         lock: &FileLock,
         dry_run: impl Fn() -> Result<Vec<Change>>,
     ) -> Result<()> {
-        // Repeat the dry run for each attempt, because the previous lock holder may have changed packages.
+        // An attempt fails if another program has locked the package database. That program may change packages, so
+        // repeat the dry run in each attempt.
         self.retry(|| {
             let changes = dry_run()?;
             let configuration = self.configuration_digests(&changes)?;
@@ -102,7 +103,7 @@ impl Rpm {
     fn no_service_start_prefix(&self, verb: Verb) -> Result<&'static [&'static str]> {
         let is_old = |systemd: String| version::compare_to_request(&systemd, MIN_SYSTEMD_FOR_OFFLINE).is_lt();
         Ok(match verb {
-            // Allow a package to stop its service when the package is removed.
+            // Use no prefix for a removal, because the package's scripts must be able to stop its service.
             Verb::Remove => &[],
             _ if crate::system::local::systemd::is_running()
                 && self.database.versions("systemd")?.pop().is_some_and(is_old) =>

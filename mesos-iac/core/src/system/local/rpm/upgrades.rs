@@ -27,8 +27,9 @@ impl Rpm {
                 changes.extend(more);
             }
             Err(error) if changes.is_empty() => return Err(error),
-            // An interrupted transaction can make the dry run fail with conflicts between duplicate versions. The
-            // recovery removes the duplicates, so ignore the error if the recovery is possible.
+            // `changes` is not empty, so a transaction was interrupted. It may have left two versions of a package in
+            // the database, which makes the dry run fail with a conflict. Finishing that transaction removes the
+            // duplicate, so fail only if it cannot be finished.
             Err(_) => self.check_recovery()?,
         }
         Ok(changes.iter().map(Change::to_planned_change).collect())
