@@ -112,7 +112,7 @@ fn assert_accepted(description: &str, files: &[&Path]) {
     let output = run_haproxy_check(files);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{description}:\n{stderr}");
-    // Fail on warnings too, because later HAProxy releases reject deprecated directives.
+    // Fail on warnings too. A warning may be about a deprecated directive, which a later HAProxy release will reject.
     assert!(!stderr.contains("[WARNING]"), "{description}:\n{stderr}");
 }
 
@@ -135,7 +135,8 @@ fn haproxy_accepts_generated_configurations() {
         ),
     ] {
         std::fs::write(&main_config, configuration_text(role)).unwrap();
-        // Also test with an empty configuration directory, because the directory is empty until the bridge's first run.
+        // HAProxy also reads a directory, into which the Marathon bridge writes the configuration for the apps. Until
+        // the bridge first runs, that directory is empty, so test this case too.
         let empty = directory.path().join("empty");
         std::fs::create_dir_all(&empty).unwrap();
         assert_accepted(description, &[&main_config]);
@@ -172,7 +173,8 @@ fn haproxy_accepts_special_password_characters() {
     let file = configuration_file(HaProxy::new().stats("ops", password.clone()));
     let path = AbsPath::new("/etc/haproxy/haproxy.cfg").unwrap();
     for value in ["a'b", "a b # c", "\\", "\"$HOME'"] {
-        // Simulate a host that knows the password, so that the rendered file contains the real value of the secret.
+        // Apply the file to a fake host on which the password is `value`. This produces the text that HAProxy would
+        // read, with the password filled in.
         let system = FakeSystem::new()
             .with_directories_of([&path])
             .with_secret(password.source().clone(), value);
@@ -285,7 +287,8 @@ fn requests_fail_over_from_dead_to_live_task() {
         assert!(started.elapsed() < Duration::from_secs(10), "HAProxy does not listen");
         std::thread::sleep(Duration::from_millis(20));
     }
-    // Every request must succeed, even before the health checks notice the dead task.
+    // One of the app's two tasks has a closed port. Every request must reach the other task, even before HAProxy's
+    // health checks notice the closed port.
     for _ in 0..8 {
         let mut answer = String::new();
         connect().unwrap().read_to_string(&mut answer).unwrap();

@@ -199,9 +199,9 @@ fn stored_secret_digest_differs_between_hosts() {
     let stored = |ledger: &Ledger| ledger.owned[&entry.id].desired.clone().unwrap();
     assert_ne!(stored(&first).rsplit(':').next(), stored(&second).rsplit(':').next());
 
-    // The plan must detect drift with both digest formats, so give the first ledger a digest in the old format of
-    // release 0.1.0. The second ledger keeps its current digest. That digest was computed with a per-host key, which
-    // this plan cannot read.
+    // `plan` must report a manual edit as drift even if it cannot compare the secret's value with the stored digest.
+    // Test two such digests. `first` gets a digest in the format of release 0.1.0, which does not cover secrets.
+    // `second` keeps its digest, which was computed with a per-host key that `plan` does not have here.
     first.owned.get_mut(&entry.id).unwrap().desired = Some(entry.digest().unwrap());
     let system = system.with_file(&path("/etc/password"), "edited");
     for ledger in [first, second] {

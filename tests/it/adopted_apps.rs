@@ -74,7 +74,8 @@ fn replacing_an_app_keeps_unsupported_fields() {
         &marathon,
         json!({ "residency": { "taskLostBehavior": "WAIT_FOREVER" } }),
     );
-    // Declare the app without its command. Removing the command forces Marathon to replace the whole app.
+    // Remove `cmd` from the definition. This change requires replacing the whole app in Marathon, and the
+    // `manual_fields` must survive the replacement.
     let image = app("/web").container(docker("nginx:1.25"));
     let planned = planned_changes(&marathon, &image);
     assert!(

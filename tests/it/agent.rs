@@ -313,8 +313,8 @@ fn results_are_resent_until_acknowledged() {
     };
     assert_eq!(events.iter().filter(|event| changed(event)).count(), 2, "{events:?}");
     assert!(!format!("{events:?}").contains("hunter2"), "{events:?}");
-    // The plan above was read-only, so the agent could not record that the results had been received. The agent
-    // therefore reports the same results again.
+    // The `Mode::Plan` run above received the results of the first run and acknowledged them. But a plan is read-only,
+    // so the agent could not store the acknowledgment. The next run therefore receives the same results again.
     assert_eq!(serve(Mode::Apply, false), reported);
     assert_eq!(serve(Mode::Apply, true).len(), 2);
     assert!(serve(Mode::Apply, true).is_empty());

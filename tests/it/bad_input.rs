@@ -147,8 +147,8 @@ fn missing_or_invalid_inputs_are_rejected() {
 #[test]
 fn inputs_for_one_host_override_patterns() {
     let lab = Lab::new("stacki_mesos");
-    // `[host.backend-0-1]` names a single host, so it must override the two pattern sections, even though it comes
-    // first. The pattern sections may both set `user`, because they set the same value.
+    // All three sections match `backend-0-1`. The first names the host exactly, so its values override those of the two
+    // patterns. Only the patterns set `user`, and they do not conflict because they set the same value.
     std::fs::write(
         lab.path("lab.toml"),
         "[host.backend-0-1]\nport = 22\nset.mesos_cluster_name = 'own'\n\

@@ -207,8 +207,8 @@ fn deploy_creates_and_updates_jobs() {
         "{outcomes:?}"
     );
     assert_eq!(chronos.take_write_requests(), [""; 0]);
-    // An update must keep the start time that Chronos moved forward. The update must also keep properties that the
-    // definition does not set.
+    // Change the job's memory and one environment variable. The update must not undo the two changes simulated above:
+    // the later start time and the edited `retries`.
     let mut edited = nightly_jobs();
     edited[1] = edited[1].clone().mem(512).env("MODE", "half");
     let outcomes = deploy(addr, &edited);

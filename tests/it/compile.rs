@@ -212,7 +212,8 @@ fn automatic_edge_is_dropped_to_avoid_a_cycle() {
         let config = cx.add(file("/etc/mesos/zk").content("x"));
         cx.add(package("mesos").after(config));
     });
-    // The explicit dependency overrides the automatic one, which would put the package first.
+    // By default, a package is installed before its configuration file is written. The explicit `.after(config)`
+    // reverses this order, so the compiler drops the automatic dependency.
     assert_eq!(order(&compiled), ["file[/etc/mesos/zk]", "package[mesos]"]);
     assert_eq!(compiled.hosts[0].provenance.dropped.len(), 1);
 
@@ -415,8 +416,8 @@ impl Declares for ClientRole {
 #[test]
 fn roles_find_endpoints_and_peers() {
     let cluster = Cluster::new("x")
-        // Declare the client before the servers. The client must still find them, because the compiler collects all
-        // endpoints before any role declares resources.
+        // Declare the client host before the server hosts. The client must still find the servers' endpoints, because
+        // the compiler collects all endpoints before any role declares resources.
         .hosts(host("client").role(ClientRole))
         .hosts(
             hosts("server[1-2]")
@@ -589,7 +590,7 @@ fn canonical_json_has_sorted_keys() {
                 .iter()
                 .filter(|entry| !entry.refresh_on.is_empty())
                 .count();
-            // Use `serde_json::Value` as the reference, because it sorts its keys.
+            // Canonical JSON has sorted keys. `serde_json::Value` sorts its keys too, so it provides the expected text.
             let expected = serde_json::to_value(&host.catalog).unwrap().to_string();
             assert_eq!(host.catalog.to_canonical_json().unwrap(), expected, "{name}");
         }

@@ -176,15 +176,17 @@ fn lockout_reverts_only_the_unreachable_host() {
 fn revert_covers_only_unconfirmed_changes() {
     let lab = Lab::new("coordinated");
     apply(&lab, &["--confirm=60s", "--set=has_neighbors=true"], None).expect(0);
-    // `at-app-4` holds copies of the state directories, taken at the first connection test of `app-4`. At that time,
-    // `app-1` had finished updating the role `app`, and `app-4` was still updating it.
+    // The hosts update the role `app` in turns. During the turn of `app-4`, the fake `ssh` copied the state of every
+    // app host to the directory `at-app-4`. The turn of `app-1` was already confirmed by then, so only `app-4` would
+    // still revert its changes to the app.
     let seen = |host: &str| pending_revert(&lab, &format!("at-app-4/{host}")).unwrap();
     assert_eq!(seen("app-1"), "/etc/sshd_config service[ssh]");
     assert_eq!(
         seen("app-4"),
         "/etc/certificate /etc/release /etc/sshd_config service[app] service[ssh]"
     );
-    // Changing the certificate restarts the app, so `app-4` must wait for its own turn to change it.
+    // During the turn of `app-1`, `app-4` must not have changed the certificate yet. That change restarts the app, so
+    // it has to wait for the turn of `app-4`.
     assert_eq!(
         pending_revert(&lab, "at-app-1/app-4").unwrap(),
         "/etc/sshd_config service[ssh]"
@@ -207,8 +209,8 @@ fn untested_changes_stay_revertible_after_a_turn() {
         pending_revert(&lab, "at-app-4/app-1").unwrap(),
         "/etc/certificate /etc/sshd_config /etc/sshd_config.d /etc/sshd_config.d/old service[ssh]"
     );
-    // The app has already read the certificate, but a revert would remove that file. The restored ledger must therefore
-    // contain a pending restart of the app.
+    // A revert would remove `/etc/certificate`, which the running app has already read. The app would then need another
+    // restart. So the ledger that the revert restores must list that restart as pending.
     let restored = UndoLog::of(&lab.path("at-app-4/app-1")).ledger().unwrap();
     let pending: Vec<String> = restored.owed.keys().map(ToString::to_string).collect();
     assert_eq!(pending, ["service[app]", "service[ssh]"]);

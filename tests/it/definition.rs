@@ -462,7 +462,8 @@ fn invalid_resource_values_are_errors() {
 
     let text = error_text(Cluster::new("x").role(BadValues).hosts(host("a")).build());
     assert_eq!(text.matches("declared at").count(), 9, "{text}");
-    // All errors have the code `invalid-value`, except the one for the link target (`failed-declaration`).
+    // Eight of the nine errors have the code `invalid-value`. The error about the empty target of `/etc/link` has the
+    // code `failed-declaration`.
     assert_eq!(text.matches("[invalid-value]").count(), 8, "{text}");
     for part in [
         "expected an absolute path",

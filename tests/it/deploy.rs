@@ -347,7 +347,7 @@ fn errors_of_marathon_are_reported() {
         error.contains("app /web still differs after its deployment (cpus)"),
         "{error}"
     );
-    // Connect to a closed port.
+    // Get the address of a closed port: bind a free port, then release it.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = listener.local_addr().unwrap();
     drop(listener);
@@ -366,8 +366,9 @@ fn errors_of_marathon_are_reported() {
 
 #[test]
 fn secret_in_long_error_is_redacted() {
-    // Error messages are cut to 300 characters, and repeated spaces are collapsed. Secrets must be redacted before the
-    // message is shortened, because a shortened secret would no longer be recognized.
+    // Error messages are cut to 300 characters, and repeated spaces are collapsed. Either step can alter a secret so
+    // that redaction no longer finds it, so redaction must come first. The cases below put a secret across the cut, put
+    // two spaces in it, or both.
     for (before, value) in [(297, "hunter3"), (298, "hun  ter3"), (10, "hun  ter3")] {
         let marathon = FakeMarathon::start();
         marathon.set_behavior(Behavior::RejectsWith(format!(

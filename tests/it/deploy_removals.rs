@@ -232,7 +232,8 @@ fn removed_check_interval_keeps_its_value() {
             check["intervalSeconds"], 7,
             "{version:?}: an undefined number was changed"
         );
-        // Changing the path makes the health check count as a new one, so its interval returns to Marathon's default.
+        // With a different path, `deploy` treats the health check as a new one and does not carry over the old
+        // interval. Marathon then uses its default of 60 seconds.
         deploy(&marathon, &[with(HealthCheck::http("/health"), 128)], false);
         let check = marathon.state().apps["/web"]["healthChecks"][0].clone();
         assert_eq!(check["intervalSeconds"], 60, "{version:?}");

@@ -142,8 +142,8 @@ struct KindDocumentation {
 fn resources_page() -> String {
     let kinds = read_kinds();
     let mut page = String::from(RESOURCES_INTRODUCTION);
-    // Skip the files `*_workload.rs`. They are benchmarks that do not verify the state of a host, so they do not count
-    // as tests of a resource kind.
+    // Read the definitions that tests apply to hosts, to check that every resource kind is tested. Skip the
+    // `*_workload.rs` files: they are benchmarks and do not verify the state of a host.
     let files = HOST_DEFINITION_DIRECTORIES
         .iter()
         .flat_map(|directory| rust_files(&repository().join(directory)))

@@ -181,8 +181,9 @@ fn planned_reload_does_not_allow_restart() {
         ..OLD_SERVER
     });
     let planned = plan(&edited, &system, store.ledger());
-    // Leave a restart pending: apply a definition that changes `/etc/restarts`, make the restart fail, and then restore
-    // that file.
+    // The plan above contains only a reload. Now make a restart pending as well: apply another definition that changes
+    // `/etc/restarts`, and let the resulting restart fail. Then restore the file, so that the pending restart is the
+    // only difference from the plan.
     let other = catalog(Server {
         restarts: "new",
         ..OLD_SERVER
@@ -205,8 +206,8 @@ fn planned_reload_does_not_allow_restart() {
         difference.lines().join("\n"),
         "service[server]\nplanned:\n  reload\nnow:\n  restart"
     );
-    // A restart could also become pending after the saved plan has been verified, so the run itself must reject the
-    // unplanned restart too.
+    // The comparison above finds the unplanned restart before the run starts. But a restart could become pending
+    // between that comparison and the run, so the run itself must refuse the restart too.
     let before = system.machine().actions;
     let outcome = run_within_plan(&planned, &edited, &system, &mut store);
     assert_eq!(outcome, (vec![RefreshOutcome::OutOfBounds], 1));
@@ -246,8 +247,8 @@ fn drift_and_changed_definition_are_distinct() {
         let path = AbsPath::new("/etc/a").unwrap();
         system.write_file(&path, &FileWrite::new(text.as_bytes())).unwrap();
     };
-    // Plans and applies the file with the given content. Returns the cause of the change, which must be the same in the
-    // plan and in the run.
+    // `cause` plans and applies a definition in which `/etc/a` contains `text`. It returns the reason why the file
+    // changed, and asserts that the plan and the run report the same reason.
     let mut cause = |text: &'static str| {
         let catalog = catalog(OneFile(text));
         let planned = plan(&catalog, &system, store.ledger()).resources.remove(0);
@@ -269,8 +270,9 @@ fn drift_and_changed_definition_are_distinct() {
     // If both the file and the definition were edited, the reported cause is the changed definition.
     edit_by_hand("edited");
     assert_eq!(cause("three"), Some(ChangeCause::Definition));
-    // Edit the file by hand to match the next definition. The run then changes nothing, but must still record the
-    // content, so that a later edit counts as drift.
+    // Edit the file by hand to "four", then apply a definition with the same content. The run changes nothing, but must
+    // still record the new definition. Otherwise, the next manual edit would be reported as a changed definition
+    // instead of drift.
     edit_by_hand("four");
     assert_eq!(cause("four"), None);
     edit_by_hand("three");

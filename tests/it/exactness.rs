@@ -217,8 +217,8 @@ fn compare_plan_with_run(paths: &[TestPath]) -> std::result::Result<(), TestCase
     planned_refreshes.sort();
     refreshed.sort();
     prop_assert_eq!(planned_refreshes, refreshed);
-    // After `apply`, a new plan must contain no unknown results. It may show changes only for resources that failed or
-    // were skipped.
+    // Plan again after the run. This plan must predict the result of every resource, and may show changes only for
+    // resources that failed or were skipped in the run.
     let again = plan(&catalog, &PlanningSystem(&system), store.ledger());
     for resource in &again.resources {
         let is_known = !matches!(resource.planned, Planned::Unknown { .. });

@@ -77,7 +77,8 @@ fn examples_match_snapshots() {
 
 #[test]
 fn examples_are_idempotent() {
-    // On real hosts, daemons and commands create these files. The fake hosts need them in advance.
+    // The examples need these files to exist. On real hosts, daemons and commands create them. Fake hosts run no real
+    // programs, so create the files in advance.
     let generated = [
         "/etc/ssl/certs/ssl-cert-snakeoil.pem",
         "/var/lib/postgresql/15/main/replicator.password",
@@ -162,14 +163,14 @@ fn storage_profiles_upgrade_needs_one_setting() {
         assert_eq!(before.entries.len(), after.entries.len());
         changed.map(|entry| entry.id.to_string()).collect::<Vec<_>>()
     };
-    // The published setup uses Upstart. Its job files change along with the packages, because the programs moved from
-    // /usr/local to /usr.
+    // With Upstart, the upgrade changes the job files in `/etc/init` as well as the packages. The job files contain the
+    // paths of the programs, which the new release moves from `/usr/local` to `/usr`.
     assert_eq!(
         changes(Init::Upstart, "master-1"),
         [
             "package[mesos]",
             "file[/etc/init/mesos-master.conf]",
-            // This job file changes too, although the job never starts automatically on a master.
+            // A master also has the job file of the Mesos agent, although that job never starts automatically there.
             "file[/etc/init/mesos-slave.conf]",
             "package[marathon]",
             "file[/etc/init/marathon.conf]"

@@ -209,8 +209,9 @@ fn plan_is_unknown_until_package_is_installed() {
         cx.add(package("mesos").provides_path("/etc/mesos-master"));
     }
     let catalog = compile_catalog(declare_directory_and_package);
-    // The package may install more files in the directory. So the planned result is `Unknown`, whether or not the
-    // directory already has unmanaged entries.
+    // The package is not installed yet, and installing it may add files to the directory. The plan therefore cannot
+    // know which files will have to be removed. The result is `Unknown` even if the directory has no unmanaged files
+    // now.
     assert!(matches!(
         plan_flag_directory(&catalog, &host_with_unowned_entries()),
         Planned::Unknown { .. }
@@ -236,8 +237,8 @@ fn exclusive_directory_rejects_links() {
     };
     assert!(error.contains("/etc/mesos-master: it is a link to /srv"), "{error}");
 
-    // Now test a managed file whose declared path leads through a symlink into the exclusive directory. Use real files,
-    // because `FakeSystem` does not follow links in the middle of a path.
+    // Now make `/etc/flags` a symlink to the exclusive directory, so that the managed file `/etc/flags/quorum` is
+    // really inside that directory. Use real files, because `FakeSystem` does not follow links in the middle of a path.
     let temporary = tempfile::tempdir().unwrap();
     let root = temporary.path().join("a");
     std::fs::create_dir_all(root.join("etc/mesos-master")).unwrap();

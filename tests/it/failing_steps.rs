@@ -218,8 +218,9 @@ fn fail_at_each_step(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (
         let (system, mut store) = prepare_host(start);
         let system = step.inject_failure(system, nth);
         let (failed, mut events) = run(wanted, &system, &mut store);
-        // A run may survive the injected failure, for example by retrying packages one by one. The run must then reach
-        // the normal final state.
+        // A run may succeed despite the injected failure. For example, if installing several packages at once fails,
+        // the run retries them one by one. A successful run must leave the host in the same state as a run without
+        // failures.
         assert!(
             !failed.is_success() || final_state(&system) == final_state(&undisturbed),
             "{step:?} {nth} failed, but the run succeeded"

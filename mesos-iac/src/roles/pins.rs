@@ -55,8 +55,8 @@ pub(super) fn check_pin(names: &[String], pin: Option<&str>, software: &str, ver
                     allow this lint if the operating system manages the version";
         return Some(UNPINNED_VERSION.finding(message).hint(hint));
     };
-    // Compare only the version components that the pin specifies, so that `0.21.*` matches 0.21.1. A pin in an unknown
-    // format has no components and matches every version.
+    // Compare only as many numbers as the pin has. For example, the pin `0.21.*` has two numbers and matches version
+    // 0.21.1. If no numbers can be parsed from the pin, it matches every version.
     let pinned = leading_numbers(pin);
     if pinned == [version.major(), version.minor(), version.patch()].map(u32::from)[..pinned.len()] {
         return None;

@@ -143,9 +143,9 @@ impl AgentView {
         let mut view = Self::new(host)
             .hostname(&*agent.hostname)
             .ports(offered_ports(&agent.resources));
-        // Add up the agent's resources regardless of the Mesos role they are reserved for. The total may include
-        // resources that an app cannot use. `check` may therefore miss a shortage, but it never reports a false
-        // shortage.
+        // Add up all of the agent's resources, even those that are reserved for a specific Mesos role. An app may thus
+        // appear to have more resources than it can use. As a result, the `check` command may miss a shortage, but it
+        // never reports a false one.
         for resource in agent.resources.iter() {
             if let Some(Value::Scalar(amount)) = resource.value() {
                 view.add_resource_amount(resource.name(), *amount);

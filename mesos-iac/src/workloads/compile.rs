@@ -77,8 +77,8 @@ pub(super) fn sort_by_dependencies(
         order.push(next);
     }
     if let Some(start) = remaining.first().copied() {
-        // Find a cycle to report. Every remaining item depends on another remaining item, so following the dependencies
-        // from any of them must lead into a cycle.
+        // The remaining items could not be sorted, because each depends on another remaining item. To find a cycle for
+        // the error message, follow these dependencies until an item repeats.
         let mut path = vec![start];
         while let Some(next) = dependencies[path[path.len() - 1]]
             .intersection(&remaining)
@@ -220,8 +220,8 @@ fn find_shortage<'a>(
         .collect();
     let mut closest: Option<(usize, u64, &AgentView)> = None;
     for agent in agents {
-        // Ignore resources for which the agent declares no amount. Mesos detects those amounts at run time, so they are
-        // unknown here.
+        // If the agent declares no amount for a resource, assume that it has enough. Mesos detects the amount at run
+        // time, so it is unknown here.
         let missing = needed
             .iter()
             .filter_map(|(name, needed)| needed.checked_sub(agent.offered_amount(name)?))

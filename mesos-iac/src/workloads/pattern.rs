@@ -151,7 +151,8 @@ fn is_portable_regex(pattern: &str) -> bool {
                 }
                 index += 1;
             }
-            // `]` at the start of a class is literal in the crate `regex`, but an error in Java.
+            // Reject a class that starts with a literal `]`, such as `[]a]`. This loop would mistake that `]` for the
+            // end of the class.
             b'[' if !in_class => {
                 in_class = true;
                 if next == Some(b'^') {
@@ -161,8 +162,8 @@ fn is_portable_regex(pattern: &str) -> bool {
                     return false;
                 }
             }
-            // Java and the crate `regex` interpret nested character classes and set operations (`&&`, `--`, `~~`)
-            // differently.
+            // A `[` inside a character class starts a nested class. Java and the crate `regex` disagree on nested
+            // classes, and also on the set operators `&&`, `--` and `~~`.
             b'[' => return false,
             b'&' | b'-' | b'~' if in_class && next == Some(byte) => return false,
             b']' => in_class = false,
@@ -172,7 +173,7 @@ fn is_portable_regex(pattern: &str) -> bool {
             b'*' | b'+' | b'?' | b'}' if !in_class && next == Some(b'+') => return false,
             b'*' | b'+' | b'}' if !in_class && matches!(next, Some(b'*' | b'{')) => return false,
             b'?' if !in_class && matches!(next, Some(b'*' | b'{' | b'?')) => return false,
-            // `{,3}` is a quantifier in the crate `regex`, but an error in Java.
+            // Accept `{` only before a digit, as in `{2,3}`. Java rejects forms such as `{,3}`.
             b'{' if !in_class && !next.is_some_and(|next| next.is_ascii_digit()) => return false,
             _ => {}
         }

@@ -272,7 +272,7 @@ impl FromStr for MasterUrl {
         if text.starts_with("zk:") {
             return text.parse().map(Self::Zk);
         }
-        // The error message must not repeat the text, which may contain a password.
+        // Text with `@` may contain a password, so the error message does not quote the text.
         if text.contains('@') {
             return Err(GrammarError::new(
                 "invalid master address: expected neither user nor password",

@@ -349,7 +349,7 @@ impl ZooKeeper {
     ) -> ZooCfg<'a> {
         let (peers, election) = self.peer_ports;
         let server_line = |server: &ZooKeeperServer| {
-            // IPv6 addresses need brackets, because colons separate the ports.
+            // Put an IPv6 address in brackets, because the `server.` line uses colons as separators.
             let address = match server.address.contains(':') {
                 true => format!("[{}]", server.address),
                 false => server.address.clone(),
@@ -382,7 +382,7 @@ impl ZooKeeper {
                 .as_ref()
                 .map(|digest| SecretForm::JavaProperty.of(digest)),
             settings,
-            // Omit the `server.` line for a single server, because that line would disable standalone mode.
+            // A single server should run in standalone mode, which a `server.` line in `zoo.cfg` would disable.
             servers: if servers.len() > 1 {
                 servers.iter().map(server_line).collect()
             } else {
@@ -426,7 +426,7 @@ impl ZooKeeper {
                  and change the ensemble in the definition"
             ));
         }
-        // Reject backslashes, which start an escape sequence or continue the line in `zoo.cfg`.
+        // Reject backslashes in values. In `zoo.cfg`, a backslash starts an escape sequence or joins two lines.
         let is_value = |text: &str| !text.contains(|c: char| c.is_control() || c == '\\');
         let is_name =
             |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
@@ -563,7 +563,7 @@ impl Declares for ZooKeeper {
                 _ => package.provides_user(user).provides_group(group),
             }
         });
-        // On rpm hosts, create even the default data directory, because some rpm packages don't contain it.
+        // Some rpm packages lack the default data directory. Create it here, unless an init command does so.
         let default_data = (is_rpm && layout.init.is_none()).then_some(&*layout.data);
         let directories: Vec<_> = [self.data.as_deref().or(default_data), self.data_log.as_deref()]
             .into_iter()
@@ -589,8 +589,8 @@ impl Declares for ZooKeeper {
         let init = layout
             .init
             .as_ref()
-            // The init command is skipped if the path `created` exists. That path is under the layout's default data
-            // directory, so adjust it to the configured data directory.
+            // The init command (`words`) runs only if the path `created` is missing. That path is inside the default
+            // data directory, so move it to the data directory that the role actually uses.
             .map(|(words, created)| {
                 let created = created.replacen(&layout.data, self.data_directory(layout), 1);
                 cx.add(
@@ -625,7 +625,7 @@ impl Declares for ZooKeeper {
             .get("clientPortAddress")
             .map_or(LOOPBACK, |address| address.trim());
         let api = DaemonApi::for_host(address, self.client_port, None);
-        // Update observers and voters as separate groups, because observers must not count toward the quorum.
+        // Observers do not vote, so update them in a separate group that does not count toward the quorum.
         let (members, limit) = match cx.get(ZooKeeperHost::OBSERVER)? {
             true => ("observers", MaxUnavailable::Count(1)),
             false => ("voters", MaxUnavailable::OneWithQuorum),

@@ -47,7 +47,8 @@ impl JobConstraint {
 
     pub(super) fn check(&self) -> Result<(), ConstraintError> {
         match self.equivalent.check() {
-            // Only Marathon restricts the characters of a value, so this error does not apply to a Chronos job.
+            // `equivalent` is a Marathon constraint, so its check rejects characters that Marathon forbids in a value.
+            // Chronos allows those characters, so ignore that error.
             Err(ConstraintError::Characters(_)) => Ok(()),
             other => other,
         }

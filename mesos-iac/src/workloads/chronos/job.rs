@@ -95,7 +95,8 @@ impl JobContainer {
     fn to_json(&self) -> Json {
         let mut object = ObjectBuilder::new();
         object.set("type", "DOCKER").set("image", self.image.as_str());
-        // Include default values too, so that an update resets settings that the definition no longer contains.
+        // Send the following settings even if they have their default values. Otherwise, a setting that was removed
+        // from the definition would keep its old value in Chronos.
         object.set("network", self.network);
         object.set("forcePullImage", self.force_pull);
         let volumes = self.volumes.iter().map(|(host, container, read_only)| {

@@ -601,8 +601,8 @@ impl AppChecker<'_> {
             .chain([&app.labels])
             .flat_map(BTreeMap::keys)
             .chain(app.env.keys());
-        // Reject names with the prefix that mesos-iac reserves. A JSON object with such a key would be mistaken for a
-        // reference to a secret.
+        // mesos-iac marks secrets in JSON with keys that start with `OWN_FIELDS`. These names become JSON keys too, so
+        // a name with that prefix could be mistaken for a secret.
         for name in names.filter(|name| name.starts_with(OWN_FIELDS)) {
             self.report(
                 format!("the name `{}` is reserved for mesos-iac", visible(name)),

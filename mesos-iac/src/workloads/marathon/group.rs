@@ -93,8 +93,8 @@ impl AppGroup {
             app.dependencies = dependencies
                 .iter()
                 .chain(&app.dependencies)
-                // Drop dependencies on groups that contain the app. If the app depends on itself, keep that dependency
-                // so that validation reports the mistake.
+                // Drop a dependency on a group that contains the app, because the app would wait for itself. But keep a
+                // dependency that names the app directly, so that validation reports the mistake.
                 .filter(|dependency| !is_within(&app.id, dependency) || **dependency == app.id)
                 .filter(|dependency| seen.insert(*dependency))
                 .cloned()

@@ -102,8 +102,8 @@ pub fn placement(constraints: &[Constraint], agents: &[AgentView]) -> Placement 
         let per_value = match constraint.operator() {
             Operator::Unique => Some(1),
             Operator::MaxPer => number(),
-            // `GROUP_BY` can specify how many distinct values of the field to expect. If the agents have fewer values,
-            // Marathon places only one instance per value.
+            // The number in a `GROUP_BY` constraint tells Marathon how many distinct values to expect, for example 3
+            // racks. If the agents are in only 2 racks, Marathon places just one instance per rack.
             Operator::GroupBy => number().filter(|groups| values < *groups).map(|_| 1),
             _ => None,
         };
@@ -167,7 +167,8 @@ fn evaluate(constraint: &Constraint, agent: &AgentView) -> Evaluation {
 /// as text.
 fn are_values_equal(actual: &str, value: &str) -> bool {
     match (parse_scalar(actual), parse_scalar(value)) {
-        // Round only the constraint's value, because `AgentView` has already rounded the agent's value.
+        // Round only `value`, which comes from the constraint. `actual` comes from an `AgentView`, which has already
+        // rounded it.
         (Some(actual), Some(value)) => ((value * 1000.0).round_ties_even() - actual * 1000.0).abs() < 0.5,
         _ => actual == value,
     }

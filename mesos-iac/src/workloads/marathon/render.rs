@@ -44,7 +44,8 @@ impl App {
         object
             .set_if_some("instances", self.instances)
             .set_if_some("user", self.user.as_deref());
-        // Empty collections are included, so that an update removes items that are no longer declared.
+        // Send `env` and `labels` even if they are empty. Otherwise, Marathon would keep entries that were removed from
+        // the definition.
         let env = self
             .env
             .iter()
@@ -164,8 +165,8 @@ impl Container {
                 Runtime::Mesos => "MESOS",
             },
         );
-        // Marathon adds a default port mapping if the list of mappings is missing. So send even an empty list, unless
-        // the container is on the host network.
+        // A container that is not on the host network always gets a list of port mappings, even an empty one. If the
+        // list were missing, Marathon would add a default mapping.
         let mappings = || {
             let mappings = self.mappings.iter().map(super::PortMapping::to_json);
             (self.network != Network::Host).then(|| mappings.collect::<Vec<_>>())
@@ -184,8 +185,8 @@ impl Container {
                 );
                 docker.set_if_some("portMappings", mappings());
             }
-            // If this Marathon version supports the Docker options, send them even when they are off, so that an update
-            // can disable them.
+            // Send `privileged`, `forcePullImage` and `parameters` even when they are off or empty, provided that this
+            // Marathon version supports them. Otherwise, an update could not turn them off.
             let has_options = version.has(Feature::DOCKER_OPTIONS);
             let is_docker = self.runtime == Runtime::Docker;
             if self.privileged || (has_options && is_docker) {

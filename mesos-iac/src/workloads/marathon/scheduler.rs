@@ -166,8 +166,8 @@ fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, Mara
             );
         }
     }
-    // Marathon 1.5 changed the JSON format of apps. Any host can become the leader that receives the JSON, so all hosts
-    // must use the same format.
+    // Marathon 1.5 changed the JSON format of apps. The JSON goes to the current leader, which can be any of these
+    // hosts. So their versions must be either all older than 1.5, or all 1.5 or later.
     let formats: BTreeSet<_> = versions.iter().map(|version| version.has_networks()).collect();
     if formats.len() > 1 {
         let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
@@ -209,7 +209,7 @@ fn reject_nested_apps(apps: &[App], problems: &mut Problems) {
 fn check_offered_ports(app: &App, agents: &[AgentView]) -> Option<Problem> {
     let fixed = app.fixed_ports();
     let first = agents.first().filter(|_| !fixed.is_empty())?;
-    // If an agent's ports are unknown, assume that it offers the required ones.
+    // `offers_port` also returns `true` if the agent's ports are unknown.
     let may_offer = |agent: &AgentView| fixed.iter().all(|port| offers_port(agent, *port));
     if agents.iter().any(may_offer) {
         return None;
