@@ -230,8 +230,8 @@ impl FakeMarathon {
         }
         let (target, query) = target.split_once('?').unwrap_or((target, ""));
         let version = state.version;
-        // Answer 404 unless the request names an app. This fake server does not support other requests, such as those
-        // of the HAProxy bridge.
+        // All remaining requests must name an app, either in the path or in the body. Answer 404 to any other request,
+        // because this fake server does not implement it.
         let id = match (target.strip_prefix("/v2/apps"), body["id"].as_str()) {
             (Some(""), Some(id)) => id.to_owned(),
             (Some(id), _) if !id.is_empty() => id.to_owned(),

@@ -170,7 +170,8 @@ fn validate_flag_with_samples<P: Program>(name: &str, version: Version) -> Resul
 fn flag_tables_match_mesos_sources() {
     let facts = parse_facts();
     let mut names = facts.names.clone();
-    // Add the names from the flag tables, to check that each of them also exists in the Mesos sources.
+    // `names` holds the flag names found in the Mesos sources. Adding the names from the flag tables must leave the set
+    // unchanged. Otherwise a table lists a flag that Mesos never had.
     for (program, flags) in [
         ("master", flags::facts::<Master>().collect::<Vec<_>>()),
         ("agent", flags::facts::<Agent>().collect()),
@@ -239,8 +240,8 @@ fn defaults_in_flag_tables_are_valid() {
             .flat_map(|facts| versions.iter().map(move |version| (facts, version)))
         {
             let version: Version = version.parse().unwrap();
-            // Skip the value `local`. Chronos uses it as the default of `--master`, but it is meant only for
-            // development.
+            // Skip the default `local`, because it is not a master address. Chronos's `--master` flag uses this default
+            // to run jobs inside the Chronos process.
             let Some(default) = facts.default_in(version).filter(|default| *default != "local") else {
                 continue;
             };

@@ -136,8 +136,8 @@ impl StepProperties {
 }
 
 fn arbitrary_graph() -> impl Strategy<Value = Vec<StepProperties>> {
-    // Each bit of `one & other` is set with a probability of 25 %, so a quarter of the step pairs get a dependency.
-    // `rerun_on` combines three random numbers in the same way, so about 12 % of the pairs get a rerun trigger.
+    // Each step uses a bit mask to select the earlier steps that it depends on. `sparse` combines two random numbers
+    // with `&`, so only about a quarter of the bits are set.
     let sparse = || (any::<u32>(), any::<u32>()).prop_map(|(one, other)| one & other);
     let properties = (
         any::<u32>(),
@@ -387,8 +387,9 @@ proptest! {
                 prop_assert_eq!(is_held, is_blocked(number), "{}: {:?}", number, outcome);
                 prop_assert_eq!(outcome == Some(&RefreshOutcome::Done), !is_blocked(number), "{}: {:?}", number, outcome);
             } else {
-                // No trigger of this step made a successful change, so the refresh must not run now. The refresh may
-                // stay pending for the next run, because a failed trigger may have made a partial change.
+                // None of the steps in `rerun_on` made a successful change, so this step must not be refreshed now. If
+                // one of those steps failed, it may have made a partial change, so the refresh may stay pending
+                // (`Held`).
                 prop_assert!(matches!(outcome, None | Some(RefreshOutcome::Held { .. })), "{}: {:?}", number, outcome);
             }
         }

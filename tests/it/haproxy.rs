@@ -230,7 +230,8 @@ fn next_run_reloads_after_a_killed_run() {
     let mut bridge = TestBridge::new();
     // Use a port that no other test uses, because this test binds the port below.
     bridge.set_marathon_answers(answers_with_tasks("own\t20011\t10.0.0.1:31000\t\n"));
-    // The reload command kills the process that started it, so run the bridge in a separate process.
+    // The reload command below kills its parent process, which is the bridge. Run the bridge in a separate process, so
+    // that the test itself survives.
     let good = std::mem::replace(&mut bridge.config.reload, shell("kill -9 $PPID"));
     let file = bridge.path("bridge.json");
     std::fs::write(&file, serde_json::to_string(&bridge.config).unwrap()).unwrap();
@@ -265,8 +266,8 @@ fn port_of_another_program_is_skipped() {
     drop(other);
     bridge.run().unwrap();
     assert_eq!(bridge.services().len(), 2);
-    // Bind the port as HAProxy would. The bridge must not treat the port as taken by another program, even after the
-    // bridge's state file is deleted.
+    // The port is now in HAProxy's configuration, so bind it as HAProxy would. The bridge must not mistake this
+    // listener for another program, even after the bridge's state file is deleted.
     let _haproxy = TcpListener::bind(("127.0.0.1", port)).unwrap();
     assert!(!bridge.run().unwrap().has_changed);
     std::fs::remove_file(bridge.path("state/state.json")).unwrap();
@@ -356,7 +357,8 @@ fn credentials_are_sent_to_their_marathon() {
     assert!(bridge.run().unwrap().has_changed);
     assert_eq!(bridge.services(), ["web-20001"]);
     assert!(!bridge.run().unwrap().has_changed);
-    // The bridge must also send the credentials when it asks Marathon for the leader and for labels.
+    // An empty task list makes the bridge ask Marathon for its leader. That extra request must carry the credentials
+    // too. The last run checks that the credentials also work with routing by host name.
     bridge.set_marathon_answers(answers_with_authorization(ANNA_AUTHORIZATION, ""));
     bridge.run().unwrap();
     assert_eq!(bridge.services(), [""; 0]);
@@ -371,8 +373,8 @@ fn credentials_are_sent_to_their_marathon() {
 #[test]
 fn credentials_are_sent_to_no_other_marathon() {
     let mut bridge = TestBridge::new();
-    // The first Marathon answers 401 to a request without credentials. It would answer 403 if the bridge sent it the
-    // credentials of the second Marathon.
+    // The bridge has credentials only for the second Marathon. The first Marathon answers 401 to missing credentials
+    // and 403 to wrong ones, so a 401 proves that the bridge sent it none.
     let other = Arc::new(Mutex::new(Answers::default()));
     let (first, second) = (start_marathon(&other), bridge.config.marathons[0]);
     bridge.config.marathons = vec![first, second];

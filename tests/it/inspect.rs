@@ -40,7 +40,7 @@ fn read_only_commands_show_a_run_in_progress() {
             assert!(ran.stdout.contains("current step: packages"), "{}", ran.stdout);
         }
     }
-    // The other run keeps its lock, so `apply` is still rejected.
+    // The read-only commands above must not have released the lock of `other_run`, so `apply` must be rejected.
     let refused = lab
         .run(&["apply", "--sandbox", "{lab}/hosts", "--limit", "backend-0-0"])
         .expect(6);
@@ -194,7 +194,8 @@ fn plan_with_unknown_changes_is_uncertain() {
     let host = compile_host(0);
     let mut fake = FakeHost::new(&host);
     fake.converge(&host);
-    // The plan is uncertain, because the fake host does not know what the command does.
+    // The catalog contains a command, and the fake host cannot predict what that command does. The plan is therefore
+    // uncertain.
     let planned = plan::plan(&host.catalog, fake.system(), &Ledger::default());
     assert!(planned.is_uncertain() && !planned.fails(), "{planned:?}");
 }

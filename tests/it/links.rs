@@ -117,7 +117,8 @@ fn conflict_through_declared_link_is_rejected() {
         3,
         "{text}"
     );
-    // Conflicts are also found between directories, and through relative or chained links.
+    // Two `directory` resources can conflict too. Here `/etc/link/d` leads to `/srv/b/c/d` through two links, one of
+    // which is relative.
     let text = compile_errors(|cx| {
         cx.add(symlink("/srv/a", "b"));
         cx.add(symlink("/etc/link", "/srv/a/c"));
@@ -128,8 +129,8 @@ fn conflict_through_declared_link_is_rejected() {
         text.contains("path /srv/b/c/d is also declared by directory[/etc/link/d]"),
         "{text}"
     );
-    // Files with different names in the linked directory do not conflict. The compiler ignores `/etc/round`, because
-    // that link points to a path inside itself.
+    // `/etc/link/x` and `/etc/real/y` end up in the same directory, but their names differ, so they do not conflict.
+    // The link `/etc/round` forms a loop and cannot be resolved, so the compiler ignores it.
     compile(|cx| {
         cx.add(symlink("/etc/link", "/etc/real"));
         cx.add(file("/etc/link/x"));
@@ -182,8 +183,8 @@ fn file_is_not_overwritten_through_package_link() {
     let written = host.real_path("etc/zookeeper/conf_example/zoo.cfg");
     let content = || std::fs::read_to_string(&written).unwrap();
     assert_eq!(content(), "one\n");
-    // The link now exists, so the second run detects the conflict before it changes anything: the first file fails and
-    // the second is skipped.
+    // In the first run, the package created the link `conf` → `conf_example`. The second run sees this link from the
+    // start, so it detects the conflict before it writes either file. The first file fails, and the second is skipped.
     let planned = host.plan();
     let second = host.run();
     let [one, two] = ["conf", "conf_example"].map(|name| format!("file[/etc/zookeeper/{name}/zoo.cfg]"));

@@ -98,8 +98,9 @@ fn role_dependency_skips_shared_resources() {
     let compiled = on_one_host(host("a").role(AfterZoo).role(Zoo)).compile().unwrap();
     assert!(comes_before(&compiled, "file[/srv/zoo]", "file[/srv/late]"));
     assert!(comes_before(&compiled, "package[openjdk]", "file[/srv/late]"));
-    // `AfterZoo` waits for all resources of `Zoo`, but both roles declare the package `zookeeperd`. The package must be
-    // exempt from this dependency, or it would wait for itself.
+    // The resources of `AfterZoo` wait for all resources of `Zoo`. But both roles declare `zookeeperd`, and both
+    // include the role that declares `openjdk`. These two packages must be exempt from waiting, or each would wait for
+    // itself.
     assert!(!comes_before(&compiled, "file[/srv/zoo]", "package[zookeeperd]"));
     assert!(!comes_before(&compiled, "file[/srv/zoo]", "package[openjdk]"));
 }

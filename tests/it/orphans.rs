@@ -84,7 +84,8 @@ fn forget_rejects_unknown_resources() {
     )
     .expect(1);
     assert_snapshot("forget_unknown_resource", rejected);
-    // `forget` changes nothing if any argument is unknown, so the correctly spelled resource is still an orphan.
+    // One argument was misspelled (`ipp`), so `forget` must have changed nothing. Even the correctly spelled resource
+    // is still an orphan.
     let orphans = run_with_new_master(&lab, &["orphans"]).expect(0);
     assert!(
         orphans.stdout.contains("file[/etc/mesos-slave/ip]"),
@@ -185,7 +186,7 @@ fn prune_keeps_adopted_and_nonempty_paths() {
     assert_eq!((summary.pruned, summary.changed, summary.failed), (4, 0, 1));
     assert_eq!(system.text("/etc/adopted").as_deref(), Some("adopted\n"));
     assert_eq!(system.text("/srv/shared/foreign").as_deref(), Some("foreign"));
-    // The directory stays an orphan, and is removed once it is empty.
+    // `/srv/shared` is still an orphan, so the next run removes it once it is empty.
     system.remove(&path("/srv/shared/foreign")).unwrap();
     let (orphans, _) = run(&catalog(true), &system, &mut store, true);
     assert!(matches!(orphans.as_slice(), [(id, OrphanOutcome::Removed(_))] if id == "directory[/srv/shared]"));
@@ -402,7 +403,8 @@ fn partly_applied_service_is_still_pruned() {
     let declared = catalog_of(|cx| _ = cx.add(service("tenant").enabled().running()));
     let (system, mut store) = (FakeSystem::new().failing_at(2), Store::in_memory());
     assert_eq!(run(&declared, &system, &mut store, false).1.failed, 1);
-    // The second run fails without changing anything.
+    // The first run changed the service only partly. Make the second run fail before it changes anything. Pruning must
+    // still remove the service afterwards.
     let system = system.failing_at(1);
     assert_eq!(run(&declared, &system, &mut store, false).1.failed, 1);
     let (orphans, summary) = run(&catalog_of(|_| {}), &system, &mut store, true);

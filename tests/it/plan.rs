@@ -87,8 +87,8 @@ fn plan_is_unknown_if_directory_may_be_created() {
         let created = cx.add(command(["make"]).creates("/srv/made"));
         let between = cx.add(file("/srv/between").content("x").after(created));
         cx.add(file("/srv/b/file").content("x").after(between));
-        // This file depends on neither the package nor the command, so the plan can be sure that `/srv/c` will be
-        // missing.
+        // The package or the command might create a missing directory, but this file depends on neither. The plan can
+        // therefore be sure that `/srv/c` will be missing.
         cx.add(file("/srv/c/file").content("x"));
     });
     for (id, first) in [

@@ -152,7 +152,7 @@ fn missing_package_fails_without_blocking_others() {
         find_planned(&plan, "package[zookeeperd]"),
         Planned::Skipped { .. }
     ));
-    // The skipped package is not part of the transaction.
+    // `zookeeperd` is skipped, so the planned package transaction must not include it.
     let [transaction] = &*plan.transactions else {
         panic!("one transaction: {:?}", plan.transactions);
     };
@@ -185,7 +185,7 @@ fn changed_repository_makes_versions_unknown() {
         doubt_and_reason(find_planned(&plan, "package[zookeeper]")),
         (Doubt::How, source.to_owned())
     );
-    // A pinned package still has an exact plan, even though the repository changes.
+    // `libzookeeper` is declared with a fixed version, so its plan is exact even though the repository changes.
     let exact = Planned::WouldChange(version_diff(None, "3.8.0-9"));
     assert_eq!(find_planned(&plan, "package[libzookeeper]"), &exact);
 }
@@ -323,7 +323,8 @@ fn saved_plan_installs_only_planned_versions() {
          package[zookeeperd]\nplanned:\n  also changes libzookeeper 3.8.0-9\nnow:\n  also changes libzookeeper 3.8.0-10"
     );
 
-    // If a newer version appears after the plan is verified, the run must not install it.
+    // Simulate a newer version that appears after the saved plan was verified, but before the package is installed. The
+    // run must fail instead of installing that version.
     let host = newer();
     let options = ConvergeOptions {
         bounds: Some(saved.bounds(catalog)),
@@ -390,7 +391,8 @@ fn plan_predicts_postponed_and_unneeded_restarts() {
 #[test]
 fn plan_predicts_refresh_after_failed_change() {
     let compiled = compile(|cx| {
-        // Writing this file fails, but only after the restarts that it triggers have been recorded as pending.
+        // Writing this file fails, because `/nowhere` does not exist. The run records the restarts of both services as
+        // pending before it tries to write the file.
         let cause = cx.add(file("/nowhere/file").content("x"));
         cx.add(service("held").running().restart_on(cause));
         cx.add(service("despite").running().restart_on(cause).despite_failures());

@@ -257,8 +257,8 @@ fn terminal_shows_status_lines_then_erases_them() {
         })
     };
     assert!(screen.frames.iter().any(is_expected), "{:#?}", screen.frames);
-    // A dumb terminal cannot redraw status lines, so the program prints a new line each time a host waits. The other
-    // lines must match the final screen of the `xterm` run.
+    // Repeat the update on a dumb terminal, which cannot redraw status lines. There the program prints a "waiting" line
+    // each time a host waits. Apart from those lines, the output must match the final screen of the `xterm` run above.
     let plain = update_on_terminal("dumb", 24, 100);
     assert!(
         !plain.contains('\u{1b}') && plain.contains("waiting  for its turn"),
@@ -288,8 +288,8 @@ fn status_lines_fit_a_small_terminal() {
 
 #[test]
 fn options_control_whether_failure_stops_update() {
-    // The failed host counts as unavailable, so `--max-failures 1` alone would not let a second host start. Every case
-    // therefore passes `--allow-down 1`.
+    // After `app-1` fails, it counts as unavailable, which blocks the update of the next host even with
+    // `--max-failures 1`. Every case therefore also passes `--allow-down 1`, which tolerates one unavailable host.
     for (options, expected) in [
         ("--max-failures 0", &["app-1"][..]),
         ("--max-failures 1", &["app-1", "app-3"]),

@@ -330,7 +330,8 @@ fn update_stops_after_too_many_failures() {
 fn pause_separates_the_batches() {
     const PAUSE: Duration = Duration::from_millis(200);
     let mut site = Site::new(3, settings_with_update(|| RollingUpdate::one_at_a_time().pause(PAUSE)));
-    // A fake host normally skips the pause between batches. `with_real_http` makes it pause like a real host.
+    // A fake host normally skips the pause between batches. As a side effect, `with_real_http` makes the fake host
+    // count as a real one, so it does pause.
     let fake = site.set_version("2").prepare("h*", FakeSystem::with_real_http);
     let started = Instant::now();
     let run = fake.apply();
@@ -401,8 +402,8 @@ fn host_is_not_updated_if_its_drain_fails() {
 #[test]
 fn update_fails_if_drain_cannot_be_ended() {
     let mut site = Site::new(1, ONE_AT_A_TIME);
-    // Starting the drain takes two changes on `lb`: writing a file and reloading the service. The third change would
-    // end the drain, so make that change fail.
+    // The load balancer `lb` drains `h1` with two changes: it writes a file and reloads its service. The third change
+    // on `lb` is the first step of ending the drain, so make that change fail.
     let run = site
         .set_version("2")
         .prepare("lb", |system| system.failing_at(3))
@@ -490,7 +491,7 @@ fn stop_unit(fake: &FakeCluster, host: &str, unit: &str) {
 #[test]
 fn shared_drain_does_not_increase_batch_size() {
     let mut fake = installed_cluster(&cluster_behind_proxy(declare_proxy_with_shared_drain, "1"));
-    // Make the health check fail on all hosts, while their services keep running.
+    // Creating `/sick` makes the health check fail on the hosts `h*`, while their services keep running.
     fake.prepare("h*", |system| system.with_file(&AbsPath::new("/sick").unwrap(), ""));
     fake.redefine(&cluster_behind_proxy(declare_proxy_with_shared_drain, BROKEN_VERSION))
         .unwrap();
@@ -529,8 +530,8 @@ fn drain_does_not_load_an_incomplete_configuration() {
         cx.add(service("proxy").running().reload_on(mode).reload_on(Vec::from(pair)));
     };
     let mut fake = installed_cluster(&cluster_behind_proxy(proxy, "1"));
-    // Stop the service on `lb`, so that `lb` is updated first. Then make the second change on `lb` fail, so that the
-    // certificate is written but the key is not.
+    // A load balancer that is down is updated before all other hosts, so stop the service on `lb`. Then make the second
+    // change on `lb` fail, which leaves the new certificate next to the old key.
     stop_unit(&fake, "lb", "proxy.service");
     fake.prepare("lb", |system| system.failing_at(2));
     let run = fake.redefine(&cluster_behind_proxy(proxy, "2")).unwrap().apply();

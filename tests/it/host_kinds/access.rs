@@ -156,7 +156,8 @@ fn pruning_keeps_host_key_in_a_managed_file() {
     );
     assert_eq!(system.text("/known").unwrap(), content);
 
-    // A `file` resource without content does not manage the file's lines, so pruning removes the host key.
+    // This time the `file` resource declares no content, so it does not take over the line with the host key. Pruning
+    // the `known_host` resource therefore removes that line.
     let system = FakeSystem::new();
     apply_each_with_prune(&[&part, &catalog(recipe!(file("/known")))], &system);
     assert_eq!(system.text("/known").unwrap(), "");

@@ -176,8 +176,9 @@ fn checkout_looks_up_revision_in_remote() {
         diff.compare("branch", Some("main"), branch);
         Planned::WouldChange(diff)
     };
-    // Test three states of the checkout: as cloned, with the branch in `packed-refs`, and with a layout that only Git
-    // itself can read.
+    // Each shell command prepares one state of the checkout: unchanged since the clone (`:` does nothing), with the
+    // branch moved to `packed-refs`, and with a layout that only Git itself can read. The plans must be the same in all
+    // three states.
     for form in [
         ":",
         "git pack-refs --all",
@@ -195,8 +196,8 @@ fn checkout_looks_up_revision_in_remote() {
         "{unknown:?}"
     );
 
-    // If a checkout is already at its declared commit, the check must not run any program. The fake host would report
-    // an unknown result if the check ran a program.
+    // If a checkout is already at its declared commit, planning must only read files and not run Git. On this fake
+    // host, running any program would make the plan "unknown" instead of `NoChange`.
     let files = [
         ("HEAD", id("main")),
         ("config", "[remote \"origin\"]\n\turl = /origin\n".to_owned()),

@@ -663,8 +663,8 @@ fn broken_marker_error_shows_line_numbers() {
 #[test]
 fn dangling_link_is_reported_in_the_plan() {
     let mut machine = Machine::new("");
-    // On a simulated host, the plan for a missing file is "unknown" instead of an error. `with_real_http` makes the
-    // fake host count as a real one.
+    // This test expects an error, but on a simulated host the plan for a missing file is only "unknown". As a side
+    // effect, `with_real_http` makes the fake host count as a real one.
     machine.system = machine.system.with_real_http();
     machine.system.write_symlink(&path("/etc/link"), "/etc/gone").unwrap();
     let planned = machine.plan_as_lines(catalog![line("/etc/link").content("a")]);

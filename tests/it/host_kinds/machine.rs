@@ -376,7 +376,8 @@ fn mirror_sized_in_percent_is_not_extended() {
             let words = format!("lvm {command} --noheadings --nosuffix --units=b --separator=| -o {columns}");
             words.split(' ').map(str::to_owned).collect::<Vec<_>>()
         };
-        // The volume has 25 extents. As a mirror it needs 50 extents, which is half of the volume group.
+        // The volume group has 100 extents of 1 MiB, and the volume has a size of 25 extents. A plain volume must grow
+        // to reach `50%VG`. A mirror stores two copies, so it already occupies 50 extents.
         let groups = lvm("vgs", "vg_uuid,vg_name,vg_extent_size,vg_extent_count,vg_free_count");
         let system = fake_kernel(&[], &[])
             .with_output(groups, "id|data|1048576|100|50\n")

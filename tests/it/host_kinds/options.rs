@@ -67,8 +67,8 @@ fn planned_properties(system: &FakeSystem, declaration: Declaration) -> Vec<Stri
     }
 }
 
-// Every user of a host can read the arguments of a process. The next three tests compare whole command lines, so they
-// detect a password or a hash in any encoding.
+// Passwords must not be passed as arguments, because every user of a host can read the arguments of any process. The
+// next three tests compare whole command lines, so they would also notice an encoded or hashed password.
 
 #[test]
 fn postgres_password_is_not_an_argument() {
@@ -83,8 +83,9 @@ fn postgres_password_is_not_an_argument() {
 #[test]
 fn mysql_password_is_not_an_argument() {
     for plugin in ["mysql_native_password", "caching_sha2_password"] {
-        // Use the account that the `mysql` client logs in with. For any other account, the resource checks the password
-        // again after changing it. That check would fail, because the fake server always gives the same answer.
+        // The `login` row makes `shop` the account that the `mysql` client itself logs in with. For that account, the
+        // resource does not verify the new password after setting it. Verifying would fail here, because the fake
+        // server keeps returning the same rows.
         let rows = format!("login\tshop@localhost\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");
         let system = host_with_secret("hunter2").with_output(MARIADB_COMMAND.split(' '), rows);
         let mut commands = apply(&system, |cx| _ = cx.add(mysql_user("shop").password(&secret())));

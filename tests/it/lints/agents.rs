@@ -205,7 +205,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::PORT_AMONG_TASKS,
-            // The lint must also check the port ranges that the agent reserves for a Mesos role, such as `lab`.
+            // An agent can reserve separate ports for the tasks of each Mesos role, here `web` and `lab`. The lint must
+            // check all of these ranges: HAProxy's port 10080 is in the second one.
             bad: || {
                 let ports = "ports(web):[31000-31999];ports(lab):[10000-10999]\n";
                 one_host_cluster(
@@ -262,7 +263,7 @@ pub(super) fn cases() -> Vec<Case> {
             bad: || one_host_cluster(agent().file("/etc/mesos-slave/attributes/storage", "{ssd,shared}\n")),
             good: || one_host_cluster(agent().file("/etc/mesos-slave/attributes/storage", "ssd/shared\n")),
         },
-        // Spaces in attributes are not a syntax error, because the Mesos agent removes the spaces.
+        // The `good` file shows that spaces in attributes are not a syntax error. The Mesos agent simply removes them.
         Case {
             lint: &lints::ATTRIBUTE_GRAMMAR,
             bad: || one_host_cluster(agent().file("/etc/mesos-slave/attributes", "rack:r1;\n:s2\n")),

@@ -77,7 +77,7 @@ pub(super) fn cases() -> Vec<Case> {
                     ("z3", server("3", &server_lines(2))),
                 ])
             },
-            // Each server may use 0.0.0.0 as its own address.
+            // The server lists may differ in one way: each server may write 0.0.0.0 in place of its own address.
             good: || {
                 let own = |n: &str| server_lines(3).replace(&format!("198.18.0.{n}:"), "0.0.0.0:");
                 lab([

@@ -124,7 +124,8 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lint::DIRECTORY_AFTER_ITS_CONTENT,
             bad: || directory_after_file("/srv/app", "/srv/app/app.conf"),
-            // Writing the file before its directory is harmless here, because `/etc/ssh` already exists on every host.
+            // The file is ordered before its directory, but that is harmless here, because `/etc/ssh` already exists on
+            // every host.
             good: || directory_after_file("/etc/ssh", "/etc/ssh/banner"),
         },
         Case {

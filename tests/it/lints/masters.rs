@@ -106,7 +106,8 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::CREDENTIALS_MISMATCH,
             bad: || master_and_agent([], credential_files(r#"{"principal":"agent","secret":"y"}"#)),
-            // An agent needs no credential if the master does not require authentication.
+            // This master has a list of credentials but does not require authentication, so the agent needs no
+            // credential.
             good: || master_and_agent(MASTER_CREDENTIAL_FILES, []),
         },
         Case {
@@ -126,7 +127,7 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::MESOS_QUORUM,
-            // Without a `quorum` file, the package's default of 1 applies.
+            // Without a `quorum` file, the Mesos package sets the quorum to 1, which is too small for three masters.
             bad: || masters(3, None),
             good: || masters(3, Some("2")),
         },

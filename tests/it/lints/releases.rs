@@ -176,7 +176,8 @@ fn unknown_release_of_a_role_is_reported() {
         "unknown release 1.2.9 of Mesos: the nearest known ones are 1.2.3 and 1.3.0"
     );
     assert!(!unknown[0].problem.places.is_empty());
-    // Both findings must have the same location, so that the report can merge them.
+    // Each of the two hosts produces a finding. Both findings must point to the same place in the definition, so that
+    // the report can merge them.
     assert_eq!(unknown[0].problem.places, unknown[1].problem.places);
 }
 

@@ -84,7 +84,8 @@ pub(super) fn cases() -> Vec<Case> {
                 )
             },
         },
-        // A script may flush all firewall rules if it then adds rules that filter packets. A NAT rule does not count.
+        // Flushing all firewall rules (`iptables -F`) is fine if the script then adds rules that filter packets. The
+        // `bad` script adds only a NAT rule, which filters nothing.
         Case {
             lint: &lints::FIREWALL_OFF,
             bad: || {
@@ -105,7 +106,8 @@ pub(super) fn cases() -> Vec<Case> {
                 )
             },
         },
-        // Each cron line is a separate job, so the rule in the first line does not make up for the flush in the second.
+        // Each cron line runs as a separate job. In `bad`, the daily job flushes all rules and adds none. The lint must
+        // not be satisfied by the `DROP` rule, which is added only at boot.
         Case {
             lint: &lints::FIREWALL_OFF,
             bad: || {

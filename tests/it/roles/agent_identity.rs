@@ -229,7 +229,7 @@ fn change_that_loses_tasks_is_rejected() {
             .unwrap_or_default()
     };
     assert!(outcome(IDENTITY_RESOURCE).contains(reason), "{outcomes:?}");
-    // The file with the attribute is not written, and the agent is not restarted.
+    // Because the change is rejected, the run must neither write the new `rack` attribute nor restart the agent.
     assert_eq!(
         outcome(&format!("file[{RACK_FILE}]")),
         format!("file[{RACK_FILE}]: skipped")
@@ -263,10 +263,11 @@ fn agent_gets_a_new_id_with_consent() {
     );
     assert_eq!(system.entry(&path(LATEST_AGENT_LINK)).unwrap(), None);
 
-    // Simulate an agent restart, which gives the agent a new ID. The next run must then change nothing.
+    // Simulate the restarted agent, which gets the new ID `S1` and recreates the link. The next run must then change
+    // nothing.
     system.write_symlink(&path(LATEST_AGENT_LINK), "S1").unwrap();
     assert_eq!(apply(&system, consenting()), [""; 0]);
-    // Without `.tasks_may_be_lost()`, the next change is rejected again.
+    // The consent is not remembered: without `.tasks_may_be_lost()`, a further change of the rack is rejected.
     assert!(plan_identity(&system, mesosphere_agent(version, "r3")).contains("rack: r2 → r3"));
 }
 

@@ -38,7 +38,8 @@ fn every_supported_feature_names_its_tests() {
     read_sources(&repository().join("tests/it"), &mut tests);
     read_sources(&repository().join("mesos-iac/src"), &mut tests);
     read_sources(&repository().join("mesos-iac/core/src"), &mut tests);
-    // Rows may also name testbed tests. Those take a `&Suite`, so `is_a_test` accepts two signatures.
+    // The table may also name tests from `tests/testbed`. Those test functions take a `&Suite`, so `is_a_test` accepts
+    // two signatures.
     read_sources(&repository().join("tests/testbed"), &mut tests);
     let is_a_test = |name: &str| {
         ["()", "(suite: &Suite) -> String"]

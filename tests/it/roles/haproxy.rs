@@ -153,8 +153,8 @@ fn missing_marathon_address_hides_other_errors() {
         lines.iter().all(|line| line.contains("missing host address")),
         "{errors}"
     );
-    // If no host runs Marathon, the missing Marathon is the root cause, not a follow-up error. HAProxy and the app must
-    // then each report it.
+    // In contrast, if no host runs Marathon at all, no other error explains why Marathon cannot be found. HAProxy and
+    // the app must then each report an error.
     let errors = super::compile_errors(&proxy().workload(app("/web")));
     assert!(errors.contains("unknown address of Marathon"), "{errors}");
     assert!(errors.contains("no host provides the API of Marathon"), "{errors}");

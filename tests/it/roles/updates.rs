@@ -170,7 +170,7 @@ fn check_warns_if_drain_requires_tls() {
     ] {
         assert_warned(agent.agent(), master.master(), [problem, "support_downgrade"]);
     }
-    // Mesos 0.24 cannot drain agents at all, so no warning is expected.
+    // Mesos 0.24 cannot drain agents with or without TLS, so there must be no warning about TLS.
     let old = mesos(Version::new(0, 24, 1), false);
     assert_eq!(
         drain_decision_and_warning(old.agent(), old.master()),
@@ -280,7 +280,9 @@ fn master_outside_the_quorum_fails_health_check() {
             serve_master(3, HEALTHY),
         ];
         let cluster = |open_files| {
-            // Set the quorum explicitly, so that the health check asks each master which leader it knows.
+            // With an explicit quorum, the health check does not query the other masters to find the leader. Instead,
+            // it asks the updated master whether it knows of a leader. The case with status 503 below relies on that
+            // request.
             let flags = Flags::new().set_text("quorum", "2");
             let master = mesos_with_external_masters()
                 .open_files(open_files)
@@ -355,8 +357,8 @@ fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
         let calls = ["DRAIN_AGENT", "REACTIVATE_AGENT"];
         log.extend(calls.into_iter().find(|call| body.contains(call)));
         let drain = (log.last() == Some(&"DRAIN_AGENT")).then_some("DRAINED");
-        // Send the same JSON for every path. It combines all the fields that the health check and the drain read from
-        // different endpoints.
+        // The health check and the drain request several endpoints. Answer all of them with one JSON object that
+        // contains every field they read.
         let answer = serde_json::json!({
             "slave/registered": 1, "slaves": [{"id": "S0", "drain_info": {"state": drain}}],
             "id": "S0", "pid": "slave(1)@127.0.0.1:1", "hostname": "a", "master_hostname": "127.0.0.1",

@@ -250,8 +250,8 @@ fn missing_ids_hide_errors_that_follow_from_them() {
             .all(|line| line.contains("missing value for attribute `zookeeper.id`")),
         "{errors}"
     );
-    // If no host runs ZooKeeper, the missing ZooKeeper is the root cause, not a follow-up error. The Mesos agent must
-    // then report it.
+    // In contrast, if no host runs ZooKeeper at all, no other error explains why ZooKeeper cannot be found. The Mesos
+    // agent must then report an error.
     let without_zookeeper = Cluster::new("lab").hosts(host("a").addr("198.18.0.11").role(mesos.agent()));
     assert!(compile_errors(&without_zookeeper).contains("no host has the role ZooKeeper"));
 }
@@ -273,7 +273,8 @@ fn other_errors_do_not_hide_misspelled_ensemble() {
     );
     assert!(errors.contains("missing host address"), "{errors}");
     assert!(errors.contains("ensemble `retial`"), "{errors}");
-    // The misspelled name must also be reported if the servers of an unrelated ensemble lack their IDs.
+    // The misspelled ensemble name `retial` must also be reported alongside a different error: the ZooKeeper servers of
+    // another ensemble have no IDs.
     let errors = compile_errors(&Cluster::new("lab").hosts(masters().role(ZooKeeper::new())).hosts(agent));
     assert!(
         errors.contains("missing value for attribute `zookeeper.id`"),
