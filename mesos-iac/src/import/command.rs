@@ -12,7 +12,7 @@ use std::path::PathBuf;
 const MAX_FILE_MIB: u64 = 64;
 
 const EXIT_CODES_HELP: &str = "Exit codes:
-  0  everything was carried over
+  0  everything was converted
   3  the program was printed, but its first comment lists leftovers or errors
   1  invalid file or command line
   4  the server could not be read";

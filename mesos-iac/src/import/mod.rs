@@ -82,13 +82,13 @@ impl Conversion {
     fn summary(&self) -> String {
         let count = |outcome| self.items.iter().filter(|item| item.outcome == outcome).count();
         let summary = format!(
-            "{} carried over, {} left over",
+            "{} items converted, {} left over",
             count(Outcome::Carried),
             self.left_over().count()
         );
         match count(Outcome::Status) {
             0 => summary,
-            count => format!("{summary}, {count} skipped as status"),
+            count => format!("{summary}, {count} status fields ignored"),
         }
     }
 }

@@ -52,7 +52,7 @@ fn extract_function<T>(name: &str, type_name: &str, built: Built<T>, program: &m
 
 fn assume_version(software: &str, version: Version, program: &mut Program) -> Version {
     program.add_todo(format!(
-        "review the version of {software}, for which {version} is assumed"
+        "review the version of {software}; the import assumed {version}"
     ));
     version
 }

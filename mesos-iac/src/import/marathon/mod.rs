@@ -36,7 +36,7 @@ pub fn convert(files: &[SourceFile], version: Option<Version>) -> Result<Convers
     let version = version.unwrap_or_else(|| {
         let version = guess_version(&entries);
         program.add_todo(format!(
-            "Marathon {version} is assumed: import again with `--marathon-version` for another version"
+            "if your Marathon version is not {version}, import again with `--marathon-version`"
         ));
         version
     });

@@ -103,7 +103,7 @@ impl ImportedApp<'_> {
     }
 
     fn describe_secret_origin(&self, pointer: &str) -> String {
-        format!("the value of {pointer} of app {} in {}", self.app.value.id(), self.file)
+        format!("the value at {pointer} (app {} in {})", self.app.value.id(), self.file)
     }
 
     /// Returns the JSON pointer of `node` relative to the app.

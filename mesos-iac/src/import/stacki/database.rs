@@ -143,7 +143,7 @@ impl Database {
                 _ if self.hosts.iter().any(|known| known.name == host) => Ok(Target::Host(host)),
                 _ if !has_host_table && HostName::new(&host).is_ok() => {
                     program
-                        .add_todo("the targets of the attributes are assumed to be hosts: import the host table too");
+                        .add_todo("import the host table too; without it, the import treats every attribute target as a host");
                     self.add_host(&host, None, None, program);
                     Ok(Target::Host(host))
                 }
@@ -273,7 +273,7 @@ impl Database {
     }
 
     fn set_assumed_value(&mut self, name: &str, text: &str, program: &mut Program) {
-        program.add_todo(format!("set the attribute {name}, for which {text:?} is assumed"));
+        program.add_todo(format!("set the attribute {name}; the import assumed {text:?}"));
         self.set(name, Target::Global, text, None);
     }
 

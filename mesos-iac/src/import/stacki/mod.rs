@@ -293,7 +293,7 @@ fn add_roles_to_program(nodes: &[NodeFile<'_>], database: &Database, program: &m
             format!("impl Declares for {role} {{\n    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {{\n{body}\n    }}\n}}"),
         ]);
         program.add_cluster_call("role", &role);
-        program.add_todo("all hosts get all roles: if a node file is for one appliance, move its role there");
+        program.add_todo("every host has every role; if a node file is meant for one appliance, move its role to that appliance");
         type_names.insert(role);
     }
 }

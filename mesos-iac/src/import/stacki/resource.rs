@@ -138,7 +138,7 @@ pub(super) fn generate_role_body(declarations: &[&Declaration], site: &Site) -> 
         selected
             .flat_map(|declaration| {
                 [
-                    format_as_comment(&declaration.place),
+                    format_as_comment(&format!("From {}", declaration.place)),
                     declaration.generate_statement(site),
                 ]
             })
