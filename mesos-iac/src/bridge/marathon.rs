@@ -36,7 +36,8 @@ struct Login {
 
 /// Queries the Marathon servers in order, and returns the tasks and host names from the first valid response.
 ///
-/// # Errors [`BridgeError::Credentials`] if a credentials file can't be used, [`BridgeError::NoAnswer`] if no Marathon
+/// # Errors
+/// [`BridgeError::Credentials`] if a credentials file can't be used, [`BridgeError::NoAnswer`] if no Marathon
 /// server returns its tasks.
 pub(super) fn query_until_valid_response(config: &BridgeConfig, options: &Options) -> Result<QueryResult, BridgeError> {
     let logins = read_logins(config)?;

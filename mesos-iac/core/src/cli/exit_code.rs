@@ -12,7 +12,7 @@ pub const CHANGED: u8 = 2;
 /// import).
 pub const INCOMPLETE: u8 = 3;
 
-/// The definition or the command line is invalid. No host was contacted.
+/// The definition or the command line is invalid. No host was changed.
 pub const USAGE: u8 = 1;
 
 /// A host was locked by another run and was not changed.

@@ -157,7 +157,7 @@ pub enum Outcome {
         /// The failed resource.
         because: ResourceId,
     },
-    /// The run was stopped before it reached the resource.
+    /// The run was stopped before it reached the resource, or the host got no turn in a rolling update.
     NotReached,
     /// The resource was left alone, because a condition on an observed value is false. Holds the condition as text.
     ConditionFalse(String),
@@ -184,7 +184,7 @@ pub enum RefreshOutcome {
         /// The failed resource.
         because: ResourceId,
     },
-    /// The refresh stays pending, because the run was stopped.
+    /// The refresh stays pending, because the run was stopped or the host got no turn in a rolling update.
     NotReached,
     /// The refresh stays pending, because `--only` does not select its target.
     NotSelected,
@@ -226,7 +226,7 @@ pub struct Summary {
     pub refreshed: usize,
     /// Number of failed refreshes.
     pub refreshes_failed: usize,
-    /// Number of refreshes that stay pending because a resource failed or the run was stopped.
+    /// Number of refreshes that stay pending because a resource failed, the run was stopped or the host got no turn.
     pub refreshes_owed: usize,
     /// True if the run was stopped early.
     pub stopped: bool,

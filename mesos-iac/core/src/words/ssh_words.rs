@@ -11,7 +11,8 @@ pub(crate) const FORBIDDEN_IN_LOGINS: &[char] = &[':', '%'];
 /// Checks that an SSH parameter is safe on a command line and in a known-hosts file. `forbidden` lists additional
 /// characters to reject.
 ///
-/// # Errors Returns the reason for the rejection if `value` is empty, is longer than 255 bytes, starts with `-`, or
+/// # Errors
+/// Returns the reason for the rejection if `value` is empty, is longer than 255 bytes, starts with `-`, or
 /// contains a rejected character: white space, a control or non-ASCII character, a shell metacharacter, a bracket, or a
 /// character in `forbidden`.
 pub(crate) fn check_command_line_word(value: &str, forbidden: &[char]) -> Result<(), &'static str> {
