@@ -22,8 +22,8 @@ pub(super) struct FstabEntry {
 pub(super) type Filter<'f> = &'f dyn Fn(&str, &str, &str) -> bool;
 
 impl FstabEntry {
-    /// Parses a line. Returns `None` unless it is an entry that `is_own` accepts. The last three fields of a line are
-    /// optional.
+    /// Parses a line of `/etc/fstab`. Returns `None` if the line is not an entry, or if the filter `is_own` rejects it.
+    /// The fields `options`, `dump` and `pass` may be missing.
     fn parse(line: &str, is_own: Filter<'_>) -> Option<Self> {
         let mut fields = split_comment(line).0.split_ascii_whitespace();
         let source = unescape(fields.next().filter(|source| !source.starts_with('#'))?);
@@ -60,8 +60,8 @@ pub(super) fn is_secret_option(option: &str) -> bool {
     }
 }
 
-/// Formats an entry for a diff, and hides any password. A password may contain commas, so all later options are hidden
-/// too.
+/// Formats an entry for a diff, and hides any password in the mount options. The options after the password are hidden
+/// too, because a password that contains commas looks like several options.
 fn format_for_diff(entry: &FstabEntry) -> String {
     let mut options: Vec<&str> = entry.options.split(',').collect();
     if let Some(first) = options.iter().position(|option| is_secret_option(option)) {

@@ -1,5 +1,5 @@
-//! Helpers for files whose content is generated on the host. The owner, group and mode of such a file are managed by a
-//! [`File`] resource that has no content.
+//! Helpers for files whose content is generated on the host. A [`File`] resource without declared content manages the
+//! owner, group and mode of such a file.
 
 use super::File;
 use super::existing::require_lasting_target;

@@ -7,8 +7,8 @@ use crate::words::{AbsPath, ResourceId, Secret};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// The Git reference that records the last commit that a run checked out. If a force push removes that commit upstream,
-/// this reference shows that the commit is not local work.
+/// The Git reference that records the last commit that a run checked out. Without it, a commit that a force push has
+/// removed upstream would be mistaken for local work.
 const APPLIED_REFERENCE: &str = "refs/mesos-iac/applied";
 
 /// The Git reference that records the last fetched commit.
@@ -17,13 +17,13 @@ const FETCHED_REFERENCE: &str = "refs/mesos-iac/fetched";
 /// Arguments of `git rev-list` that exclude all commits that came from the remote repository.
 const EXCLUDE_REMOTE_COMMITS: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/mesos-iac/*"];
 
-/// A Git credential helper that prints the login and token from environment variables. Git appends an action argument,
-/// so the helper ends with the no-op command `:`, which ignores it.
+/// A Git credential helper that prints the login and token from environment variables. Git appends an argument such as
+/// `get` to this text. The final no-op command `:` receives that argument, so `printf` does not print it.
 const CREDENTIAL_HELPER: &str = r#"!printf 'username=%s\npassword=%s\n' "$MESOS_IAC_LOGIN" "$MESOS_IAC_TOKEN"; :"#;
 
 /// A shell script that starts Git with an SSH key. `$0` is the path of an inherited file descriptor that holds the key.
-/// Because `ssh` closes inherited descriptors, the script gives `ssh` the `/proc` path of that descriptor in the Git
-/// process.
+/// `ssh` closes the descriptors that it inherits, so it must read the key through Git's descriptor:
+/// `/proc/GIT_PID/fd/N`.
 const GIT_WITH_KEY_SCRIPT: &str =
     r#"GIT_SSH_COMMAND="$GIT_SSH_COMMAND -o IdentitiesOnly=yes -i /proc/$$/fd/${0##*/}" exec git "$@""#;
 
@@ -92,8 +92,8 @@ pub struct GitCheckoutBuilder {
 /// # }
 /// ```
 ///
-/// Local changes are kept: an update fails if tracked files are modified, if it would overwrite other files, or if it
-/// would abandon local commits. `--prune` keeps the directory, because it may contain data.
+/// Local changes are kept. An update fails if tracked files are modified, if it would overwrite untracked files, or if
+/// it would abandon local commits. `--prune` keeps the directory, because it may contain data.
 pub fn git_checkout(path: impl Into<String>, url: impl Into<String>) -> GitCheckoutBuilder {
     GitCheckoutBuilder {
         path: path.into(),
@@ -138,8 +138,8 @@ impl GitCheckoutBuilder {
         self
     }
 
-    /// Resets modified files and abandons local commits. Untracked files are kept, unless the revision has files with
-    /// the same names.
+    /// Lets an update reset modified files and abandon local commits. An untracked file is kept, unless the new
+    /// revision has a file at the same path.
     #[doc(alias = "force")]
     pub const fn discard_local_changes(mut self) -> Self {
         self.options.discards = true;

@@ -34,8 +34,8 @@ pub struct GroupMemberBuilder(GroupMember);
 /// # }
 /// ```
 ///
-/// Several roles may each add the same user to a different group. `user(…).groups(…)` does not remove memberships that
-/// are declared this way. If a package creates the group, add `.after(package)`. The membership takes effect at the
+/// Several roles may each add the same user to a different group. `user(…).groups(…)` does not remove a membership that
+/// `group_member` declares. If a package creates the group, add `.after(package)`. The membership takes effect at the
 /// user's next login.
 pub fn group_member(group: impl Into<String>, user: impl Into<String>) -> GroupMemberBuilder {
     let (group, user) = (group.into(), user.into());
@@ -68,14 +68,14 @@ impl Declare for GroupMemberBuilder {
     }
 }
 
-/// Returns the effect that identifies the membership of `user` in `group`. A resource writes this effect if it adds or
-/// removes the membership.
+/// Returns the effect that represents the membership of `user` in `group`. Every `group_member` resource lists it as
+/// written, whether the resource adds or removes the user.
 pub(super) fn membership_effect(group: &str, user: &str) -> Effect {
     Effect::Object("group member".to_owned(), format!("{group}:{user}"))
 }
 
-/// Returns the effect that marks `user` as excluded from `group`. Only a resource that removes the membership writes
-/// this effect.
+/// Returns the effect that only `group_member(…).absent()` lists as written. The `user` resource looks for this effect
+/// to detect a conflict with `.groups(…)`.
 pub(super) fn exclusion_effect(group: &str, user: &str) -> Effect {
     Effect::Object("absent group member".to_owned(), format!("{group}:{user}"))
 }

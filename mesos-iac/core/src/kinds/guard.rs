@@ -1,4 +1,5 @@
-//! Guards and inputs of commands. Some inputs, such as secrets, have values that are known only on the host.
+//! Inputs of commands, and guards (commands that answer a yes-or-no question). The values of some inputs, such as
+//! secrets, are known only on the host.
 
 use crate::model::{
     Content, ContentSource, Effects, Ended, Error, HostView, Output, PrivateData, Probe, ReadSystem, Result,
@@ -15,8 +16,9 @@ pub struct Guard {
     pub(super) private: CommandInputSources,
 }
 
-/// A value that can be used as a guard: an array of words, a [`Probe`], or a [`command`](super::command()) without
-/// guards of its own. Planning runs only guards that are marked as read-only.
+/// A value that can be used as a guard: a command line as an array of words, a [`Probe`], or a
+/// [`command`](super::command()) without guards of its own. During planning, a guard runs only if it is marked as
+/// read-only.
 pub trait IntoGuard {
     /// Converts the value to a guard.
     ///

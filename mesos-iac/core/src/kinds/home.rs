@@ -21,8 +21,8 @@ fn marker_path(home: &AbsPath) -> Result<AbsPath> {
     Ok(AbsPath::new(format!("{home}.mesos-iac-incomplete"))?)
 }
 
-/// Creates the missing home directory of a user, and copies the initial files into it. Completes an interrupted
-/// creation, and keeps all existing files.
+/// Creates the missing home directory of a user, and copies the files from `/etc/skel` into it. If an earlier attempt
+/// was interrupted, adds the missing files and keeps the existing ones.
 ///
 /// # Errors
 /// A directory or file cannot be created.

@@ -33,8 +33,9 @@ pub struct HostnameBuilder(String);
 /// # }
 /// ```
 ///
-/// The name is stored in `/etc/hostname`; `/etc/hosts` is not changed. cloud-init replaces the name at boot unless its
-/// configuration has `preserve_hostname: true`. The name stays if the resource is removed from the definition.
+/// The name is stored in `/etc/hostname`; `/etc/hosts` is not changed. If the host uses cloud-init, set
+/// `preserve_hostname: true` there, or cloud-init replaces the name at boot. The host keeps the name if the resource is
+/// removed from the definition.
 pub fn hostname(name: impl Into<String>) -> HostnameBuilder {
     HostnameBuilder(name.into())
 }

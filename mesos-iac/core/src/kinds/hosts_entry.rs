@@ -25,9 +25,9 @@ pub struct HostsEntryBuilder {
 /// # }
 /// ```
 ///
-/// The name and its aliases are removed from lines that have a different address. All other names on those lines are
-/// kept, including former aliases. IPv4 and IPv6 are independent: declare a name twice to give it an address of each
-/// type.
+/// If a line maps the name or an alias to a different address, that name or alias is removed from the line. All other
+/// names are kept, including aliases that are no longer declared. IPv4 and IPv6 are independent: declare a name twice
+/// to give it an address of each type.
 pub fn hosts_entry(name: impl Into<String>) -> HostsEntryBuilder {
     HostsEntryBuilder {
         options: EditOptions::new("/etc/hosts".to_owned()),

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 /// Pause before a check or guard request is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Name of a diff property that records that an object already existed at the guard's URL before the change. Pruning
-/// must not delete that object.
+/// Name of a diff property. A diff has this property if an object already existed at the guard's URL before the change.
+/// Pruning must not delete that object.
 const OBJECT_PROPERTY: &str = "object";
 
 /// An HTTP request that checks or changes a server; see [`http_request()`].
@@ -44,8 +44,8 @@ enum Purpose {
 #[serde(deny_unknown_fields)]
 struct RequestGuard {
     request: Request,
-    /// True if the expected response means that the change is needed (`only_if`), false if it means the opposite
-    /// (`unless`).
+    /// True for `only_if`: the change is needed if the guard gets its expected response. False for `unless`: the change
+    /// is needed if it does not.
     is_only_if: bool,
 }
 
@@ -96,13 +96,13 @@ pub struct HttpRequestBuilder {
 /// during planning. A change needs [`unless`](HttpRequestBuilder::unless), [`only_if`](HttpRequestBuilder::only_if),
 /// [`refresh_only`](HttpRequestBuilder::refresh_only) or [`on_every_apply`](HttpRequestBuilder::on_every_apply).
 ///
-/// The host sends the request with `curl`, using the proxy settings in `/etc/environment` except for loopback
+/// The host sends the request with `curl`. The proxy settings in `/etc/environment` apply, except to loopback
 /// addresses. Declare the package `curl`; it is then installed before the request is sent. Headers, the password and
-/// the body may contain secrets, and never appear in the process list. The URL does appear there. Sandboxes and fake
-/// hosts report an unknown result.
+/// the body may contain secrets, and never appear in the process list. The URL does appear there. In a sandbox or on a
+/// fake host, the result is reported as unknown.
 ///
-/// For speed, simple requests are sent without starting `curl`. This applies to a `GET` request to a loopback IP
-/// address with a port, such as `http://127.0.0.1:8080/health`, that has no headers, login or redirects. The response
+/// For speed, a simple request is sent without starting `curl`. A request is simple if it is a `GET` to a loopback IP
+/// address with a port, such as `http://127.0.0.1:8080/health`, and uses no headers, login or redirects. Its response
 /// is limited to 32 MiB.
 pub fn http_request(url: impl Into<String>) -> HttpRequestBuilder {
     HttpRequestBuilder {
@@ -181,8 +181,8 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Requires the response body to contain `text`. Up to 16 MiB of the body are searched for a check, and up to 64
-    /// KiB for a change.
+    /// Requires the response body to contain `text`. The search covers the first 16 MiB if the request is a check, and
+    /// the first 64 KiB if it makes a change.
     pub fn containing(mut self, text: impl Into<String>) -> Self {
         self.request.text = Some(text.into());
         self
@@ -195,8 +195,8 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Repeats a check until it gets the expected response or `limit` has passed. A request that makes a change is sent
-    /// only once; instead, its guard is repeated until it confirms the change.
+    /// Repeats a check until it gets the expected response or `limit` has passed. If the request makes a change, it is
+    /// sent only once, and the guard is repeated until its response confirms the change.
     pub fn until(mut self, limit: Duration) -> Self {
         self.until = self.deferred_error.catch(validate_time_limit("time limit", limit));
         self
@@ -204,8 +204,9 @@ impl HttpRequestBuilder {
 
     /// Sends this request unless `guard` gets its expected response. The guard is also sent during planning.
     ///
-    /// An unexpected status in the guard's response is an error, unless that status is 200-299, 404 or 410. After the
-    /// change, the guard is sent again and must confirm that the change took effect.
+    /// If the guard gets a status that it does not expect, the resource fails. The statuses 200-299, 404 and 410 are
+    /// exceptions: they mean that the change is needed. After the change, the guard is sent again and must confirm that
+    /// the change took effect.
     pub fn unless(mut self, guard: Self) -> Self {
         self.guards.push((guard, false));
         self
@@ -236,14 +237,15 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Sets the request that `--prune` sends to undo the change. The request is sent only if the first run made the
-    /// change, and the guard shows that the change is still in effect.
+    /// Sets the request that `--prune` sends to undo the change. It is sent only if this resource made the change when
+    /// it was first applied, and the guard shows that the change is still in effect.
     ///
     /// If the undo request is a `DELETE` of the guard's URL, it is skipped when an object already existed at that URL
     /// before the change.
     ///
-    /// A run has only the secrets that its definition uses. If the guard or the undo request needs secrets, another
-    /// resource on the host must therefore still use them when this resource is pruned.
+    /// A run has only the secrets that the current definition uses, and a pruned resource is no longer in the
+    /// definition. So if the guard or the undo request needs a secret, another resource on the host must still use that
+    /// secret.
     pub fn undo(mut self, request: Self) -> Self {
         self.undo = Some(Box::new(request));
         self
@@ -269,8 +271,8 @@ impl HttpRequestBuilder {
         Ok(request)
     }
 
-    /// Renders this request for use as a guard or an undo request. Fails if it has options that only a main request may
-    /// have.
+    /// Renders this request for use as the guard or the undo request of another request. Fails if it has options that
+    /// do not suit this use, such as a guard of its own.
     fn render_guard_or_undo(&self, host: &HostView<'_>) -> Result<Request> {
         let request = self.render(host)?;
         let is_scheduled = self.purposes.iter().any(|purpose| *purpose != Purpose::Check);
@@ -354,7 +356,8 @@ impl HttpRequest {
         Ok(self.ask_guard(system)?.is_due)
     }
 
-    /// Sends the guard request. A server error fails the resource instead of triggering the change.
+    /// Sends the guard request. An error response, such as status 500, fails the resource and does not count as a need
+    /// for the change.
     fn ask_guard(&self, system: &dyn ReadSystem) -> Result<GuardResult> {
         let result = |is_due, exists| Ok(GuardResult { is_due, exists });
         let Some(RequestGuard { request, is_only_if }) = &self.guard else {
@@ -379,8 +382,8 @@ impl HttpRequest {
         pair.is_some_and(|(undo, guard)| undo.method == "DELETE" && undo.url == guard.request.url)
     }
 
-    /// Waits until the guard confirms the change. Fails if the guard never does, because every later run would send the
-    /// change again.
+    /// Repeats the guard request until its response shows that the change took effect. Fails if that does not happen in
+    /// time, because otherwise every later run would send the change again.
     fn wait_for_guard_confirmation(&self, system: &dyn ReadSystem) -> Result<()> {
         let started = Instant::now();
         loop {

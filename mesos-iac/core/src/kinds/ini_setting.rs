@@ -26,9 +26,9 @@ pub struct IniSettingBuilder {
 ///
 /// Pass `""` as the section for the part before the first header. An existing key keeps its indentation and spacing,
 /// and its duplicates in the section are removed. A new key is inserted after its commented-out default, or else after
-/// the last setting of the section. If indented lines follow that line, the key is inserted after them. A missing
-/// section is added. Names are case-sensitive, and a value extends to the end of its line. A setting can span several
-/// lines through backslashes or deeper indentation. Changing or removing any of those lines is an error.
+/// the last setting of the section. Any indented lines at that position stay above the new key. A missing section is
+/// added. Names are case-sensitive, and a value extends to the end of its line. The resource fails rather than change
+/// or remove a setting that continues over several lines, through backslashes or deeper indentation.
 pub fn ini_setting(path: impl Into<String>, section: &str, key: &str) -> IniSettingBuilder {
     IniSettingBuilder {
         options: EditOptions::new(path.into()),
@@ -241,8 +241,8 @@ fn indentation(line: &[u8]) -> usize {
     line.len() - line.trim_ascii_start().len()
 }
 
-/// Returns whether a setting starts a list, because its value is empty or ends with a comma. The indented lines after
-/// such a setting are list items, even if they look like settings or headers.
+/// Returns whether a setting has an empty value or ends with a comma. Such a setting starts a list: the indented lines
+/// after it are list items, even if they look like settings or headers.
 fn opens_list(line: &[u8]) -> bool {
     let value = line.splitn(2, |byte| *byte == b'=').nth(1);
     value.is_some_and(|value| matches!(value.trim_ascii(), [] | [.., b',']))
@@ -260,15 +260,16 @@ fn find_list_start(lines: &Lines<'_>, index: usize) -> Option<usize> {
     (opens_list(lines.get(outer)) && has_same_margin && depth > section_indentation(lines, outer)).then_some(outer)
 }
 
-/// Returns the indentation of the first setting in the section that contains the line at `index`. Files such as
-/// `smb.conf` indent all their settings.
+/// Returns the indentation of the first setting in the section that contains the line at `index`. The result is not
+/// always 0, because files such as `smb.conf` indent all their settings.
 fn section_indentation(lines: &Lines<'_>, index: usize) -> usize {
     let header = (0..index).rfind(|previous| lines.get(*previous).starts_with(b"["));
     let mut settings = (header.map_or(0, |header| header + 1)..=index).map(|index| lines.get(index));
     settings.find(|line| has_content(line)).map_or(0, indentation)
 }
 
-/// Returns whether a line has the form `key = value`. Values such as `mock>=4` and `--cov=shop` do not count.
+/// Returns whether a line has the form `key = value`. List items such as `mock>=4` and `--cov=shop` do not count,
+/// although they contain `=`.
 fn looks_like_setting(line: &[u8]) -> bool {
     let line = line.trim_ascii_start();
     let Some(position) = line.iter().position(|byte| *byte == b'=') else {

@@ -37,9 +37,9 @@ pub struct InstalledAgentBuilder {
 /// ```
 ///
 /// The installed copy is owned by root and has mode 0755. It is replaced atomically if it differs from the running
-/// agent. By default, the agent is the cluster program itself, so the copy changes whenever that program is edited. A
-/// separate agent (`--agent FILE`) changes only when its file is rebuilt. In a sandbox, a placeholder is installed
-/// instead. The parent directory must exist.
+/// agent. By default, the agent is the cluster program itself, so every edit to that program changes the copy. With a
+/// separate agent (`--agent FILE`), the copy changes only when that file is rebuilt. In a sandbox, a placeholder is
+/// installed instead. The parent directory must exist.
 pub fn installed_agent(path: impl Into<String>) -> InstalledAgentBuilder {
     InstalledAgentBuilder { path: path.into() }
 }

@@ -30,8 +30,8 @@ pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
     }
 }
 
-/// Returns whether a resource performs host-wide package maintenance, such as an upgrade. Such a resource owns no
-/// object, but pruning must still explain why its changes are not undone.
+/// Returns whether a resource performs host-wide package maintenance, such as an upgrade. Such a resource creates
+/// nothing that pruning could remove, but pruning must still tell the user why the maintenance is not undone.
 pub(crate) fn is_package_maintenance(id: &ResourceId) -> bool {
     [PackageAutoremove::KIND, PackageLists::KIND, PackageUpgrade::KIND].contains(&id.kind.as_str())
 }

@@ -47,7 +47,7 @@ pub struct KernelModuleBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a kernel module is loaded, now and after each boot, or that it cannot be loaded.
+/// Ensures that a kernel module is loaded, now and after each boot. Can also block a module from loading.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -59,9 +59,9 @@ pub struct KnownHostBuilder {
 /// # }
 /// ```
 ///
-/// For each declared key type, the server's other keys are removed, even from lines with hashed names. If such a line
-/// also lists other servers, it is kept for those servers. Lines with wildcards, `@cert-authority` or `@revoked` are
-/// not changed.
+/// A declared key replaces the server's other keys of the same type, even in lines with hashed names. If the line of a
+/// replaced key also lists other servers, the line is kept for those servers. Lines with wildcards, `@cert-authority`
+/// or `@revoked` are not changed.
 ///
 /// If the file is missing, it is created with owner root and mode 0644. To manage a user's `known_hosts` file, also
 /// declare `file(PATH).owner(…)`.
@@ -278,7 +278,8 @@ impl Converge for KnownHost {
         Ok(diff.into())
     }
 
-    /// Writes the edited file. Does not run in parallel with other resources, because they may edit the same file.
+    /// Writes the edited file. This resource keeps the default scheduling (`Work::Alone`) and never runs in parallel,
+    /// because other resources may edit the same file.
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         Ok(system.write_file(&self.path, &FileWrite::new(&self.compute_edit(system)?.0))?)
     }

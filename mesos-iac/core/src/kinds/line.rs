@@ -25,7 +25,7 @@ pub struct LineBuilder {
 /// ```
 ///
 /// The content replaces the last line that matches the pattern or equals the content. If there is no such line, the
-/// content is added as a new line. Pruning removes an added line, but leaves a replacement line in place.
+/// content is added as a new line. Pruning removes the line if it was added, but keeps it if it replaced another line.
 pub fn line(path: impl Into<String>) -> LineBuilder {
     LineBuilder {
         options: EditOptions::new(path.into()),
@@ -182,8 +182,8 @@ impl Line {
         Ok(())
     }
 
-    /// Fails if the pattern does not match `text`, a line that contains a secret. After the secret changes, only the
-    /// pattern can find the old line.
+    /// Fails if the pattern does not match `text`, a line that contains a secret. When the secret changes later, the
+    /// line in the file no longer equals the declared content, so only the pattern can find it.
     pub(super) fn require_match(&self, text: &[u8]) -> Result<()> {
         match &self.pattern {
             Some(pattern) if !self.backrefs && !pattern.matcher()?.is_match(strip_line_ending(text))? => {

@@ -91,7 +91,7 @@ impl Declare for LocaleBuilder {
     }
 }
 
-/// Splits `LANGUAGE.CHARSET@MODIFIER` into the source file name, `LANGUAGE@MODIFIER`, and the character set.
+/// Splits `LANGUAGE.CHARSET@MODIFIER` into the name of the source file (`LANGUAGE@MODIFIER`) and the character set.
 fn split_name(name: &str) -> (String, &str) {
     let (base, modifier) = name.split_at(name.find('@').unwrap_or(name.len()));
     let (language, charset) = base.split_once('.').unwrap_or((base, ""));

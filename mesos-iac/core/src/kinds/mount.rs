@@ -71,8 +71,8 @@ pub struct MountBuilder {
 ///
 /// A missing mount point is created, but is never removed again. A `directory` resource at or below the mount point is
 /// applied after the mount. The `/etc/fstab` entry is written only after the mount has succeeded, and other lines in
-/// that file are kept. If the path is already mounted, a new entry must name an existing device and the correct file
-/// system type.
+/// that file are kept. If the path is already mounted, no mount tests a new entry. The resource then verifies that the
+/// entry names an existing device and the correct file system type.
 ///
 /// An existing entry keeps its trailing comment. If `/etc/fstab` has several entries for the path, they are replaced by
 /// one entry.
@@ -276,8 +276,8 @@ impl Mount {
         }
     }
 
-    /// Returns whether the mounted source is known to differ from the declared source. The kernel lists many sources
-    /// under a different name, so the comparison can be inconclusive. An inconclusive comparison returns `false`,
+    /// Returns whether the mounted source is known to differ from the declared source. Different names are no proof,
+    /// because the kernel often lists a source under another name than the declared one. In doubt, returns `false`,
     /// because a wrong `true` would unmount the file system in every run.
     fn has_other_source(
         &self,
@@ -379,8 +379,9 @@ impl Mount {
         Ok((found.ended == Ended::Exit(0)).then(|| String::from_utf8_lossy(&found.stdout).trim().to_owned()))
     }
 
-    /// Verifies a changed source or type before it is written to `/etc/fstab`. If the path is already mounted, the run
-    /// does not call `mount`. Without this check, a wrong entry would fail only at the next boot.
+    /// Verifies a changed source or type before it is written to `/etc/fstab`. Normally, mounting reveals a wrong
+    /// value, but a path that is already mounted is not mounted again. Without this check, the mistake would show only
+    /// at the next boot.
     fn verify_entry(&self, system: &dyn ReadSystem) -> Result<()> {
         let old = self.current_entries(system)?.pop();
         let is_kept = old.is_some_and(|old| old.source == self.source && old.fstype == self.fstype);

@@ -33,8 +33,8 @@ pub struct MysqlUserBuilder(MysqlUser);
 
 /// Ensures that a `MySQL` or `MariaDB` account exists.
 ///
-/// An account needs either `.password(…)` or `.unix_socket()`. The empty name selects the anonymous account, which can
-/// only be declared absent.
+/// An account needs either `.password(…)` or `.unix_socket()`. Pass `""` as the name for the anonymous account, which
+/// must be declared with `.absent()`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -90,8 +90,8 @@ impl MysqlUser {
         format!("{}@{}", self.name, self.host)
     }
 
-    /// Returns the authentication plugin that the account must have. If a password is declared and the existing account
-    /// already uses a supported password plugin, returns that plugin.
+    /// Returns the authentication plugin that the account should use. If a password is declared, an existing account
+    /// keeps its current plugin, provided that it is a supported password plugin.
     fn desired_plugin(&self, rows: &Rows) -> Result<&'static str> {
         let is_old = rows
             .find_first(&["version"])

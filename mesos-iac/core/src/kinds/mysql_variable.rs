@@ -36,8 +36,8 @@ pub struct MysqlVariableBuilder(MysqlVariable);
 /// ```
 ///
 /// The value lasts until the server restarts. To make it permanent, also write it to an option file, as in the example.
-/// Give sizes in bytes. The resource fails if the server rounds or expands the value. `--prune` does not reset the
-/// variable.
+/// Give sizes in bytes. The resource fails if the server reports a different value after the change, for example a
+/// rounded one. `--prune` does not reset the variable.
 pub fn mysql_variable(name: impl Into<String>, value: impl ToString) -> MysqlVariableBuilder {
     MysqlVariableBuilder(MysqlVariable {
         key: String::new(),

@@ -64,8 +64,8 @@ pub struct NftablesTableBuilder {
 /// that has the flag `dynamic` or `timeout`. Reloading the rules resets these counters and elements.
 ///
 /// The rules are stored in `/etc/mesos-iac-nftables`. The unit `mesos-iac-nftables-FAMILY-NAME.service` loads them
-/// before the network starts. A drop-in for `nftables.service` reloads them whenever that service flushes all tables.
-/// In a sandbox, only the files are written.
+/// before the network starts. Starting or reloading `nftables.service` can flush all tables, so a drop-in for that
+/// service then loads the rules again. In a sandbox, only the files are written.
 pub fn nftables_table(name: impl Into<String>) -> NftablesTableBuilder {
     NftablesTableBuilder {
         name: name.into(),
@@ -160,8 +160,8 @@ fn stays_in_table(rules: &str) -> bool {
     depth == 0
 }
 
-/// Returns the listing without the elements of dynamic sets. Packet rules or other programs fill these sets at run
-/// time.
+/// Removes the elements of dynamic sets from the output of `nft list table`. Packet rules or other programs fill these
+/// sets at run time.
 fn without_dynamic_elements(listing: &str) -> String {
     let (mut is_dynamic, mut is_skipping) = (false, false);
     let is_kept = |line: &&str| {
@@ -230,7 +230,8 @@ WantedBy=sysinit.target
         files.chain([self.enabling_link()]).collect()
     }
 
-    /// Returns the commands that delete the table. The first one creates the table, so that the second cannot fail.
+    /// Returns the commands that delete the table. Deleting a missing table is an error, so the first command creates
+    /// the table if it is missing.
     fn deletion_commands(&self) -> String {
         format!("table {0}\ndelete table {0}\n", self.table)
     }
@@ -245,9 +246,9 @@ WantedBy=sysinit.target
         query(system, &words, |_, error| error.contains("No such file or directory"))
     }
 
-    /// Returns the first line of the `.loaded` file, which contains the digest of the current rule file. The rest of
-    /// the `.loaded` file is the output of `nft list table` after the last load. The check compares the running table
-    /// with that output instead of the declared rules, because `nft` reformats rules.
+    /// Returns the header line for the `.loaded` file; the line contains the digest of the current rule file. Below the
+    /// header, the file stores the output of `nft list table` from the last load. `nft` reformats rules, so the check
+    /// compares the running table with that output, not with the declared rules.
     fn loaded_file_header(&self, system: &dyn ReadSystem) -> Result<String> {
         let digest = system.digest(&AbsPath::new(self.path_with_extension("nft"))?)?;
         let digest = digest.map(|digest| digest.to_string()).unwrap_or_default();

@@ -44,8 +44,8 @@ pub(super) fn query(system: &dyn ReadSystem, arguments: &[&str]) -> Result<Optio
     }
 }
 
-/// Runs an `openssl` command that must succeed, and returns its output. Errors never contain the output, because it may
-/// be a private key.
+/// Runs an `openssl` command that must succeed, and returns its standard output. Error messages never include the
+/// standard output, because it may contain a private key.
 pub(super) fn generate(system: &dyn System, arguments: &[&str], data: &PrivateData) -> Result<Vec<u8>> {
     let invocation = invoke([PROGRAM].iter().chain(arguments).copied())?;
     let output = system.run_with(&invocation, data)?;
@@ -247,7 +247,7 @@ impl Profile {
         })
     }
 
-    /// Returns the properties that a request or certificate must have, given this profile and `public_key`.
+    /// Returns the desired properties of a request or certificate that has this profile and `public_key`.
     pub(super) fn describe(&self, public_key: String) -> Description {
         let subject: Vec<_> = self
             .subject()

@@ -36,9 +36,9 @@ pub struct PackageAutoremoveBuilder(PackageAutoremove);
 /// ```
 ///
 /// The plan lists every package to remove. The removal runs after the `package` resources and after
-/// [`package_upgrade`](super::package_upgrade()). Declared packages are kept, because they are marked as manually
-/// installed. However, a package that is ordered after the removal may not have that mark yet. The resource fails
-/// rather than remove such a package.
+/// [`package_upgrade`](super::package_upgrade()). A `package` resource marks its package as manually installed, which
+/// protects it from the removal. If such a resource is ordered after the removal, its package may still look unused.
+/// The removal then fails instead of removing that package.
 pub fn package_autoremove() -> PackageAutoremoveBuilder {
     PackageAutoremoveBuilder(PackageAutoremove {
         name: "unused".to_owned(),

@@ -6,8 +6,8 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, SystemTime};
 
-/// File that records the time of the last download. The modification times of the package lists cannot be used, because
-/// they are copied from the server.
+/// File that records when the package lists were last downloaded. The modification times of the lists do not show this,
+/// because a download copies those times from the server.
 const STAMP_FILE: &str = "/var/cache/mesos-iac-package-lists";
 
 /// The package lists of a host; see [`package_lists()`].
@@ -36,8 +36,8 @@ pub struct PackageListsBuilder(Duration);
 /// ```
 ///
 /// The download runs after the repositories are configured and before packages are installed. Only `.latest()` and
-/// [`package_upgrade`](super::package_upgrade()) need this resource. A plain installation downloads the lists by itself
-/// if the package is not found.
+/// [`package_upgrade`](super::package_upgrade()) need this resource. Any other `package` resource downloads the lists
+/// by itself if they do not contain its package.
 pub fn package_lists(max_age: Duration) -> PackageListsBuilder {
     PackageListsBuilder(max_age)
 }

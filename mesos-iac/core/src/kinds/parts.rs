@@ -31,8 +31,8 @@ pub(super) fn apply(file: &File, diff: &Diff, system: &dyn System) -> Result<boo
     Ok(true)
 }
 
-/// Calls the closure `change`, and restores the files if the closure fails. If the new files stayed, the next run would
-/// find no difference and would not retry the change.
+/// Calls the closure `change`, which writes `files` and then activates them. Restores the old files if the closure
+/// fails. Otherwise, the next run would find the files up to date and would not retry the activation.
 pub(super) fn revert_on_error<'f>(
     files: impl Iterator<Item = &'f File>,
     system: &dyn System,

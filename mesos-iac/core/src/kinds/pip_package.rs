@@ -236,7 +236,8 @@ fn parse_requirement(line: &str) -> Option<(String, Option<&str>)> {
     (is_word(name, "._-") && has_specifier && !is_file && !rest.contains(';')).then(|| (normalize_name(name), version))
 }
 
-/// Parses a `-r` or `-c` line of a requirements file. Returns the included path, and `true` for `-c` (constraints).
+/// Parses a `-r` or `-c` line of a requirements file. Returns the included path, and whether it names a constraints
+/// file (`-c`).
 fn parse_include(line: &str) -> Option<(&str, bool)> {
     let options = [
         ("--requirement", false),
@@ -302,9 +303,9 @@ impl PipPackage {
         self.tool.prepare_call(system, name, &[&[program], arguments].concat())
     }
 
-    /// Returns whether the virtual environment contains pip. Returns `true` if no environment is declared. The
-    /// directory alone proves nothing: without the system's `venv` package, `python -m venv` fails before it installs
-    /// pip.
+    /// Returns whether the virtual environment contains pip, or `true` if no virtual environment is declared. Testing
+    /// for the directory is not enough: if the system's `venv` package is missing, `python -m venv` creates the
+    /// directory but fails before it installs pip.
     fn is_environment_ready(&self, system: &dyn ReadSystem) -> Result<bool> {
         let Some(path) = &self.virtualenv else { return Ok(true) };
         Ok(system.entry(&path.join("bin/pip")?)?.is_some())
@@ -325,7 +326,8 @@ impl PipPackage {
         Ok(None)
     }
 
-    /// Returns the installed versions by package. The result is cached for all resources that use the same environment.
+    /// Returns the installed versions by package. Resources that use the same Python environment share one cached
+    /// result.
     fn installed_versions(&self, system: &dyn ReadSystem) -> Result<Arc<Versions>> {
         let from_files = system.read_once(&format!("pip {:?}", self.virtualenv), || {
             if !self.is_environment_ready(system)? {
@@ -413,8 +415,8 @@ impl PipPackage {
         words
     }
 
-    /// Asks the index for the latest release. The alternative, `pip list --outdated`, would cover all packages at once,
-    /// but it reports every package as up to date if the index is unreachable.
+    /// Asks the package index for the latest release of this package. `pip list --outdated` could check all packages in
+    /// one call, but it reports every package as up to date if the index is unreachable.
     fn query_latest_version(&self, system: &dyn ReadSystem) -> Result<String> {
         let mut words = vec!["-B", "-m", "pip", "index", "versions", "--no-cache-dir", &self.name];
         words.extend(self.index_options());

@@ -1,5 +1,5 @@
-//! Reads the state of a PostgreSQL server. A single query fetches all objects of the server or of one database. The
-//! resources share the resulting rows in their checks.
+//! Reads the state of a PostgreSQL server. One query fetches all server-wide objects, or all objects of one database.
+//! The result is cached, so that the checks of all resources can share it.
 
 use super::sql::{Postgres, Rows};
 use crate::model::{ReadSystem, Result};
@@ -31,8 +31,9 @@ const DATABASE_OBJECTS_QUERY: &str = "\
     UNION ALL SELECT 'future ' || lower(defaclobjtype::text), nspname, pg_get_userbyid(defaclrole), defaclacl \
     FROM pg_default_acl JOIN pg_namespace n ON n.oid = defaclnamespace";
 
-/// Returns a query whose rows start with `tag`. The query replaces tabs and line breaks in values with `\x01`, so that
-/// a database user cannot forge rows with a crafted table name. No declared name contains `\x01`.
+/// Returns a query that selects `tag` and `columns` from `source`. In the output, tabs and line breaks separate columns
+/// and rows, so a crafted table name could forge rows. The query therefore replaces them in values with `\x01`, which
+/// no declared name contains.
 fn select(tag: &str, columns: &[&str], source: &str) -> String {
     let escape = |column| format!(r", translate(({column})::text, E'\t\n\r', E'\x01\x01\x01')");
     let columns: Vec<String> = columns.iter().map(escape).collect();
@@ -40,7 +41,7 @@ fn select(tag: &str, columns: &[&str], source: &str) -> String {
 }
 
 /// Returns the queries that read the privileges on the objects found by the query `objects`. `codes` lists the object
-/// types, as codes for `acldefault`. There are three kinds of result rows:
+/// types, as codes for `acldefault`. There are three kinds of result rows, with these columns:
 /// - `object`, code, schema, name, access list;
 /// - `grant`, access list, grantee, privilege, grant option. The grantee is empty for `PUBLIC`;
 /// - `known`, code, privilege. These rows list every privilege that the server supports for that object type.

@@ -34,8 +34,8 @@ pub struct PostgresUserBuilder(PostgresUser);
 
 /// Ensures that a PostgreSQL user or role exists.
 ///
-/// Attributes and memberships that are not set stay unchanged. A new user can log in, unless `.login(false)` is set.
-/// PostgreSQL refuses to drop a user who owns objects or has privileges.
+/// Attributes and memberships that are not declared stay unchanged. A new user can log in, unless `.login(false)` is
+/// set. PostgreSQL refuses to drop a user who owns objects or has privileges.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -200,8 +200,8 @@ impl Converge for PrivateKey {
         generated::set_attributes(&self.file, system)
     }
 
-    /// Returns `true`, so that a change to the key is never reverted. A revert would have to save a copy of the key, or
-    /// delete a key that is already in use.
+    /// Returns `true`, so that `--confirm` never reverts a change to the key. A revert would either need a saved copy
+    /// of the private key, or delete a new key that is already in use.
     fn lasts(&self) -> bool {
         true
     }

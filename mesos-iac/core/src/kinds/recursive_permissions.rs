@@ -44,9 +44,9 @@ pub struct RecursivePermissionsBuilder {
 /// [`archive`](super::archive()), are applied first. If another resource declares a path inside the directory, that
 /// path keeps its own attributes.
 ///
-/// Symbolic links inside the directory are neither followed nor changed. If a file has several hard links, a change
-/// affects all of them, even those outside the directory. Changing such a file is an error unless root owns its parent
-/// directory.
+/// Symbolic links inside the directory are neither followed nor changed. Hard links share their attributes, so changing
+/// a file also changes its hard links outside the directory. The resource therefore refuses to change a file with
+/// several hard links, unless root owns the directory that contains the file.
 ///
 /// Mount points, devices, sockets and pipes are skipped. System directories such as `/etc` and `/var/lib` are rejected.
 /// A plan shows the number of entries that differ. The old attributes are not saved, so neither `--prune` nor a revert

@@ -66,8 +66,8 @@ impl Declare for ReplacementBuilder {
     }
 }
 
-/// Rejects invalid back references. Also rejects a constant replacement text that would be matched and changed again in
-/// every run.
+/// Rejects invalid back references in `text`. Also rejects a literal `text` that the replacement would change again,
+/// because every run would then modify the file.
 pub(super) fn validate(pattern: &Pattern, text: &[u8]) -> Result<()> {
     if pattern.matcher()?.has_references(text)? || text.contains(&b'\\') {
         // The test below assumes that `text` is inserted literally. That is not true of a text with back references or

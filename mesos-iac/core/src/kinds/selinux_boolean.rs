@@ -38,9 +38,9 @@ pub struct SelinuxBooleanBuilder {
 /// # }
 /// ```
 ///
-/// The value is stored as a local setting, even if it equals the policy's default. If SELinux is disabled, the value is
-/// stored but not activated; this requires `semanage` on the host. The resource fails if the host has no policy.
-/// Removing the resource from the definition does not reset the value.
+/// The value is stored as a local setting, even if it equals the policy's default. If SELinux is disabled, the host
+/// needs `semanage`, and the value is stored but not activated. The resource fails if the host has no policy. Removing
+/// the resource from the definition does not reset the value.
 pub fn selinux_boolean(name: impl Into<String>) -> SelinuxBooleanBuilder {
     SelinuxBooleanBuilder {
         name: name.into(),

@@ -39,8 +39,8 @@ pub struct SelinuxContextBuilder {
 /// ```
 ///
 /// The rule is stored with `semanage fcontext` and applies to all types of files. When the rule changes, `restorecon`
-/// relabels the tree at the expression's literal prefix (`/srv/www` above), unless that prefix is `/`. Later changes to
-/// labels are not detected. The resource fails if the host has no SELinux policy.
+/// relabels everything under the literal path that the expression starts with (`/srv/www` in the example), unless that
+/// path is `/`. Labels that drift later are not detected. The resource fails if the host has no SELinux policy.
 pub fn selinux_context(pattern: impl Into<String>) -> SelinuxContextBuilder {
     SelinuxContextBuilder {
         context: SelinuxContext {
@@ -84,8 +84,8 @@ impl Declare for SelinuxContextBuilder {
     }
 }
 
-/// Returns the longest literal path at the start of a regular expression, or an empty string if that path is `/`. Every
-/// path that the expression matches is at or below the literal path.
+/// Returns the leading path components of a regular expression that are plain text. For example, `/srv/www[0-9]+` gives
+/// `/srv`, which contains every matching path. Returns an empty string instead of `/`.
 fn literal_prefix(pattern: &str) -> String {
     let pattern = pattern.strip_suffix("(/.*)?").unwrap_or(pattern);
     let is_fixed = |part: &&str| !part.replace("\\.", "").contains(|c| ".^$?*+|[](){}\\".contains(c));
