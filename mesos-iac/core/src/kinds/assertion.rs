@@ -52,8 +52,8 @@ pub struct AssertionBuilder {
 /// ```
 ///
 /// An assertion changes nothing. If one of its requirements is not met, the plan and the run fail with `message`.
-/// Resources that depend on the assertion are skipped, but all others are still applied. If the assertion depends on a
-/// resource that would change, the plan reports the result as unknown.
+/// Resources that depend on the assertion are skipped, but all others are still applied. A plan reports the assertion's
+/// result as unknown if one of its dependencies has yet to be changed.
 pub fn assertion(message: impl Into<String>) -> AssertionBuilder {
     AssertionBuilder {
         name: None,
@@ -191,8 +191,9 @@ impl Converge for Assertion {
         )))
     }
 
-    /// Schedules the assertion like a `wait_for` resource with a timeout of zero. As a result, a run first performs any
-    /// pending restarts of the assertion's dependencies, and then checks the assertion.
+    /// Schedules the assertion like a `wait_for` resource that does not wait. Before a run checks such a resource, it
+    /// performs the pending restarts of the resource's dependencies. The assertion therefore sees the restarted
+    /// services.
     fn step(&self) -> Option<Step> {
         Some(Step::Wait {
             timeout: Duration::ZERO,
@@ -204,8 +205,8 @@ impl Converge for Assertion {
         self.commands.iter().map(RenderedGuard::program).collect()
     }
 
-    /// Returns the dependencies of the assertion. Paths that must be absent and paths in command arguments are left
-    /// out, because a resource that depends on the assertion may create them.
+    /// Returns the dependencies of the assertion. They omit the paths that must be absent and the paths in command
+    /// arguments. A resource that creates such a path may itself depend on the assertion, which would form a cycle.
     fn effects(&self) -> Effects {
         let paths = self.present.iter().cloned().map(Effect::Path);
         let invocations = self.commands.iter().map(|guard| &guard.probe.invocation);

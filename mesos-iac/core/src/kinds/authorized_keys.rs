@@ -51,13 +51,14 @@ pub struct AuthorizedKeysBuilder {
 /// # }
 /// ```
 ///
-/// Each item of `keys` holds lines in the `authorized_keys` format, with or without options. All other keys are removed
-/// from the file, unless [`authorized_key`](super::authorized_key()) declares them as literal text. Comment lines are
-/// kept. `apply --confirm` reverts a change that locks out the connecting user. `--prune` keeps the keys. A blank item
-/// is an error, because it may come from a truncated file. An empty list removes all keys.
+/// Each item of `keys` holds lines in the `authorized_keys` format, with or without options. A blank item is an error,
+/// because it may come from a truncated file. All other keys are removed from the key file, so an empty list removes
+/// all keys. Comment lines are kept, and so are keys that [`authorized_key`](super::authorized_key()) declares as
+/// literal text rather than as observed values. `apply --confirm` reverts a change that locks out the connecting user.
+/// `--prune` keeps the keys.
 ///
-/// The home directory must exist. `~/.ssh` (mode 0700) and `~/.ssh/authorized_keys` (mode 0600) are created for the
-/// user if they are missing.
+/// The home directory must exist. If `~/.ssh` is missing, it is created for the user with mode 0700. If
+/// `~/.ssh/authorized_keys` is missing, it is created for the user with mode
 /// 0600. An existing file keeps its owner, and all other users lose write permission. A symbolic link in the path is an
 /// error, unless root owns the link.
 pub fn authorized_keys<K: AsRef<str>>(user: &str, keys: impl IntoIterator<Item = K>) -> AuthorizedKeysBuilder {
@@ -157,7 +158,8 @@ impl AuthorizedKeys {
             .all(|line| entries().any(|entry| ssh_key::grants_same_access(entry, line)))
     }
 
-    /// Returns the path of the key file with its links resolved, or `None` if the user does not exist.
+    /// Returns the path of the key file with its links resolved. Returns `None` if no path is declared and the user
+    /// does not exist.
     fn key_file_path(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
         let path = self.unresolved_path(system)?;
         Ok(path.map(|path| system.resolve(&path)).transpose()?)
@@ -181,8 +183,9 @@ impl AuthorizedKeys {
         keys
     }
 
-    /// Compares the declared keys with the file. With `Scope::Exact`, skips the keys for which `has_own_resource`
-    /// returns `true`, because other resources manage them.
+    /// Compares the declared keys with the key file. With `Scope::Exact`, all other keys in the file count as
+    /// differences too. However, a key is then ignored if `has_own_resource` reports that a separate resource manages
+    /// it.
     fn compare(&self, system: &dyn ReadSystem, has_own_resource: &dyn Fn(&Effect) -> bool) -> Result<Check> {
         let file = self.key_file_path(system)?;
         let content = file.as_ref().map(|file| system.read(file)).transpose()?.flatten();

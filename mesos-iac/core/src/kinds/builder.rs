@@ -81,8 +81,8 @@ pub(super) fn validate_owners(attributes: &PathAttributes) -> Result<()> {
         .try_for_each(|name| validate_owner_name(name).map(drop))
 }
 
-/// Returns the user or group ID from `declared`, or else parses it from `observed`. Returns `None` if `observed` is
-/// still a placeholder for a value that has not been read from the host.
+/// Returns a user or group ID. `declared` is a literal ID from the definition, and takes precedence. `observed` is the
+/// text of an ID read from a host. Until that read happens, the text is a placeholder, and the result is `None`.
 pub(super) fn account_id(declared: Option<u32>, observed: Option<&str>) -> Option<u32> {
     declared.or_else(|| observed?.parse().ok())
 }

@@ -215,8 +215,8 @@ impl Converge for CaCertificate {
         })
     }
 
-    /// Returns `true`, so the change is never reverted. A revert would restore only the certificate file, and would
-    /// leave the certificate in the system's CA bundle.
+    /// Returns `true` to mark the change as irreversible. A revert could undo the change to the certificate file, but
+    /// would not rebuild the system's CA bundle.
     fn lasts(&self) -> bool {
         true
     }

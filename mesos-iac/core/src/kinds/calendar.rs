@@ -145,7 +145,7 @@ fn check_part(name: &str, part: &str, range: RangeInclusive<u32>) -> std::result
     Ok(())
 }
 
-/// Parses a number and drops any decimal fraction. systemd allows a fraction in the seconds only.
+/// Parses a number and drops any decimal fraction, which systemd allows in the seconds of a time.
 fn parse_whole_number(text: &str) -> Option<u32> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let is_number = whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());

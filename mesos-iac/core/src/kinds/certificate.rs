@@ -60,9 +60,9 @@ pub struct CertificateBuilder {
 /// ```
 ///
 /// The certificate is renewed if it expires soon, or if its key, subject or names differ from the declaration. It is
-/// also renewed if the issuer's key or subject has changed. Renewal happens only during a run, so the time between two
-/// runs must be shorter than the renewal period. The new certificate is verified before it replaces the old one. An
-/// existing file is never replaced if it contains a private key, or if it contains other data instead of a PEM
+/// also renewed if the issuer's key or subject has changed. Only a run renews it, so at least one run must take place
+/// during the renewal period before it expires. The new certificate is verified before it replaces the old one. To
+/// avoid data loss, the resource fails if the existing file contains a private key, or has content but no PEM
 /// certificate.
 ///
 /// By default, a certificate is valid for 365 days, and is renewed in its last 30 days.

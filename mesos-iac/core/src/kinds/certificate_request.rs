@@ -44,8 +44,9 @@ pub struct CertificateRequestBuilder {
 /// ```
 ///
 /// The host needs OpenSSL 1.1.1 or later. The request is replaced if its key, subject or names differ from the
-/// declaration. A [`certificate`](super::certificate()) needs no request if its key is on the same host. An existing
-/// file is never replaced if it contains a private key, or if it contains other data instead of a PEM request.
+/// declaration. To avoid data loss, the resource fails if the existing file contains a private key, or has content but
+/// no PEM request. You need no request for a [`certificate`](super::certificate()) that is signed on the host that
+/// holds its private key.
 pub fn certificate_request(path: impl Into<String>) -> CertificateRequestBuilder {
     let path = path.into();
     CertificateRequestBuilder {

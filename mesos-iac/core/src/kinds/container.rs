@@ -283,8 +283,8 @@ impl ContainerBuilder {
     }
 
     /// Treats the container as a job that must exit with status 0, such as a database migration. The job runs again
-    /// only after a failure, or when the container is recreated or restarted. Add `.immediately()` to `.restart_on(…)`
-    /// to rerun the job before the resources that depend on it.
+    /// only after a failure, or when the container is recreated or restarted. By default, `.restart_on(…)` reruns the
+    /// job at the end of the run. Add `.immediately()` to rerun it before the resources that depend on it are applied.
     #[doc(alias = "detach")]
     pub fn one_shot(self) -> Self {
         self.set_option("one-shot", ["yes"])
@@ -302,8 +302,8 @@ impl ContainerBuilder {
         self.set_option("stop timeout", [timeout.as_secs().max(1).to_string()])
     }
 
-    /// Sets a `HostConfig` field of the Docker API that has no method of its own. The value is JSON, as in
-    /// `.host_config("PidsLimit", "100")`.
+    /// Sets a field of `HostConfig` in the Docker API. Use this for fields that have no builder method. The value is
+    /// JSON, as in `.host_config("PidsLimit", "100")`.
     pub fn host_config(self, field: &str, json: &str) -> Self {
         self.set_entry("host config", field, json)
     }
@@ -542,8 +542,8 @@ impl Container {
         )))
     }
 
-    /// Starts or restarts the container, as `action` specifies, and waits for it to reach its goal. Fails if the
-    /// container misses the goal.
+    /// Starts or restarts the container, as `action` specifies. Then waits for the container to reach its `Goal`, such
+    /// as passing its health check, and fails if it does not.
     fn start_and_wait(&self, system: &dyn System, action: &str) -> Result<()> {
         self.start_with_sidecars(system, action)?;
         self.wait_for_goal(system)
@@ -560,7 +560,8 @@ impl Container {
         verdict.map_err(|problem| Error::message(format!("the container {} {problem}", self.key)))
     }
 
-    /// Brings an existing container to its goal state. The container must already have the declared settings.
+    /// Starts an existing container if necessary, and waits for it to reach its `Goal`, such as passing its health
+    /// check. The container must already have the declared settings.
     fn bring_to_goal(&self, system: &dyn System, current: &Value) -> Result<()> {
         if !is_running(current) && !is_paused(current) {
             // A one-shot container may have finished successfully since `check` saw it. Do not run it a second time.
@@ -577,8 +578,9 @@ impl Container {
         }
     }
 
-    /// Cleans up after an interrupted replacement. If the new container works, removes the old one. Otherwise, gives
-    /// the old container its name back and returns `true`.
+    /// Cleans up after a run that was interrupted while it replaced the container. That run left the old container
+    /// under a backup name. If the new container works, removes the old one. Otherwise, removes the new one, renames
+    /// the old one back, and returns `true`.
     fn recover_interrupted_replacement(&self, system: &dyn System) -> Result<bool> {
         let is_replaced = match self.engine.inspect(system, &self.name)? {
             _ if self.state == DesiredState::Absent => true,
@@ -602,8 +604,9 @@ impl Container {
         self.engine.send_container_action(system, &self.backup_name(), &rename)
     }
 
-    /// Creates the container, replacing `old` if there is one. The old container keeps running as long as possible. If
-    /// the replacement fails, the old container is restored. It is also started again if `was_running` is true.
+    /// Creates the container, replacing `old` if there is one. The old container is stopped only after the new one has
+    /// been created. If the replacement fails, restores the old container, and starts it again if `was_running` is
+    /// true.
     fn create_or_replace(&self, system: &dyn System, old: Option<&Value>, was_running: bool) -> Result<()> {
         let (image, old_name) = (
             self.settings.first_value("image").unwrap_or_default(),
@@ -651,7 +654,8 @@ impl Container {
         }
     }
 
-    /// Waits until an old one-shot container has exited. Removing it earlier could interrupt a migration.
+    /// Waits until `old` has exited, if it is a one-shot container that is still running. Removing `old` earlier could
+    /// interrupt its job, such as a database migration.
     fn wait_for_earlier_run(&self, system: &dyn ReadSystem, old: &Value) -> Result<()> {
         let is_one_shot =
             Settings::from_container_label(old).is_some_and(|settings| settings.first_value("one-shot").is_some());

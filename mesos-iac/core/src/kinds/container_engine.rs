@@ -59,7 +59,7 @@ impl Engine {
     }
 
     /// Returns the resource key for a container, image, network or volume. The key identifies the engine too, because
-    /// two engines can use the same name.
+    /// Docker and Podman, for example, can each have a container with the same name.
     pub(super) fn resource_key(&self, name: &str) -> String {
         match &self.socket {
             Some(path) => format!("{name} in {path}"),

@@ -89,8 +89,8 @@ impl ContainerImageBuilder {
         self
     }
 
-    /// Ensures that no local image has this name. Fails if removing the name would delete an image that is in use by a
-    /// container.
+    /// Removes this name from the local images. Removing the last name of an image deletes the image, which fails if a
+    /// container uses it.
     pub const fn absent(mut self) -> Self {
         self.present = false;
         self
@@ -152,9 +152,9 @@ impl ContainerImage {
         }
     }
 
-    /// Returns whether an archive contains the image with this ID. Depending on the engine's image store, the ID is the
-    /// digest of the image configuration or of the manifest. Only newer archives record the manifest digest, in
-    /// `index.json`.
+    /// Returns whether an archive contains the image with this ID. Depending on how the engine stores images, the ID is
+    /// the digest of either the image's configuration or its manifest. The first kind is listed in `manifest.json`. The
+    /// second is listed in `index.json`, which only newer archives have.
     fn is_in_archive(system: &dyn ReadSystem, archive: &AbsPath, id: &str) -> Result<bool> {
         let words = ["tar", "-xOf", archive.as_str(), "manifest.json", "index.json"];
         let call = Self::tool_with_long_timeout().prepare_call(system, "tar", &words)?;

@@ -81,7 +81,7 @@ impl ContainerNetworkBuilder {
         self
     }
 
-    /// Sets the gateway of the subnet that contains `address`. By default, the gateway is the first address of the
+    /// Makes `address` the gateway of the subnet that contains it. By default, the gateway is the first address of the
     /// subnet.
     pub fn gateway(mut self, address: impl Into<String>) -> Self {
         self.settings.gateways.push(address.into());

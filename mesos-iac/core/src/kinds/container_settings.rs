@@ -9,8 +9,9 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// Container label that stores the declared settings. A check compares the definition with this label, not with the
-/// settings that the engine reports. The reported settings include defaults, which would show up as differences.
+/// Container label that stores the settings that were declared when the container was created. A check compares the
+/// current declaration with this label. The settings that the engine reports are unsuitable, because they include
+/// defaults, which would show up as differences.
 pub(super) const DECLARATION_LABEL: &str = "mesos-iac.declaration";
 
 /// The resource limits that Docker and Podman accept.
@@ -31,7 +32,8 @@ const HEALTH_TIMING_OPTIONS: [(&str, &str); 3] = [
 pub(super) struct Settings(pub(super) BTreeMap<String, Vec<String>>);
 
 impl Settings {
-    /// Returns the settings with which a container was created, or `None` if another program created it.
+    /// Returns the settings with which mesos-iac created a container, or `None` if another program created the
+    /// container.
     pub(super) fn from_container_label(container: &Value) -> Option<Self> {
         serde_json::from_str(json_text(&container["Config"]["Labels"][DECLARATION_LABEL])).ok()
     }

@@ -48,9 +48,10 @@ pub struct CopyBuilder {
 /// `path` is the full path of the copy, not the directory to copy into. A trailing slash is ignored. The parent
 /// directory must exist. Resources that write the source are applied first.
 ///
-/// New entries belong to root and have the mode of their source, without set-ID bits. Existing entries keep their
-/// attributes, but a file is executable only if its source is executable. Symbolic links inside the source are copied
-/// as links. The copy skips paths that other resources declare. It also skips devices, FIFOs and sockets in the source.
+/// New entries belong to root and have the mode of their source, without the setuid and setgid bits. Existing entries
+/// keep their attributes, except that a file becomes executable or non-executable to match its source. Symbolic links
+/// inside the source are copied as links. The copy skips paths that other resources declare. It also skips devices,
+/// FIFOs and sockets in the source.
 ///
 /// Each file is replaced atomically. Plans name the files but never show their content, which may be secret. A
 /// directory may have at most 50,000 entries.

@@ -12,7 +12,8 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-/// Maximum number of bytes to search for the expected text in the response to a read-only request.
+/// Maximum number of response bytes to keep for a read-only request. Only these bytes are searched for the expected
+/// text.
 const MAX_QUERY_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 
 /// Maximum number of response bytes for a request that makes a change. [`System::run_with`] keeps only this much
@@ -46,7 +47,7 @@ pub(super) struct Request {
 pub(super) enum RequestOutcome {
     Expected,
     /// A response that differs from the expected one. `is_success` is true for a status of 200-299. `is_error` is true
-    /// for all other statuses except 404 and 410.
+    /// if the status is unexpected and is not 200-299, 404 or 410.
     Unexpected {
         description: String,
         is_error: bool,
@@ -417,8 +418,8 @@ pub(super) fn curl_failure_reason(output: &Output, system: &dyn ReadSystem) -> S
     stderr.lines().next().map_or_else(|| output.ended.to_string(), visible)
 }
 
-/// Returns a colon followed by the start of `text` on one line, for appending to an error message. Returns `""` if
-/// `text` is empty.
+/// Formats `text` for appending to an error message: a colon, then the text, joined into one line and truncated.
+/// Returns `""` if `text` is empty.
 pub(super) fn format_error_suffix(text: &str, system: &dyn ReadSystem) -> String {
     let text = system.redacted(text.to_owned());
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -79,8 +79,8 @@ impl DebconfBuilder {
         self.add_answer(question, "multiselect", choices.collect::<Vec<_>>().join(", "))
     }
 
-    /// Answers a password question with a secret. Packages may erase the password from debconf after using it. While
-    /// the package is installed, an erased password is not stored again.
+    /// Answers a password question with a secret. A package may erase the password from debconf after using it. If the
+    /// package is already installed, a missing password is therefore not stored again.
     pub fn password(mut self, question: &str, password: Secret) -> Self {
         self.0.passwords.push((question.to_owned(), password));
         self

@@ -37,7 +37,7 @@ pub struct DpkgDivertBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that dpkg installs a packaged file under another name, so that upgrades leave the path alone.
+/// Ensures that dpkg installs a package's file under another name, so that upgrades do not overwrite `path`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -49,7 +49,7 @@ pub struct DpkgDivertBuilder {
 /// ```
 ///
 /// An existing file is moved to `PATH.distrib`, and is moved back when the diversion is removed. No file is ever
-/// overwritten. A resource for the same path is applied after the diversion.
+/// overwritten. If another resource manages `path`, as `file` does above, it is applied after the diversion.
 pub fn dpkg_divert(path: impl Into<String>) -> DpkgDivertBuilder {
     DpkgDivertBuilder {
         path: path.into(),
@@ -68,7 +68,8 @@ impl DpkgDivertBuilder {
         self
     }
 
-    /// Exempts one package from the diversion. By default, the diversion is local and applies to all packages.
+    /// Exempts one package from the diversion, so that this package still installs its file at the original path. By
+    /// default, the diversion applies to all packages.
     pub fn package(mut self, name: impl Into<String>) -> Self {
         self.package = Some(name.into());
         self

@@ -37,8 +37,8 @@ pub struct Edit {
     absent: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     create: bool,
-    /// True if the edited lines may contain a secret, so that diffs must hide them. The flag cannot be derived from
-    /// `content`, because an edit that removes lines may have no content.
+    /// True if the edited lines may contain a secret and must be hidden in diffs. `content` alone cannot tell: an edit
+    /// without content may remove a line that holds a secret.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     secret: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -297,8 +297,8 @@ impl Edit {
         Ok(diff.into())
     }
 
-    /// Returns the opposite edit, which removes the lines written by this one. The removal needs no secrets or observed
-    /// values. Returns `None` if this edit is itself a removal, or uses back references.
+    /// Returns the opposite edit, which removes the lines written by this one. The opposite edit contains no secrets or
+    /// observed values. Returns `None` if this edit is itself a removal, or uses back references.
     fn removal_edit(&self) -> Option<Self> {
         if self.absent || self.has_back_references() {
             return None;
@@ -324,8 +324,8 @@ impl Edit {
         })
     }
 
-    /// Returns whether `owner`, the resource that manages a file, rules out edits of that file. This is the case if
-    /// `owner` removes the file or sets its whole content.
+    /// Returns whether a file must not be edited, given the resource `owner` that manages the file. Edits are ruled out
+    /// if `owner` removes the file or sets its whole content.
     pub(crate) fn is_excluded_by(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
         let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
@@ -333,8 +333,8 @@ impl Edit {
         owner.behavior().effects().removes || !(keeps_content || any.is::<Symlink>())
     }
 
-    /// Returns the edit in `catalog` that has taken over the lines of an orphaned edit. `inverse` is the resource that
-    /// would remove these lines during pruning.
+    /// Finds an edit in `catalog` that now manages the lines of an orphaned edit (one that was removed from the
+    /// definition). `inverse` is the resource with which `--prune` would remove these lines.
     pub(crate) fn find_successor<'c>(
         inverse: &dyn Resource,
         catalog: &'c Catalog,

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 /// few leftover files.
 const MAX_REMOVALS: usize = 10_000;
 
-/// Prefix of the property name under which a diff lists a removed entry. The rest of the name is the entry's relative
-/// path.
+/// Prefix of the diff properties that list removed entries. The entry's relative path follows the prefix, as in
+/// `entry sub/x`.
 const PROPERTY_PREFIX: &str = "entry ";
 
 /// Directories that, together with all their subdirectories, belong to packages or the kernel.
@@ -84,7 +84,8 @@ pub(super) struct Exclusive {
 }
 
 impl Exclusive {
-    /// Creates a selection that keeps the managed entries and all entries that match one of the patterns.
+    /// Creates the rules for an exclusive directory that keeps its managed entries and all entries that match one of
+    /// `patterns`.
     pub(super) fn keeping(patterns: Vec<String>) -> Result<Self> {
         for pattern in &patterns {
             if pattern.is_empty() || pattern.contains('/') || pattern.chars().any(char::is_control) {
@@ -161,9 +162,9 @@ pub(super) fn remove_listed_entries(directory: &AbsPath, diff: &Diff, system: &d
     Ok(())
 }
 
-/// Rejects an archive's target directory if it is shared with packages, users or the system. Subdirectories such as
-/// `/usr/lib/jvm/jdk-17` are allowed, because unpacking replaces a directory only if it is empty or came from an
-/// archive.
+/// Rejects the target directory of an archive if packages, users or the system may have files in it. As an exception,
+/// allows deeper directories in `/usr`, `/lib` and `/lib64`, such as `/usr/lib/jvm/jdk-17`. This is safe because
+/// unpacking replaces a directory only if it is empty or came from an archive.
 pub(super) fn reject_shared_archive_directory(path: &AbsPath) -> Result<()> {
     let depth = path.as_str().split('/').filter(|part| !part.is_empty()).count();
     let is_packaged = ["/lib/", "/lib64/", "/usr/"]
@@ -195,8 +196,8 @@ pub(super) fn reject_protected_removal(path: &AbsPath) -> Result<()> {
     })
 }
 
-/// Fails if a recursive change of permissions is not allowed in a directory. It is allowed in home directories, in
-/// directories that belong to one program, and in non-standard top-level directories such as `/data`.
+/// Rejects a recursive change of permissions in a system directory or a shared directory. Accepts home directories,
+/// directories that belong to one program, and non-standard top-level directories such as `/data`.
 pub(super) fn reject_system_tree(path: &AbsPath) -> Result<()> {
     const STANDARD_TOP_DIRECTORIES: [&str; 12] = [
         "/", "/etc", "/home", "/lib32", "/libx32", "/media", "/mnt", "/opt", "/root", "/srv", "/tmp", "/var",

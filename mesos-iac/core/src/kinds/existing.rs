@@ -3,8 +3,8 @@
 use crate::model::{PathAttributes, PathChange, PathKind, ReadSystem, Result, System, SystemError};
 use crate::words::{AbsPath, Mode};
 
-/// Directories in which systemd identifies files by name. A symbolic link in one of them defines an alias, masks a unit
-/// or selects a default.
+/// Directories in which the name of a file matters to systemd. A symbolic link in one of them is itself a setting: it
+/// defines an alias, masks a unit or selects a default.
 const SYSTEMD_DIRECTORIES: [&str; 3] = ["/etc/systemd/network", "/etc/systemd/system", "/etc/systemd/user"];
 
 /// Directories whose files belong to packages. `/usr/local` is an exception.
@@ -34,9 +34,9 @@ pub(super) fn is_link_a_setting(path: &AbsPath) -> bool {
     path.as_str() == "/etc/localtime" || is_named(&parent) || is_drop_in
 }
 
-/// Fails if the link at `path` leads to a `target` where changes would not last. That is the case if `target` belongs
-/// to a package or the kernel, or is lost at boot. To change such a target, the definition must declare it directly.
-/// `way_out` is an alternative fix to suggest in the error message.
+/// Fails if the link at `path` points to a `target` where changes would not last: one that belongs to a package or the
+/// kernel, or is lost at boot. To change such a target anyway, a definition must declare the target's own path. The
+/// error suggests that fix, and also the one in `way_out`.
 pub(super) fn require_lasting_target(path: &AbsPath, target: &AbsPath, way_out: &str) -> Result<()> {
     let leads_to = |directories: &[&str]| is_below_any(target, directories) && !is_below_any(path, directories);
     let reason = if leads_to(&PACKAGE_DIRECTORIES) && !is_below_any(target, &["/usr/local"]) {

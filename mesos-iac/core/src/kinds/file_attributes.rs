@@ -52,11 +52,11 @@ pub struct FileAttributesBuilder {
 /// ```
 ///
 /// Other attributes are left unchanged. The path must exist. Symbolic links are followed. The host does not need
-/// `chattr`. `--prune` clears the declared attributes if the path originally had none of them. Sandboxes report the
-/// result as unknown.
+/// `chattr`. `--prune` clears the attributes that this resource sets, unless the path had any of them before it was
+/// managed. Sandboxes report the result as unknown.
 ///
-/// No resource can change an immutable or append-only path. To manage the content of an immutable file, use
-/// [`file(…).immutable()`](super::FileBuilder::immutable) instead.
+/// While a path is immutable or append-only, other resources cannot change it. To manage the content of an immutable
+/// file, use [`file(…).immutable()`](super::FileBuilder::immutable) instead.
 pub fn file_attributes(path: impl Into<String>) -> FileAttributesBuilder {
     FileAttributesBuilder {
         path: path.into(),

@@ -213,8 +213,8 @@ impl Converge for FileCapabilities {
         Some(&self.path)
     }
 
-    /// Returns the path of the file, because replacing the file or changing its owner removes its capabilities. A plan
-    /// must take such earlier changes into account.
+    /// Returns the path of the file, so that a plan reports the result as unknown if an earlier resource may change the
+    /// file. Replacing a file or changing its owner removes its capabilities.
     fn inspects(&self) -> Option<&AbsPath> {
         Some(&self.path)
     }

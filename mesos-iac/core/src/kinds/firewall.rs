@@ -9,8 +9,8 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// A command that restores the earlier state of a running firewall. Definitions never declare this resource. It exists
-/// only in the log of `apply --confirm`.
+/// A command that restores the earlier state of a running firewall. Definitions never declare this resource.
+/// `apply --confirm` records it, to run it if the changes must be reverted.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.firewall", key = name)]
@@ -64,8 +64,9 @@ pub(super) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Runs a read-only command, and returns its output. Some commands answer "no" by failing. Returns `None` if `is_no`
-/// recognizes such a failure.
+/// Runs a read-only command, and returns its output. Some commands fail as their way of answering "no". If the command
+/// fails, `is_no` gets its exit status and standard error. If `is_no` returns `true`, the result is `None` instead of
+/// an error.
 pub(super) fn query(system: &dyn ReadSystem, words: &[&str], is_no: fn(Ended, &str) -> bool) -> Result<Option<String>> {
     let probe = crate::model::probe(words.iter().copied())?.read_only();
     let Output { ended, stdout, stderr } = system.capture(&probe.invocation, 64 << 20)?;

@@ -265,8 +265,9 @@ impl ZoneItem {
         Ok(call_daemon(system, call)?.trim() == "b true")
     }
 
-    /// Returns whether the daemon lists exactly this port, service or source. Each list is fetched once and shared by
-    /// all checks of the zone. An entry can be active without being listed, for example as a part of a port range.
+    /// Returns whether the daemon lists exactly this port, service or source for `zone`. `false` does not mean that the
+    /// entry is inactive: a port may be open as part of a listed range. Each list is fetched once and shared by all
+    /// checks of the zone.
     fn is_listed(&self, system: &dyn ReadSystem, zone: &str) -> Result<bool> {
         let (method, entry) = match self {
             Self::Port(range, protocol) => ("getPorts", format!(r#""{}" "{protocol}""#, format_range(*range, '-'))),
@@ -296,7 +297,8 @@ fn call_daemon(system: &dyn ReadSystem, call: &[&str]) -> Result<String> {
 }
 
 impl FirewalldRule {
-    /// Returns the TCP ports that the rule opens, or `None` if the ports depend on the host or on a rich rule.
+    /// Returns the TCP ports that the rule opens, or `None` if the declaration alone does not tell. They are unknown
+    /// for sources, rich rules, and services other than `ssh`, `http` and `https`.
     #[must_use]
     pub fn tcp_ports(&self) -> Option<Vec<RangeInclusive<u16>>> {
         let range = match &self.item {
@@ -316,7 +318,8 @@ impl FirewalldRule {
         self.zone.get_or_insert_with(|| zone.to_owned());
     }
 
-    /// Returns whether the rule closes a range of several ports. Such a range may be only partly open.
+    /// Returns whether the rule closes a range of more than one port. Such a rule needs special handling, because only
+    /// some of the ports may be open.
     const fn closes_range(&self) -> bool {
         !self.present && matches!(self.item, ZoneItem::Port((first, last), _) if first < last)
     }

@@ -45,9 +45,9 @@ pub struct FirewalldZoneBuilder {
 /// # }
 /// ```
 ///
-/// The daemon need not be running. If it is running, creating a zone or changing its target reloads the daemon, which
-/// discards all non-permanent settings. `--prune` deletes a zone that a run created, and fails if that zone is the
-/// default zone.
+/// The firewalld daemon need not be running. If it is running, creating a zone or changing the zone's target reloads
+/// the daemon, which discards all non-permanent settings. `--prune` deletes the zone only if mesos-iac created it, and
+/// fails if it is the default zone.
 pub fn firewalld_zone(name: impl Into<String>) -> FirewalldZoneBuilder {
     FirewalldZoneBuilder {
         zone: FirewalldZone {
@@ -189,7 +189,8 @@ impl FirewalldZone {
         self.target.as_deref()
     }
 
-    /// Returns the target of the zone in the running daemon, or `None` if the daemon does not know the zone.
+    /// Returns the zone's target (such as `DROP`) in the running daemon, or `None` if the daemon does not know the
+    /// zone.
     fn runtime_target(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
         let words = ["firewall-cmd", "--info-zone", &self.name];
         let info = query(system, &words, |_, error| error.contains("INVALID_ZONE"))?;
