@@ -175,7 +175,8 @@ fn add_instance(request: &Request, machine: &MachineSpec, resources: &mut Json) 
     Ok(format!("aws_instance.{label}"))
 }
 
-/// Adds the additional disks as separate resources, so that changing them does not replace the instance.
+/// Adds the machine's data disks to `resources`. Each disk is a Terraform resource of its own, so that Terraform can
+/// change the disks without replacing the EC2 instance.
 fn add_disks(machine: &MachineSpec, instance: &str, resources: &mut Json) -> Result<()> {
     if machine.data_disks_gib.len() > DEVICE_LETTERS.len() {
         let problem = format!("too many data disks: expected at most {}", DEVICE_LETTERS.len());

@@ -1,4 +1,4 @@
-//! Compares the desired machines with the launched ones, and passes the difference to the providers.
+//! Works out which machines to create, update or destroy, and has the providers make these changes.
 
 use super::error::{MachineError, Result};
 use super::provider::providers;
@@ -191,8 +191,9 @@ impl<'c> Change<'c> {
     }
 }
 
-/// Compares the desired machine with its stored record. If the machine is already in use, rejects changes that would
-/// replace it, and copies the login user and the login keys from `record` to `machine`.
+/// Checks that the launched machine in `record` can be changed to the desired `machine`. After the first login, changes
+/// that would replace the machine are rejected. The login user and login keys are then fixed too, so they are copied
+/// from `record`.
 fn reconcile_with_record(machine: &mut MachineSpec, record: &Record) -> Result<()> {
     if machine.provider != record.spec.provider {
         return Err(immutable_property_error(machine, "provider"));

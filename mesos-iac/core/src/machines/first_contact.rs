@@ -1,9 +1,10 @@
-//! Replaces the seeded host key of each new machine. The seeded key is the initial SSH host key that `launch`
-//! generated.
+//! Replaces the initial SSH host key of each new machine. `launch` generates this key, which is also called the seeded
+//! key.
 //!
-//! Copies of the seeded key remain in cloud metadata and in the state files of provisioning tools. Each machine
-//! therefore generates a new key that never leaves the machine. Every step in the table below can safely be repeated.
-//! The machine's record always contains the key that is in use.
+//! The seeded key is not secret enough to keep: copies remain in cloud metadata and in the state files of tools such as
+//! Terraform. Each machine therefore generates a new key, which never leaves the machine. The table shows the steps.
+//! Each step can safely be repeated, and the record that `launch` stores for the machine always includes the key in
+//! use.
 //!
 //! | step | accepted keys | effect on the machine | record afterwards |
 //! |---|---|---|---|
@@ -24,9 +25,8 @@ use std::time::Duration;
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Shell code that precedes the scripts `GENERATE_SCRIPT` and `INSTALL_SCRIPT`. The code defines the function `flush`,
-/// which syncs only the key files. On old systems that cannot sync single files, `flush` falls back to a full `sync`,
-/// which can be slow.
+/// Shell code shared by `GENERATE_SCRIPT` and `INSTALL_SCRIPT`. Its function `flush` writes one key file to disk. Old
+/// systems cannot sync a single file, so there `flush` falls back to a full `sync`, which can be slow.
 const PRELUDE: &str = r#"set -e; PATH=$PATH:/usr/sbin:/sbin
 key=/etc/ssh/ssh_host_ed25519_key new=/etc/ssh/mesos-iac-new-key
 flush() { sync "$1" /etc/ssh 2>/dev/null || sync; }
@@ -35,7 +35,8 @@ flush() { sync "$1" /etc/ssh 2>/dev/null || sync; }
 const GENERATE_SCRIPT: &str =
     "rm -f $new $new.pub; ssh-keygen -q -t ed25519 -N '' -C '' -f $new; flush $new; cat $new.pub";
 
-/// Script that installs the new key. It removes the old public key first, because sshd rejects a mismatched pair.
+/// Script that installs the new host key. It removes the old public key before replacing the private key, because sshd
+/// rejects a private key that does not match its public key.
 const INSTALL_SCRIPT: &str = "if [ -e $new ]; then
     if command -v restorecon >/dev/null; then chcon --reference=$key $new 2>/dev/null || true; fi
     rm -f $key.pub; mv -f $new $key
@@ -81,7 +82,7 @@ pub(crate) struct Obstacle {
     pub(crate) is_final: bool,
 }
 
-/// State of the first SSH logins to new machines, during which their seeded host keys are replaced.
+/// State of the first SSH logins to new machines. These logins replace each machine's initial host key.
 pub(crate) struct FirstContact {
     pub(crate) tasks: Vec<HostTask>,
     pub(crate) options: FleetOptions,
@@ -95,8 +96,8 @@ pub(crate) struct FirstContact {
 type HostKeyResult = std::result::Result<Fingerprint, Obstacle>;
 
 impl FirstContact {
-    /// Tries the remaining steps of the key replacement once on each machine. Afterwards, `tasks` contains only the
-    /// machines that failed and are worth retrying.
+    /// Makes one attempt to finish replacing the host key of each machine in `tasks`. Afterwards, `tasks` contains only
+    /// the machines that failed and are worth retrying.
     pub(crate) fn try_replace_host_keys(&mut self, store: &mut Store) -> Result<BTreeMap<HostName, HostKeyResult>> {
         let mut outcomes = BTreeMap::new();
         for step in [Step::Generate, Step::Install, Step::Verify] {

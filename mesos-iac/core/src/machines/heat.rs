@@ -233,8 +233,8 @@ impl Heat {
         format!("mesos-iac-{}-{}", request.cluster, self.name)
     }
 
-    /// Returns the Heat stack if it exists. Fails if the stack was launched with a different machine directory
-    /// (`--machines`), because updating that stack would destroy its servers.
+    /// Returns the Heat stack if it exists. Fails if the stack was launched from another machine directory
+    /// (`--machines`). The current directory has no records of that stack's servers, so an update would destroy them.
     fn find_stack(&self, request: &Request) -> Result<Option<Stack>> {
         let name = self.stack_name(request);
         match openstack_tool(request).run_for_json::<Stack>(&[

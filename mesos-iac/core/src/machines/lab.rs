@@ -12,7 +12,8 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 
-/// A provider that creates hosts in the lab of the cluster; see [`Lab::here`]. The provider's name is `lab`.
+/// A provider that creates hosts as containers in the cluster's local test lab; see [`Lab::here`]. The provider's name
+/// is `lab`.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct LabHosts {
@@ -28,8 +29,8 @@ struct ListedHost {
 }
 
 impl Lab {
-    /// Returns a provider that creates containers on this machine. The provider ignores the declared machine images and
-    /// sizes.
+    /// Returns a provider that creates each host as a container on the local machine. The provider ignores the images
+    /// and sizes that the hosts declare.
     pub fn here() -> LabHosts {
         LabHosts { options: Vec::new() }
     }

@@ -49,8 +49,8 @@ impl Network {
         self
     }
 
-    /// Validates the network and the addresses of the machines. `reserved` is the number of addresses at the start of
-    /// the range that machines must not use. The last address is also unavailable.
+    /// Validates the network and the addresses of the machines. Machines must not use the first `reserved` addresses of
+    /// the range, or its last address (the broadcast address).
     pub(super) fn check(&self, request: &Request, reserved: u32) -> Result<Subnet> {
         let (base, prefix) = parse_range(&self.range)?;
         if !(1..=29).contains(&prefix) {

@@ -34,8 +34,8 @@ impl NoCloud {
 
     named_method!();
 
-    /// Gives each machine its declared address as a static address in `network`. Each host with an address must set
-    /// [`Machine::MAC`](super::Machine::MAC).
+    /// Gives each machine its declared address as a static address in `network`. A host that declares an address must
+    /// then also set [`Machine::MAC`](super::Machine::MAC), which identifies the network card to configure.
     pub fn network(mut self, network: impl Into<Network>) -> Self {
         self.network = Some(network.into());
         self

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Value of [`Machine::PROVIDER`] that makes `launch` skip a host, because the host's machine already exists.
+/// Value of [`Machine::PROVIDER`] for a host whose machine already exists. `launch` skips such a host.
 pub(super) const NO_PROVIDER: &str = "none";
 
 /// A map from file paths to file contents. The paths are relative to [`Request::directory`].
@@ -25,8 +25,8 @@ pub trait Provider: Send + Sync + 'static {
     /// this name.
     fn name(&self) -> &str;
 
-    /// Generates the input files for the provider's tool, without changing anything. Files in `hosts/NAME/` are deleted
-    /// when the machine `NAME` is terminated.
+    /// Returns the input files for the external tool that the provider runs. Must not change anything. Put the files
+    /// for the machine `NAME` under `hosts/NAME/`, which is deleted when that machine is terminated.
     ///
     /// # Errors
     /// The provider cannot create one of the machines.
@@ -40,16 +40,16 @@ pub trait Provider: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// Creates the requested machines that do not exist yet, and destroys the machines in [`Request::removed`].
-    /// Returns the addresses of all machines. For a request without machines, also destroys shared objects, such as
-    /// networks.
+    /// Creates the requested machines that do not exist yet, and destroys the machines in [`Request::removed`]. If no
+    /// machine is to remain, also destroys what the machines shared, such as networks. Returns the addresses of all
+    /// remaining machines.
     ///
     /// # Errors
     /// The tool fails.
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>>;
 
-    /// Returns instructions for the user if this provider cannot start machines itself. For such a provider,
-    /// `terminate` only stops managing the machines and does not destroy them.
+    /// Returns instructions for starting the machines by hand, or `None` if the provider starts them itself. If there
+    /// are instructions, `terminate` does not destroy the machines, but only stops managing them.
     fn manual_step(&self) -> Option<&str> {
         None
     }
@@ -79,8 +79,8 @@ pub(super) use named_method;
 pub struct Request {
     /// Name of the cluster.
     pub cluster: String,
-    /// Random ID that distinguishes clusters with the same name. It identifies the local directory in which `launch`
-    /// stores its state.
+    /// Random ID of the local directory in which `launch` stores the cluster's state. The ID distinguishes two clusters
+    /// that have the same name.
     pub id: String,
     /// Absolute path of the provider's private directory.
     pub directory: PathBuf,
@@ -90,7 +90,8 @@ pub struct Request {
     pub added: Vec<HostName>,
     /// Machines to destroy.
     pub removed: Vec<HostName>,
-    /// `true` if the provider has successfully created at least one of the recorded machines in an earlier run.
+    /// `true` if at least one machine from an earlier `launch` with this provider was fully created and has not been
+    /// terminated.
     pub(super) has_launched: bool,
     /// Shell command that starts this cluster program with the same inputs.
     pub(super) own_command: String,

@@ -156,8 +156,8 @@ impl MachineSpec {
         Err(self.error(format!("{problem}: expected {expected}"), hint))
     }
 
-    /// Returns the machine's explicit flavor. Without one, returns the smallest of `flavors` that has enough CPUs and
-    /// memory.
+    /// Returns the flavor (machine size) set with `Machine::FLAVOR`. If none is set, returns the smallest of `flavors`
+    /// that has enough CPUs and memory.
     pub(super) fn choose_flavor(&self, flavors: &[Flavor]) -> Result<String> {
         let smallest = flavors
             .iter()

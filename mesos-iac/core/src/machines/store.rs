@@ -19,8 +19,9 @@ const FORMAT_VERSION: u32 = 1;
 const RECORDS_FILE: &str = "machines.json";
 /// Name of the file that contains the random ID of the machine directory. This file also serves as the lock file.
 const ID_FILE: &str = "machines.id";
-/// Name of a marker file that is created whenever the records are saved. Git tracks the records but ignores the marker.
-/// If the marker exists but the records do not, the records were lost, for example by switching branches.
+/// Name of a marker file that shows that `RECORDS_FILE` has been written. Git tracks `RECORDS_FILE`, so switching
+/// branches can remove it, but Git ignores the marker. A marker without `RECORDS_FILE` therefore means that the records
+/// were lost.
 const LAUNCHED_MARKER: &str = "launched";
 
 /// A machine that exists, or that a provider may have started to create.
@@ -164,8 +165,8 @@ impl Store {
         self.directory.join("seeds").join(host.as_str())
     }
 
-    /// Returns the initial SSH host key of a machine, and generates the key on first use. The key must stay the same
-    /// afterwards, because some providers would replace the machine if the key changed.
+    /// Returns the initial SSH host key of a machine. The key is generated once and then reused: it is part of the
+    /// provider's input, and some providers replace a machine when that input changes.
     pub(super) fn read_or_create_seed(&self, host: &HostName) -> Result<Seed> {
         let directory = self.seed_directory(host);
         let path = directory.join("key");
@@ -191,8 +192,8 @@ impl Store {
         })
     }
 
-    /// Removes the initial host key, the provider files and the record of a machine. The key is removed first, so that
-    /// a later machine with the same name cannot inherit the key if this removal is interrupted.
+    /// Removes the initial host key, the provider files and the record of a machine. The key goes first. Otherwise, an
+    /// interruption could leave the key behind, and a later machine with the same name would reuse it.
     pub(super) fn remove_machine_state(&mut self, host: &HostName) -> Result<()> {
         remove_directory(&self.seed_directory(host))?;
         match self.records.remove(host) {
@@ -205,8 +206,9 @@ impl Store {
         }
     }
 
-    /// Removes the machine directory if it has no machine records and no provider files. Provider files must be kept,
-    /// because after `launch --write-only` they may include the state of a tool that the user ran manually.
+    /// Removes the machine directory, unless it contains machine records or provider files. Provider files matter even
+    /// without records: after `launch --write-only`, the user may have run a tool such as Terraform by hand, and the
+    /// tool's state is then among these files.
     pub(crate) fn remove_if_unused(self) -> Result<()> {
         if self.records.is_empty() && fs::remove_dir(self.directory.join("providers")).is_ok() {
             remove_directory(&self.directory)?;
@@ -248,7 +250,8 @@ fn read_records(directory: &Path) -> Result<BTreeMap<HostName, Record>> {
         .collect())
 }
 
-/// Rejects invalid addresses. `local` is invalid here, because it would select the machine that runs the program.
+/// Rejects invalid addresses of a launched machine. The address `local` is rejected too, because it tells the program
+/// to manage its own machine instead of connecting over SSH.
 pub(super) fn check_addresses(addresses: &Addresses) -> std::result::Result<(), String> {
     let mut texts = addresses.address.iter().chain(&addresses.connect);
     match texts.find(|text| check_address(text).is_err() || *text == "local") {
@@ -259,8 +262,8 @@ pub(super) fn check_addresses(addresses: &Addresses) -> std::result::Result<(), 
     }
 }
 
-/// Adds the addresses, login users and host keys of launched machines to `cluster`. A host key is pinned only after the
-/// machine has replaced its initial key.
+/// Adds the addresses, login users and SSH host keys of launched machines to `cluster`. A machine that may still use
+/// its temporary initial host key gets no pinned key.
 pub(crate) fn with_launched_machines(mut cluster: Cluster, parent: &Path) -> Result<Cluster> {
     let Some(default) = cluster.extensions::<Box<dyn Provider>>().next() else {
         return Ok(cluster);

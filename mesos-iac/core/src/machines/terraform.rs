@@ -136,7 +136,8 @@ impl<T: Target> Provider for Terraform<T> {
         Ok(lines.collect())
     }
 
-    /// Applies the Terraform plan saved by `preview`, so that only the accepted changes are made.
+    /// Applies the Terraform plan that `preview` saved, so that Terraform makes exactly the changes that the user has
+    /// confirmed.
     fn apply(&self, request: &Request) -> Result<BTreeMap<HostName, Addresses>> {
         let tool = self.tool(request);
         tool.run(&["apply", "-input=false", "-no-color", PLAN_FILE])?;
@@ -184,9 +185,9 @@ enum BlockKind {
 }
 
 impl Terraform<Blocks> {
-    /// Creates each machine as a Terraform resource of type `type_name`. `arguments` is a closure that returns the
-    /// arguments of that resource. The closure's second parameter is a Terraform expression for the machine's
-    /// cloud-init configuration. One of the returned arguments must contain this expression.
+    /// Creates each machine as a Terraform resource of type `type_name`. The closure `arguments` returns that
+    /// resource's arguments. It receives the machine and a Terraform expression for the machine's cloud-init
+    /// configuration, and must use the expression in one of the arguments.
     pub fn resource(
         type_name: impl Into<String>,
         arguments: impl Fn(&MachineSpec, &str) -> Json + Send + Sync + 'static,
@@ -274,8 +275,8 @@ impl Target for Blocks {
     }
 }
 
-/// Adds a machine's addresses to the Terraform output `machines`. The addresses are read from two attributes of
-/// `block`, whose names are given by `address` and `connect`.
+/// Adds a machine's addresses to the Terraform output `machines`. `block` is the machine's resource or module.
+/// `address` and `connect` name the attributes of `block` that hold the machine's own address and its SSH address.
 pub(super) fn add_output(
     configuration: &mut Json,
     machine: &MachineSpec,

@@ -14,8 +14,8 @@ for program in "$0" "$other"; do command -v "$program" >/dev/null && exec "$prog
 /// Maximum number of output lines to include in an error message.
 const MAX_ERROR_LINES: usize = 40;
 
-/// Length of a base64 line in an OpenSSH private key. Error messages hide all base64 strings that are at least this
-/// long.
+/// Length of a base64 line in an OpenSSH private key. A base64 string of at least this length may be part of a key, so
+/// error messages hide it.
 const KEY_LINE_LENGTH: usize = 70;
 
 /// A program and its working directory.

@@ -17,10 +17,12 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Name of the systemd socket unit of a [`MirrorServer`]. The socket is started only after all packages are in place.
+/// Name of the systemd socket unit of a [`MirrorServer`]. The server starts the socket only after it has stored all
+/// packages, so a started socket means that clients can download them.
 pub(crate) const SOCKET_UNIT: &str = "mesos-iac-mirror.socket";
 
-/// A directory of deb and rpm packages, pinned by the lock file that `mirror lock DIR` writes.
+/// A directory of deb and rpm packages. A lock file, written by `mirror lock DIR`, records the exact version and digest
+/// of each package.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -226,8 +228,9 @@ impl Mirror {
         }))
     }
 
-    /// Declares the index files and returns the digest of the index. Callers put the digest in the repository settings,
-    /// so that the package manager rereads the repository whenever the index changes.
+    /// Declares the index files and returns the digest of the index. Callers write the digest into the repository's
+    /// configuration. A new index then changes that configuration too, which makes the package manager reread the
+    /// index.
     fn declare_index(&self, cx: &mut Cx<'_>, index: Index, parts: &mut Vec<Dependency>) -> String {
         let digest = Sha256Digest::of(index[1].1.as_bytes());
         for (name, text) in index {

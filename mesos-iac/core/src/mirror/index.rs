@@ -4,8 +4,8 @@ use super::PACKAGES_DIRECTORY;
 use super::lock::{Lock, LockedPackage, PackageFormat, RpmVersion};
 use crate::model::Sha256Digest;
 
-/// Value of the `Origin` field in the apt index of every mirror. An apt pin matches this value to give the mirrors
-/// priority.
+/// Value of the `Origin` field in the apt index of every mirror. Hosts get an apt pin for this origin, which makes apt
+/// prefer the mirrors to other repositories.
 pub(super) const ORIGIN: &str = "mesos-iac-mirror";
 
 /// Keys in `LockedPackage::relations` for an rpm package's file list and its install-time requirements.

@@ -118,8 +118,8 @@ impl LockedPackage {
         (self.format, &self.name, &self.version, &self.architecture)
     }
 
-    /// Returns the package's file name in a repository. The name includes part of the package's digest, so that an HTTP
-    /// cache cannot return an outdated file.
+    /// Returns the package's file name in a repository. The name includes part of the package's digest. A rebuilt
+    /// package therefore gets a new URL, and an HTTP cache cannot serve the old file in its place.
     pub(super) fn repository_file_name(&self) -> String {
         let Self {
             name,
@@ -139,8 +139,8 @@ impl LockedPackage {
         name == self.name || name.rsplit_once(separator) == Some((&self.name, &self.architecture))
     }
 
-    /// Returns whether `version`, as passed to `.version(…)`, matches this package. For an rpm package, `version` may
-    /// omit the epoch and the release.
+    /// Returns whether this package has the requested `version`. For an rpm package, `version` may omit the epoch and
+    /// the release: `1.2` matches `3:1.2-4`.
     pub(super) fn has_version(&self, version: &str) -> bool {
         if self.format == PackageFormat::Deb {
             return version == self.version;

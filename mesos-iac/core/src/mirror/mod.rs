@@ -1,9 +1,9 @@
-//! Package repositories for hosts without internet access. Each repository, called a mirror, is a directory of packages
-//! that a lock file pins.
+//! Package repositories for hosts without internet access. Each repository, called a mirror, is a directory of
+//! packages. A lock file records the exact version and digest of each package.
 //!
-//! A repository's index is generated from the lock file alone, and is sent to each host as part of the host's catalog.
-//! The package manager verifies every package against this index, so a mirror needs no signing key and no trusted
-//! server.
+//! The repository index is generated from the lock file alone. Each host receives the index in its catalog, not from
+//! the server that has the packages. The package manager verifies every package against the digests in the index, so a
+//! mirror needs no signing key and its server need not be trusted.
 
 // The agent needs only `packages` and `serve`, so all other modules depend on a feature. The modules that cluster
 // definitions use depend on `lint`: despite its name, that feature is enabled in every build that compiles definitions.

@@ -7,7 +7,8 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Name of the diff property for the package directory itself. Every other property is named after a package file.
+/// Property name under which a diff reports the package directory itself. The other properties in the diff are the file
+/// names of packages.
 const DIRECTORY_PROPERTY: &str = "./";
 
 /// The package files that a host stores for a mirror. Missing and changed files are uploaded. Files that do not belong
@@ -21,8 +22,8 @@ pub struct MirrorPackages {
     /// SHA-256 digest of each package, by file name. Empty if the host downloads its packages from a server instead of
     /// storing them.
     pub(crate) files: BTreeMap<String, Sha256Digest>,
-    /// The mirror that the packages belong to. The second item names the mirror server, if the host downloads the
-    /// packages from one. This field is not serialized, so that the catalog does not depend on paths on the controller.
+    /// The mirror that the packages belong to, and the server from which the host downloads them, if any. Not
+    /// serialized, because the mirror contains a path on the controller, and the catalog must not depend on such paths.
     #[cfg(feature = "controller")]
     #[serde(skip)]
     pub(crate) origin: Option<(super::Mirror, Option<crate::words::HostName>)>,

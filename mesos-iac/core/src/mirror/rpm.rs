@@ -8,7 +8,7 @@ use std::fs::File;
 
 type Result<T> = std::result::Result<T, PackageError>;
 
-/// Tags in the signature header. Their value is the combined size of the main header and the payload.
+/// Tags of the signature header. Either tag holds the combined size of the main header and the payload.
 const SIGNED_SIZE: u64 = 1000;
 const LONG_SIGNED_SIZE: u64 = 270;
 
@@ -155,8 +155,8 @@ impl Header {
         })
     }
 
-    /// Looks up a tag and returns its type, its data and its number of values. The data starts at the tag's first value
-    /// and extends to the end of the header.
+    /// Looks up a tag and returns its type, its data and its number of values. The data slice starts at the tag's first
+    /// value but runs to the end of the header, so the caller must read only that many values.
     fn find(&self, tag: u64) -> Option<(u64, &[u8], usize)> {
         let entry = self
             .entries

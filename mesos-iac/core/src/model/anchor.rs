@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 /// An entry that only marks a position in a catalog's order, such as the end of a role. It has no effect on the host.
 ///
-/// Anchors keep the dependency graph small. Ordering a thousand resources before a thousand others takes two thousand
-/// edges with an anchor, and a million edges without one. An anchor finishes when all of its dependencies have
-/// finished. If one of them fails, the anchor passes the failure on to the resources that wait for it.
+/// Anchors keep the dependency graph small. To order 1,000 resources before 1,000 others, an anchor between the two
+/// groups needs 2,000 edges instead of a million. An anchor finishes when all of its dependencies have finished. If a
+/// dependency fails, the anchor passes the failure on to the resources that wait for the anchor.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.anchor", key = name)]

@@ -48,8 +48,8 @@ pub struct AttributeGroup {
     pub(crate) settings: AttributeSettings,
 }
 
-/// Declares a group of attributes for an environment or an operating system. `name` is the name of the environment, or
-/// the `ID` of the operating system in `/etc/os-release`, such as `debian`.
+/// Declares a group of attribute values for all hosts in one environment or with one operating system. `name` is the
+/// environment, such as `staging`, or the `ID` in `/etc/os-release`, such as `debian`.
 #[track_caller]
 pub fn attributes_of(name: impl Into<String>) -> AttributeGroup {
     AttributeGroup {

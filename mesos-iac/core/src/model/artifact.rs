@@ -87,7 +87,7 @@ pub struct Fetch<'a> {
     pub attributes: &'a PathAttributes,
 }
 
-/// A source of files, such as the packages of a mirror. The cluster program uploads these files to a host on request.
+/// A source of files that a host can request from the cluster program during a run, such as the packages of a mirror.
 pub trait Uploads: fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// Writes the file whose digest is `sha256` to `target`. The caller verifies the content.
     ///

@@ -73,9 +73,9 @@ impl Entry {
     /// Returns a digest that covers the desired state and the values of the resource's secrets. The digest changes when
     /// a secret is rotated.
     ///
-    /// Without secrets, the result equals [`Entry::digest`]. With secrets, the format is `DIGEST:KEY:VALUES`. `KEY` is
-    /// a short hash of `key`, and `VALUES` is an HMAC of the secret values under `key`. An attacker who can read only
-    /// the stored digest therefore cannot test guesses of a secret.
+    /// Without secrets, the result equals [`Entry::digest`]. With secrets, it is `DIGEST:KEY:VALUES`: that digest, a
+    /// short hash of `key`, and an HMAC of the secret values under `key`. Computing the HMAC requires `key`, so an
+    /// attacker who has only the result cannot use it to check guesses of a secret.
     pub(crate) fn digest_with_secrets(&self, system: &dyn ReadSystem, key: &[u8]) -> Option<String> {
         let json = serde_json::to_value(&self.resource).ok()?;
         let mut text = Vec::new();
@@ -99,7 +99,8 @@ impl Entry {
         Some(format!("{digest}:{key:.8}:{values}"))
     }
 
-    /// Returns the secrets that the resource refers to, sorted. References to observed values are not included.
+    /// Returns the secrets that the resource refers to, sorted. Observed values are omitted, although they also have a
+    /// `SecretSource`.
     ///
     /// # Errors
     /// The resource cannot be serialized.
@@ -138,8 +139,8 @@ pub struct Edge {
 pub enum Reason {
     /// The definition declares the dependency explicitly.
     Declared,
-    /// The definition declares a refresh, such as `.restart_on(…)`. A refresh implies a dependency on the resource that
-    /// triggers it.
+    /// The definition declares a refresh. For example, `.restart_on(config)` also makes the resource depend on
+    /// `config`.
     Refresh,
     /// The dependency is the nearest managed parent directory.
     Directory,
@@ -153,7 +154,7 @@ pub enum Reason {
     Package,
     /// The dependency manages a systemd unit that the resource needs.
     Unit,
-    /// The dependency is a package that provides something the resource needs, such as a unit or a path.
+    /// The dependency provides something that the resource needs. For example, a package provides a unit or a path.
     Provider,
     /// The dependency manages a package repository that the resource needs, or downloads that repository's package
     /// lists.
@@ -162,7 +163,8 @@ pub enum Reason {
     Port,
     /// The dependency is an observed value that the resource uses.
     Value,
-    /// The dependency is the catalog entry that represents the resource's `when_observed` condition.
+    /// The resource is declared in a `when_observed` block, and the dependency is the entry that evaluates the block's
+    /// condition.
     Condition,
 }
 
@@ -255,7 +257,8 @@ impl Catalog {
         self.entries.iter().map(|entry| entry.id.kind.as_str()).collect()
     }
 
-    /// Returns the secrets that the resources refer to, sorted. References to observed values are not included.
+    /// Returns the secrets that the resources refer to, sorted. Observed values are omitted, although they also have a
+    /// `SecretSource`.
     ///
     /// # Errors
     /// A resource cannot be serialized.
@@ -284,8 +287,8 @@ impl Catalog {
         Ok(users)
     }
 
-    /// Checks that each secret in `values` can be written in the formats that the resources require. Returns the
-    /// secrets that fail this check, each paired with the resource that uses it.
+    /// Returns the secrets whose value in `values` cannot be written in the format that a resource needs, such as a
+    /// value with a space where a single word is required. Each secret is paired with that resource.
     ///
     /// # Errors
     /// A resource cannot be serialized.
@@ -346,8 +349,8 @@ impl Catalog {
     }
 }
 
-/// Returns the observed values that `json` refers to. Finds references that are serialized as JSON objects, but not
-/// placeholders inside strings.
+/// Returns the observed values that `json` refers to with a JSON object. Does not find the other form of reference, a
+/// placeholder (`«value.…»`) inside a string.
 pub(crate) fn observed_references(json: &Json) -> impl Iterator<Item = ValueRef> {
     let mut sources = BTreeSet::new();
     collect_secrets(json, &mut sources);

@@ -142,8 +142,8 @@ impl<F: Fn(&HostView<'_>) -> Result<bool> + Send + Sync> Predicate for CustomPre
 }
 
 impl Condition {
-    /// Creates a condition that calls `test` for each host. The `explain` command shows `description` and the values of
-    /// `attributes`.
+    /// Creates a condition that holds if `test` returns true for the host. `attributes` names the attributes that
+    /// `test` reads. The `explain` command shows their values along with `description`.
     #[must_use]
     pub fn custom(
         description: impl Into<String>,

@@ -72,8 +72,8 @@ impl Content {
         self
     }
 
-    /// Escapes the content for an output format. Text is escaped immediately. Secrets are escaped when their values are
-    /// known.
+    /// Escapes the content for the output format `form`, such as a JSON string. Text is escaped now. Secrets are
+    /// escaped later, when their values are filled in.
     ///
     /// The caller must make sure that `form` can represent the text, and that the content has no binary parts.
     #[doc(hidden)]

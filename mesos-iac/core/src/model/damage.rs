@@ -2,14 +2,16 @@ use super::Catalog;
 use crate::words::ResourceId;
 use std::collections::BTreeSet;
 
-/// The unreadable parts of a host's stored state. Their content is treated as unknown, not as empty.
+/// The parts of a host's stored state that cannot be read. A run does not assume that these parts were empty, because
+/// they may have recorded pending refreshes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Damage {
     /// The error of each unreadable part, such as `ledger.json: …`.
     pub parts: Vec<String>,
     /// The resources whose stored records are unreadable. A run assumes that each of them has a pending refresh.
     pub owing: BTreeSet<ResourceId>,
-    /// Set if records were lost, so that resources outside `owing` may also have pending refreshes.
+    /// True if records were lost and it is unknown which resources they belonged to. Resources that are not in `owing`
+    /// may then have pending refreshes too.
     pub may_owe_more: bool,
 }
 

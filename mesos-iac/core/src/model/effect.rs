@@ -3,8 +3,8 @@ use crate::words::{AbsPath, CommandLine};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A part of a host that a resource reads, owns or provides. Automatic dependencies and conflicts are derived from
-/// effects.
+/// A part of a host that a resource reads, owns or provides, such as a file or a user. Comparing the effects of
+/// resources reveals their automatic dependencies and their conflicts.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Effect {
@@ -12,7 +12,8 @@ pub enum Effect {
     Path(AbsPath),
     /// Everything below a directory. A resource can read this effect, but cannot own it.
     Tree(AbsPath),
-    /// All entries of a directory, managed or not. A resource can read this effect, but cannot own it.
+    /// The list of all entries in a directory, including unmanaged ones. For example, a resource that removes unmanaged
+    /// entries reads this effect. No resource can own it.
     Entries(AbsPath),
     /// A package, by name.
     Package(String),
@@ -81,8 +82,8 @@ impl fmt::Display for Effect {
 /// The effects of a resource on a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Effects {
-    /// The parts of the host that the resource needs. If another resource creates one of these parts, that resource is
-    /// applied before this one is checked or applied.
+    /// The parts of the host that the resource needs. If another resource creates one of them, the run applies the
+    /// other resource first, and only then checks this one.
     pub reads: Vec<Effect>,
     /// The parts of the host that the resource owns. Two resources conflict if they own the same part.
     pub writes: Vec<Effect>,
@@ -92,10 +93,11 @@ pub struct Effects {
     /// The required package versions, as pairs of package name (without architecture) and version. Two resources
     /// conflict if they require different versions of a package, even if neither owns the package.
     pub pins: Vec<(String, String)>,
-    /// The symbolic links that the resource owns, with their targets. Writing a path below a link counts as writing the
-    /// corresponding path below the target.
+    /// The symbolic links that the resource owns, as pairs of link and target. If `/a` links to `/b`, a resource that
+    /// writes `/a/x` counts as writing `/b/x`.
     pub links: Vec<(AbsPath, AbsPath)>,
-    /// Set if the resource removes the parts that it owns. Resources that read those parts must then be applied first.
+    /// True if the resource removes the parts in `writes` instead of creating them. The usual order is then reversed:
+    /// resources that read those parts are applied before this one.
     pub removes: bool,
 }
 
@@ -122,8 +124,8 @@ impl Effects {
         }
     }
 
-    /// Records that the resource needs the program that `command` runs. This adds dependencies on the program's path
-    /// and on a package named like the program.
+    /// Records that the resource needs the program that `command` runs. For `/usr/bin/curl`, the resource then depends
+    /// on any resource that manages this path or the package `curl`.
     #[must_use]
     pub fn program(mut self, command: &CommandLine) -> Self {
         let program = command.program();
@@ -134,8 +136,8 @@ impl Effects {
         self.read(Effect::Package(name.to_owned()))
     }
 
-    /// Records that the resource needs the program of `command` and all absolute paths in the arguments. Paths are also
-    /// recognized in `--option=/path`.
+    /// Records that the resource needs the program that `command` runs, and every absolute path among the command's
+    /// arguments. This includes the path in an argument such as `--option=/path`.
     #[must_use]
     pub fn run(mut self, command: &CommandLine) -> Self {
         self = self.program(command);

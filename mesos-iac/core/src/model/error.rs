@@ -56,8 +56,8 @@ pub enum Error {
 
 /// An error caused by another error that is reported elsewhere.
 ///
-/// This error is never shown. The type has no public constructor, because a definition could otherwise use this error
-/// to fail silently.
+/// This error is never shown. The type has no public constructor, because a role could otherwise return this error when
+/// no other error is reported, and fail without any message.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{0}")]
 pub struct Consequence(pub(super) Box<Error>);
@@ -76,7 +76,7 @@ impl From<std::convert::Infallible> for Error {
 }
 
 impl Error {
-    /// Creates an error from a message in lower case, such as `cannot read /etc/x: …` or
+    /// Creates an error from a message. Write the message in lower case, as in `cannot read /etc/x: …` or
     /// `invalid port "x": expected …`.
     #[must_use]
     pub fn message(text: impl Into<String>) -> Self {

@@ -13,8 +13,8 @@ use std::time::Duration;
 /// Size limit in bytes of an observed value.
 pub(crate) const MAX_VALUE_BYTES: usize = 1024 * 1024;
 
-/// The phase of a run: planning a catalog or applying it. `apply` has a plan phase first if it uses a saved plan or
-/// `--confirm`.
+/// The phase of a run: planning a catalog or applying it. With a saved plan or `--confirm`, the `apply` command goes
+/// through both phases.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Phase {
     #[default]
@@ -38,7 +38,7 @@ pub(crate) enum Reading {
     Value(#[serde(with = "base64_text")] SecretText),
     /// The observation failed, with this error message. Other hosts print the message, so it must not contain secrets.
     Failed(String),
-    /// The value is known only after `apply`, because changes planned on the observing host may affect the value.
+    /// The value is not known while planning, because the observing host has planned changes that may affect it.
     AfterApply,
     /// The value is unknown until the catalog is applied to a real host.
     Unknown,
@@ -57,19 +57,19 @@ pub(crate) struct RunExtras {
     pub(crate) turns: Option<HostUpdates>,
     /// Resources that `--only` selects.
     pub(crate) only: Option<BTreeSet<ResourceId>>,
-    /// Set if the host is not selected, and takes part in the run only because selected hosts need it. Its catalog
-    /// contains only observations, and its stored state is never written.
+    /// True if the user did not select this host, and it takes part in the run only because selected hosts need it.
+    /// Such a host gets a catalog with only observations, and never writes its stored state.
     pub(crate) is_supporting: bool,
-    /// Set on a supporting host (see `is_supporting`) if the selected hosts start with a plan phase. The supporting
-    /// host must then do the same.
+    /// True if this is a supporting host (see `is_supporting`) and the selected hosts plan before they apply. This host
+    /// must then plan first too.
     pub(crate) plans_first: bool,
     /// Set if the catalog contains a reboot.
     pub(crate) may_reboot: bool,
 }
 
 impl RunExtras {
-    /// Returns whether the host is not selected, but takes part in a rolling update. Such a host reads its stored state
-    /// to report updates that an earlier run left unfinished.
+    /// Returns whether the host takes part in a rolling update although the user did not select it. Such a host reads
+    /// its stored state, so that it can report any update that an earlier run left unfinished.
     pub(crate) const fn is_supporting_update(&self) -> bool {
         self.is_supporting && self.turns.is_some()
     }
@@ -84,15 +84,16 @@ pub(crate) enum HostMessage {
         reading: Reading,
     },
     Turn(TurnStatus),
-    /// The host is idle until it receives another message. The coordinator compares `received` with the number of
-    /// messages that it has sent, to detect a message that is still in transit.
+    /// The host is idle until it receives another message. `received` is the number of messages that it has received so
+    /// far. If the coordinator has sent more, one is still in transit and will wake the host.
     Waiting {
         received: usize,
     },
-    /// The host gives its `--parallel` slot to a queued host, and is idle until [`CoordinatorMessage::Resume`].
+    /// The host pauses until [`CoordinatorMessage::Resume`], so that a host that is queued because of the `--parallel`
+    /// limit can run.
     Yield,
-    /// The agent is preparing for a reboot. The controller must answer with [`CoordinatorMessage::Detached`]. It must
-    /// then queue all further messages until a new agent starts after the reboot.
+    /// The agent is preparing for a reboot and wants no more messages. The controller must answer with
+    /// [`CoordinatorMessage::Detached`], and hold back all later messages for the agent that starts after the reboot.
     Detach,
     /// The agent is about to exit, and the controller must then reboot the host.
     Suspended(Box<Suspension>),
@@ -101,8 +102,8 @@ pub(crate) enum HostMessage {
     TestConnection,
 }
 
-/// The saved state of a run that is suspended for a reboot. The state contains observed values, so the controller keeps
-/// it in memory and never writes it to disk.
+/// The saved state of a run that is suspended for a reboot. The state contains observed values, which may be secret, so
+/// the controller keeps it in memory and never writes it to disk.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Suspension {
@@ -139,10 +140,10 @@ pub(crate) enum CoordinatorMessage {
     },
     Turn(TurnReply),
     Resume,
-    /// The reply to [`HostMessage::Detach`], and the last message that the current agent receives. It does not count
-    /// toward `received` in [`HostMessage::Waiting`].
+    /// The reply to [`HostMessage::Detach`], and the last message that the agent receives before the reboot. The
+    /// message count in [`HostMessage::Waiting`] excludes this reply.
     Detached,
-    /// The reply to [`HostMessage::TestConnection`]. It does not count toward `received` in [`HostMessage::Waiting`].
+    /// The reply to [`HostMessage::TestConnection`]. The message count in [`HostMessage::Waiting`] excludes this reply.
     ConnectionTested(Result<(), String>),
     /// All remaining hosts are waiting, so none can continue. The text lists their names.
     Deadlock(String),
@@ -176,8 +177,9 @@ pub(crate) trait Uplink: Send + Sync {
 /// The handle through which a host communicates with the other hosts of a run. Clones share their state.
 /// `Exchange::default()` is for a host that runs alone.
 ///
-/// A run polls with [`Exchange::value`] and [`Exchange::take_turn_reply`], and calls [`Exchange::wait`] when it has
-/// nothing else to do. Any thread may poll and send, but only the main thread of the run may wait.
+/// [`Exchange::value`] and [`Exchange::take_turn_reply`] check for received messages without blocking. When a run has
+/// nothing else to do, it blocks in [`Exchange::wait`]. Any thread may check for messages and send them, but only the
+/// run's main thread may call `wait`.
 #[derive(Clone, Default)]
 pub(crate) struct Exchange(Arc<SharedExchange>);
 
@@ -230,8 +232,8 @@ impl Exchange {
         self.lock().phase = Phase::Apply;
     }
 
-    /// Sends the result of an observation, if another host needs it. Later results for the same key and phase are
-    /// ignored.
+    /// Sends the result of the observation `key`, if another host needs it. Only the first result for `key` in each
+    /// phase (plan or apply) is sent.
     pub(crate) fn publish(&self, key: &str, reading: Reading) {
         let phase = self.lock().phase;
         if !self.extras().exports.contains(key) || !self.lock().published.insert((phase, key.to_owned())) {
@@ -276,8 +278,9 @@ impl Exchange {
         state.deadlock.take().map(WaitError::Deadlock).map_or(Ok(()), Err)
     }
 
-    /// Gives this host's `--parallel` slot to a queued host, and blocks until this host may continue. Called before
-    /// retrying a check that may need the queued hosts in order to succeed, such as a quorum check.
+    /// Lets a host that is queued because of the `--parallel` limit run, and blocks until this host may continue.
+    /// Called before retrying a failed check, because some checks, such as a quorum check, cannot pass until the queued
+    /// hosts have run.
     pub(crate) fn yield_parallel_slot(&self) {
         self.lock().is_yielding = true;
         self.send(HostMessage::Yield);
@@ -298,8 +301,8 @@ impl Exchange {
         self.0.uplink.as_ref().is_some_and(|uplink| uplink.can_reboot())
     }
 
-    /// Sends the state of the run to the controller, which then reboots the host. Waits for all messages in transit
-    /// first, so that the saved state includes them.
+    /// Sends the state of the run to the controller, which then reboots the host. First waits for the messages that are
+    /// still on their way to this host, so that the saved state includes them.
     pub(crate) fn suspend(&self, boot: String, time_out: HumanDuration, progress: SecretText) -> Result<(), WaitError> {
         self.send(HostMessage::Detach);
         let MessageState {
@@ -389,8 +392,8 @@ impl Exchange {
     }
 }
 
-/// Serializes a [`SecretText`] as base64. The type deliberately does not implement `Serialize`, so that it cannot be
-/// stored by accident.
+/// Serializes a [`SecretText`] as base64. `SecretText` deliberately does not implement `Serialize`, so that secrets are
+/// not stored by accident. A field has to opt in with this module.
 mod base64_text {
     use crate::words::SecretText;
     use base64::Engine as _;

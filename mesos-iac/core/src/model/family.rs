@@ -49,8 +49,8 @@ impl fmt::Display for Family {
 }
 
 impl Os {
-    /// Returns the distribution family, or `None` if the `ID` is unknown. Roles should use [`HostView::family`]
-    /// instead, which also covers distributions declared with `.os_like(…)`.
+    /// Returns the distribution family, or `None` if `id` is not a known distribution. Roles should use
+    /// [`HostView::family`] instead, which also knows the family that a host declares with `.os_like(…)`.
     #[must_use]
     pub fn family(&self) -> Option<Family> {
         match self.id.as_str() {
@@ -104,8 +104,8 @@ impl<T: Clone> ByFamily<T> {
         self
     }
 
-    /// Returns the value for the host's family, falling back to the default. Returns `None` if neither is set. If no
-    /// family has a value of its own, the host's family need not be known.
+    /// Returns the value for the host's family, or else the value set with `.otherwise(…)`. Returns `None` if neither
+    /// is set. The host's family must be known only if some family has its own value.
     ///
     /// # Errors
     /// Values are set for specific families, but the host's family is unknown.

@@ -4,7 +4,8 @@ use crate::lint_rule;
 use crate::model::{Family, Level, Lint};
 use crate::words::ResourceId;
 
-/// Lint for a repository or file that needs a package manager missing from the host's operating system.
+/// Lint for a repository or file that is meant for a package manager that the host does not have, such as an apt
+/// repository on Rocky Linux.
 pub static PACKAGE_MANAGER: Lint = Lint {
     name: "package-manager",
     level: Level::Error,
