@@ -7,8 +7,9 @@ use std::io;
 
 /// An exclusive lock on a file (`flock`), held until the lock is dropped or the process ends.
 ///
-/// Dropping the lock unlocks the file explicitly, because closing the file is not enough. If another thread is starting
-/// a program, the new process briefly holds a copy of every file descriptor. That copy would keep the file locked.
+/// Dropping the lock unlocks the file explicitly, because closing the file is not always enough. If another thread is
+/// starting a program, the new process briefly holds a copy of this file descriptor. The file would stay locked until
+/// that copy is closed too.
 #[derive(Debug)]
 pub struct FileLock(File);
 

@@ -1,5 +1,5 @@
-//! A small HTTP/1.1 client for programs on a private network. It does not support TLS, opens one connection per
-//! request, and enforces size and time limits.
+//! A small HTTP/1.1 client for talking to servers on a private network. The client opens one connection per request,
+//! and enforces size and time limits. TLS is not supported.
 
 use crate::words::{HumanDuration, SecretText};
 use base64::Engine as _;

@@ -10,7 +10,8 @@ use std::fmt::Display;
 
 /// An error that prevented or ended the run on a host.
 pub(crate) trait HostFailure: Display {
-    /// Returns a short description of the failure, such as `unreachable`, for use in messages about other hosts.
+    /// Returns a short description of the failure, such as `unreachable`. Messages use it to explain why this host
+    /// holds up a rolling update on other hosts.
     fn cause(&self) -> &'static str;
 }
 
@@ -18,18 +19,19 @@ pub(crate) trait HostFailure: Display {
 #[derive(Debug)]
 pub(crate) enum Action {
     Start(usize),
-    /// Skips a supporting host that turned out not to be needed. The host is neither contacted nor reported.
+    /// Skips a host that was kept on standby for a rolling update but was never needed. The host is neither contacted
+    /// nor reported.
     Dismiss(usize),
     Deliver(usize, Vec<CoordinatorMessage>),
-    /// Reports an event on behalf of the named host. The event comes from the coordinator, not from the host.
+    /// Reports an event that the coordinator created about the named host.
     Emit(HostName, Event),
 }
 
-/// Outgoing messages and events. The value relay and the turn scheduler add them, and the coordinator dispatches them.
+/// Messages and events that the coordinator has yet to dispatch. They come from `ValueRelay` and `TurnScheduler`.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
-    /// Messages with their recipients. A message is queued if its host has not started, and dropped if its host has
-    /// ended.
+    /// Messages, each with the host that receives it. A message is queued if that host has not started its run, and
+    /// dropped if the run has ended.
     pub(super) messages: Vec<(HostName, CoordinatorMessage)>,
     pub(super) events: Vec<(HostName, Event)>,
 }
@@ -65,8 +67,8 @@ pub(crate) struct Coordinator {
     indices: BTreeMap<HostName, usize>,
     free_slots: usize,
     slots: usize,
-    /// Hosts that were waiting and have now received a message. To keep the number of open connections low, these hosts
-    /// get a slot before the hosts in `queue`.
+    /// Hosts that were waiting and have now received a message. These hosts already have an open connection, so they
+    /// get a slot before the hosts in `queue`. This keeps the number of connections low.
     woken: VecDeque<usize>,
     queue: VecDeque<usize>,
     /// Hosts with the status `Held`, each with the mirror servers that it waits for.
@@ -109,16 +111,16 @@ impl Coordinator {
         Self { values, turns, ..self }
     }
 
-    /// Delays the start of a supporting host until a rolling update needs it. The delay lets this run lock its selected
-    /// hosts first. So if two concurrent runs update different hosts of one role, at least one run notices the other's
-    /// locks.
+    /// Delays the start of a supporting (unselected) host until a rolling update needs it. This way, a run locks its
+    /// selected hosts before it checks the role's other hosts for locks. If two runs update different hosts of one role
+    /// at once, at least one run then finds the other's locks.
     pub(super) fn put_on_standby(&mut self, host: usize) {
         self.queue.retain(|queued| *queued != host);
         self.set_status(host, Status::Standby);
     }
 
     /// Delays the start of a host until each of its mirror servers is ready or has ended its run. Ignores servers that
-    /// are not part of this run.
+    /// are on standby or not part of this run.
     #[cfg(feature = "controller")]
     pub(crate) fn hold_until_mirrors_ready<'h>(&mut self, host: usize, servers: impl Iterator<Item = &'h HostName>) {
         let mut servers: BTreeSet<usize> = servers.filter_map(|name| self.indices.get(name).copied()).collect();
@@ -130,7 +132,7 @@ impl Coordinator {
         }
     }
 
-    /// Marks a mirror server as ready, and queues the held hosts that have no other server left to wait for.
+    /// Marks a mirror server as ready. Queues each host in `held` whose mirror servers are now all ready.
     pub(crate) fn mark_mirror_ready(&mut self, server: usize) {
         self.held.retain(|host, servers| {
             servers.remove(&server);
@@ -227,8 +229,8 @@ impl Coordinator {
         }
     }
 
-    /// Queues all hosts that wait for a mirror server. This resolves a deadlock in which a server waits for its own
-    /// clients.
+    /// Queues all hosts that wait for a mirror server. Called when no host is working: a server may be waiting for
+    /// these very hosts, which would be a deadlock.
     fn release_held_hosts(&mut self) {
         for host in std::mem::take(&mut self.held).into_keys() {
             self.set_status(host, Status::Queued);

@@ -15,8 +15,8 @@ pub(crate) struct HostContext<'r> {
     pub(crate) control: Control,
 }
 
-/// Guard that stops all hosts when dropped. If the coordinating thread panics, the host threads would otherwise wait
-/// forever and could never be joined.
+/// Guard that stops all hosts when dropped. Without it, a panic in the coordinating thread would leave the host threads
+/// waiting forever, and joining them would hang.
 struct StopOnDrop<'r>(&'r [HostContext<'r>]);
 
 impl Drop for StopOnDrop<'_> {

@@ -23,13 +23,13 @@ pub(crate) struct RunSettings {
     pub(crate) plans_first: bool,
     /// True if the hosts revert their changes unless the controller confirms the run (`--confirm`).
     pub(crate) needs_confirmation: bool,
-    /// True if the run deploys the workloads of a scheduler. Such a run needs no supporting hosts and no rolling
-    /// updates.
+    /// True if the run deploys workloads for a cluster scheduler. Such a run involves only the selected hosts, and has
+    /// no rolling updates.
     pub(crate) is_deployment: bool,
 }
 
-/// A host in a run: either a selected host, or a supporting host that provides values or takes part in a rolling
-/// update.
+/// A host in a run. The host is either selected by the user, or added as a supporting host because the run needs its
+/// values or needs it for a rolling update.
 #[derive(Debug)]
 pub(crate) struct Participant<'c> {
     pub(crate) catalog: Cow<'c, Catalog>,
@@ -47,15 +47,15 @@ impl Participant<'_> {
         self.extras != RunExtras::default()
     }
 
-    /// Returns whether the run never changes this host, even during `apply`. A supporting host is read-only unless it
-    /// drains other hosts during a rolling update.
+    /// Returns whether the run never changes this host, even during `apply`. This is true for a supporting (unselected)
+    /// host, unless it drains other hosts during a rolling update, as a load balancer does.
     #[cfg(feature = "controller")]
     pub(crate) fn is_read_only(&self) -> bool {
         self.extras.is_supporting && self.extras.turns.as_ref().is_none_or(|turns| turns.drains.is_empty())
     }
 
-    /// Returns the host's catalog plus the extra resources that its rolling updates use. The host must also have the
-    /// resource kinds and secrets for these extra resources.
+    /// Returns the host's catalog plus the extra resources that its rolling updates use. The result determines which
+    /// resource kinds and secrets the host needs.
     #[cfg(feature = "controller")]
     pub(crate) fn catalog_with_update_resources(&self) -> Cow<'_, Catalog> {
         let mut catalog = Cow::Borrowed(&*self.catalog);
@@ -76,8 +76,8 @@ pub(crate) struct Roster<'c> {
 }
 
 impl<'c> Roster<'c> {
-    /// Creates a roster of the selected hosts. Adds the supporting hosts that are needed for observed values and
-    /// rolling updates.
+    /// Creates a roster of the selected hosts. Also adds unselected hosts as supporting hosts if the run needs their
+    /// observed values, or needs them for a rolling update.
     pub(crate) fn new(compiled: &Compiled, selected: &[&'c CompiledHost], mode: Mode, settings: &RunSettings) -> Self {
         let mut roster = Self::new_without_exports(selected.iter().map(|host| &host.catalog), mode, settings);
         if roster.phases.is_empty() || settings.is_deployment {
@@ -175,8 +175,8 @@ impl<'c> Roster<'c> {
         }
     }
 
-    /// Sets the values that each host must export, based on the imports of the other hosts. Drops imports from hosts
-    /// outside the run, so that no host waits for a value that never arrives.
+    /// Sets each host's exports to the values that other hosts import from it. Drops an import if its producer is not
+    /// in the run, because the importing host would wait for that value forever.
     fn derive_exports(&mut self) {
         let names = self.participants.iter().map(|participant| participant.name().clone());
         let mut exports: BTreeMap<_, _> = names.map(|name| (name, BTreeSet::new())).collect();
@@ -217,9 +217,9 @@ impl<'c> Roster<'c> {
     }
 }
 
-/// Adds each role's triggers to its rolling update, so that they change only during the role's turn. A trigger is a
-/// resource outside the role whose change restarts or reloads the role. Reverting a trigger has the same effect.
-/// Without turns, an unconfirmed run could therefore restart the role on all hosts at once.
+/// Makes each role's triggers change only during the role's turn in the rolling update. A trigger is a resource outside
+/// the role that restarts or reloads the role when it changes. An unconfirmed run reverts its changes, which also fires
+/// the triggers. Without turns, that revert could restart the role on all hosts at once.
 fn add_triggers_to_updates(updates: &mut HostUpdates, catalog: &Catalog) {
     let rolling: BTreeSet<_> = updates.roles.iter().flat_map(|role| role.resources.clone()).collect();
     for role in &mut updates.roles {

@@ -1,8 +1,8 @@
 //! Schedules the batches of rolling updates. If a role has a rolling update, a host may change that role only during a
 //! turn that this module grants to the host.
 //!
-//! The scheduler acts only while all hosts are waiting. As a result, the scheduler knows the current state of every
-//! host, and its decisions do not depend on timing.
+//! The scheduler acts only while all hosts are waiting. No host changes its state at that point, so the scheduler's
+//! decisions do not depend on timing.
 
 use super::Outbox;
 use super::batches::{Member, UpdateState};
@@ -22,7 +22,8 @@ pub(crate) struct TurnOptions {
     pub(crate) is_disabled: bool,
     /// Number of hosts per role that may fail without stopping the update.
     pub(crate) max_failures: usize,
-    /// Number of hosts per role that may be down without counting against the role's limit on unavailable hosts.
+    /// Number of unavailable hosts per role to ignore when checking how many hosts of the role may be unavailable at
+    /// once (`--allow-down`).
     pub(crate) allowed_down: usize,
     /// Number of batches after which the run grants no more turns.
     pub(crate) pause_after: Option<usize>,
@@ -127,8 +128,9 @@ impl TurnScheduler {
         }
     }
 
-    /// Returns whether the rolling updates need this supporting host. A host that can drain other hosts is always
-    /// needed. Any other host is needed only if some host requests a turn or has a drain in place.
+    /// Returns whether the rolling updates need this unselected host. A host that can drain other hosts, such as a load
+    /// balancer, is always needed. Any other host is needed only if some host in the run requests a turn or is
+    /// currently draining a host.
     pub(super) fn needs_host(&self, host: &HostName) -> bool {
         let state = &self.state;
         state
@@ -463,8 +465,8 @@ impl TurnScheduler {
     }
 }
 
-/// Predicts the batches of a group for a plan, and emits them as events. Assumes that every turn succeeds and that
-/// hosts outside the plan are healthy.
+/// Predicts the batches in which `apply` would update the hosts of `group`, and emits them as events of the plan.
+/// Assumes that every host updates successfully, and that unselected hosts are healthy.
 fn forecast_batches(mut state: UpdateState, group: usize, outbox: &mut Outbox) {
     let done = RoleStatus {
         progress: RoleProgress::Done,

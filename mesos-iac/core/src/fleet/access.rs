@@ -13,7 +13,8 @@ use std::time::Duration;
 /// Connection settings that supplement [`FleetOptions`].
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Access {
-    /// SSH route for each host. A route overrides both the shared SSH options and the target in the host's task.
+    /// SSH route for each host. If a host has a route, the route is used instead of `FleetOptions::ssh` and
+    /// `HostTask::target`.
     pub(crate) routes: BTreeMap<HostName, Route>,
     /// Name of the host that is the local machine, and is therefore accessed without SSH.
     pub(crate) local: Option<HostName>,

@@ -11,8 +11,8 @@ use tokio::sync::Semaphore;
 /// Maximum number of bytes captured per stream (standard output or standard error).
 const MAX_OUTPUT: usize = 1024 * 1024;
 
-/// Extra time to wait for a command to exit after its timeout. This covers the five seconds between SIGTERM and
-/// SIGKILL, plus the delay of a slow connection.
+/// Extra time to wait for a command to exit after it has timed out. The host sends SIGTERM to the command, and SIGKILL
+/// five seconds later. The remaining time allows for a slow connection.
 const GRACE_PERIOD: Duration = Duration::from_secs(15);
 
 /// The result of a command on one host.
@@ -109,12 +109,13 @@ async fn run_on_host(
     captured.ok_or(HostError::NotEnded(HumanDuration(time_out)))
 }
 
-/// Returns a wrapper script that runs a command without input, in a new process group. When the controller disconnects
-/// or closes standard input, the script sends SIGTERM to the group, and SIGKILL five seconds later.
+/// Returns a script that runs the command `line` without input, in a new process group. The script's own standard input
+/// ends when the controller closes it or disconnects. The script then sends SIGTERM to the group, and SIGKILL five
+/// seconds later.
 ///
-/// The script uses `kill -s SIGNAL -- -GROUP`, because not all shells support `kill -SIGNAL -- -GROUP`. The script also
-/// unsets `TMOUT`. Many hosts export that variable to end idle logins, and it would make `read` time out in bash and
-/// ksh.
+/// The script uses `kill -s SIGNAL`, because not all shells support `kill -SIGNAL -- -GROUP`. It unsets `TMOUT`, which
+/// many hosts export to end idle logins. In bash and ksh, `TMOUT` would make `read` return before the input ends, and
+/// the command would be killed too early.
 fn wrap_with_kill_on_eof(line: &str) -> String {
     format!(
         "exec 3<&0; setsid {line} </dev/null 3<&- & p=$!; \

@@ -1,9 +1,9 @@
-//! Shell scripts that start and install an agent on a host. The scripts are built from constant text and a hexadecimal
-//! digest.
+//! Shell scripts that install and start an agent on a host. The scripts consist of constant text and the agent's
+//! hexadecimal digest.
 
 /// Directories in which agents are installed, in order of preference. The scripts skip directories on `noexec` file
-/// systems. For safety, each of these directories has a parent that only root or root's group can write to. The scripts
-/// also execute only files that root owns.
+/// systems. Other users cannot plant an agent: only root or root's group can write to the parent directories, and the
+/// scripts execute only files that root owns.
 const AGENT_DIRECTORIES: &str =
     "/var/lib/mesos-iac/agents /opt/mesos-iac/agents /usr/local/lib/mesos-iac/agents /root/.mesos-iac/agents";
 
@@ -20,7 +20,8 @@ pub(super) const UPLOAD_DONE_MARKER: &[u8] = b"mesos-iac uploaded";
 /// Password prompt that `sudo` is configured to print on standard error.
 pub(super) const SUDO_PROMPT: &[u8] = b"mesos-iac%password:";
 
-/// Marker that a script prints to standard error as soon as it runs as root. From then on, `sudo` reads no more input.
+/// Marker that a script prints to standard error as soon as it runs as root. From then on, `sudo` no longer reads
+/// standard input, so further input reaches the script.
 pub(super) const IS_ROOT_MARKER: &[u8] = b"mesos-iac is root\n";
 
 /// Returns a script that starts the agent with this digest. If that agent is not installed, the script prints
@@ -35,8 +36,8 @@ pub(super) fn agent_start_script(digest: &str) -> String {
     )
 }
 
-/// Strips the text of the [`agent_start_script`] script from a shell error message. The script is passed as `$0`, so
-/// the shell prefixes its errors with the whole script.
+/// Strips the text of [`agent_start_script`] from the start of a shell error message. A shell begins its error messages
+/// with `$0`, and [`root_command_line`] passes the whole script as `$0`.
 pub(super) fn strip_script_prefix(line: &str) -> &str {
     line.split_once("\"$(uname -m)\": ")
         .map_or(line, |(_, message)| message)
@@ -69,8 +70,8 @@ fn upload_script_for_directories(directories: &str, digest: &str, unique: &str) 
 
 /// Returns a command line that runs a POSIX shell script as root. Works in any login shell, including fish and csh.
 ///
-/// The check for whether `sudo` is needed runs on the host. The controller cannot decide this, because the login user
-/// may be set in `ssh_config`.
+/// The command line itself checks on the host whether `sudo` is needed. The controller may not know whether it logs in
+/// as root, because `ssh_config` can set the user.
 pub(super) fn root_command_line(script: &str) -> String {
     // With `-n`, `sudo` fails instead of asking for a password.
     root_command_line_with_options("-n", script)
@@ -87,7 +88,8 @@ pub(super) fn root_command_line_with_password(script: &str) -> String {
 }
 
 /// Returns a command line that runs `script` as root, passing `options` to `sudo`. Uses `doas` instead if `sudo` is
-/// missing, or if `sudo` needs a password and `doas` does not. The command line avoids `!`, which csh expands.
+/// missing, or if `sudo` needs a password and `doas` does not. The command line must not contain `!`, because the login
+/// shell may be csh, which expands that character.
 fn root_command_line_with_options(options: &str, script: &str) -> String {
     // `[ -O / ]` is true if the user owns `/`, which normally only root does. Unlike `id -u`, this test for root starts
     // no process.

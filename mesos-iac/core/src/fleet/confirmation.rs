@@ -34,8 +34,8 @@ pub(super) async fn retry_within<T>(
     }
 }
 
-/// Checks that a new connection can run a command as root. Runs `true` instead of an agent, because the current run
-/// still holds the lock on the host.
+/// Checks that a new connection can run a command as root. The command is `true`. A second agent would not work for
+/// this test, because the running agent still holds the lock on the host.
 pub(super) async fn test_connection(task: &HostTask, options: &FleetOptions, access: &Access) -> Result<(), String> {
     let limit = task.confirmation.as_ref().map(|confirmation| confirmation.within);
     let attempt = async || {

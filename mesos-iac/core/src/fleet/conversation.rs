@@ -127,8 +127,8 @@ impl AgentReader {
         Err(HostError::Lost("the agent exited before the end of the run".into()))
     }
 
-    /// Waits up to `limit` for the agent to exit, so that the agent can read all requests before the connection is
-    /// closed.
+    /// Waits up to `limit` for the agent to exit. If the connection were closed earlier, the agent might miss the last
+    /// requests.
     pub(super) async fn wait_for_exit(&mut self, limit: Duration) {
         let end = async { while matches!(self.read_more().await, Ok(1..)) {} };
         // Ignore a timeout: the run is complete even if the agent does not exit in time.

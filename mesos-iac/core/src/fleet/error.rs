@@ -23,8 +23,8 @@ pub enum HostError {
         /// Next step for the user.
         hint: Option<String>,
     },
-    /// `sudo` on the named host rejected the password. The controller then stops sending the password to other hosts,
-    /// unless one of them has already accepted it.
+    /// `sudo` on the named host rejected the password. If no host has accepted the password before, the controller does
+    /// not try it on any further host.
     #[error("cannot become root: sudo on {0} rejected the password")]
     PasswordRejected(HostName),
     /// Becoming root with a sudo password failed for a reason other than a wrong password.
@@ -118,7 +118,8 @@ impl HostError {
         matches!(self, Self::Stopped | Self::StoppedAfter(_))
     }
 
-    /// Returns lines that describe how the host differs from the saved plan. Returns no lines for other errors.
+    /// Returns lines that describe how the host differs from the saved plan, if the host refused the run for that
+    /// reason. Returns no lines for any other error.
     #[must_use]
     pub fn details(&self) -> Vec<String> {
         match self {

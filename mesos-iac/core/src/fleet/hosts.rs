@@ -44,7 +44,8 @@ pub struct FleetOptions {
     pub ssh: SshOptions,
     /// Agent executables that can be uploaded to the hosts.
     pub agents: AgentPrograms,
-    /// Maximum number of hosts to process at once. A host does not count while it waits for another host.
+    /// Maximum number of hosts to process at once. Hosts that are waiting for another host do not count toward this
+    /// limit.
     pub parallel: usize,
     /// Response timeout: a host that sends nothing for this long counts as disconnected. Agents send a heartbeat every
     /// five seconds.
@@ -243,14 +244,15 @@ struct HostRun<'a> {
     events: &'a Sender<FleetEvent>,
     relay: &'a Relay,
     sent: &'a Rc<SentBytes>,
-    /// Notified when the host asks the controller to test a new connection. A successful test confirms the changes that
-    /// the host made in its turn.
+    /// Notified when the host, during its turn in a rolling update, asks the controller to test a new connection. A
+    /// successful test confirms the changes of that turn.
     test_request: &'a Notify,
-    /// True if the run has produced events that the controller must acknowledge. Without an acknowledgement, the host
-    /// stores these events for the next run.
+    /// True if the host has sent events whose receipt the controller must acknowledge. Otherwise, the host assumes that
+    /// the events were lost, and keeps them to report in the next run.
     has_report: bool,
     revert: RevertState,
-    /// True once the run is over and the controller is confirming it. Further messages belong to the confirmation.
+    /// True once the run is over and the controller has begun to confirm it. From then on, messages come from the agent
+    /// that handles the confirmation, and are not reported as part of the run.
     is_confirming: bool,
     /// Queue of the files that the running agent has requested.
     file_requests: Option<mpsc::Sender<PathBuf>>,
@@ -545,9 +547,9 @@ enum AgentOutcome {
     Missing(Arch),
 }
 
-/// Writes `requests` to the agent's input, and then keeps sending heartbeats. Also forwards a stop request and
-/// everything that arrives on `files` and `messages`. Closes the input after forwarding one request from
-/// `last_requests`, or when `last_requests` closes.
+/// Writes `requests` to the agent's input, and then keeps the input open to send heartbeats, `files`, `messages`, and a
+/// stop request if the run is stopped. The first request on `last_requests` is the last one sent: the input is then
+/// closed. The input is also closed if that channel closes.
 async fn send_requests(
     mut stdin: Pin<Box<dyn AsyncWrite>>,
     requests: Vec<u8>,

@@ -32,8 +32,8 @@ struct MirrorHost {
 }
 
 impl Mirrors {
-    /// Collects the mirrors from the catalogs. If a host may request packages from a mirror directory, checks that
-    /// directory against its lock file.
+    /// Collects the package mirrors that the catalogs use. If a host may request packages from a mirror, verifies that
+    /// the mirror's directory on the controller matches the mirror's lock file.
     pub(crate) fn prepare<'c>(catalogs: impl Iterator<Item = &'c Catalog>) -> Result<Self, DirectoryError> {
         let (mut all, mut verified) = (Self::default(), Vec::new());
         for catalog in catalogs {
@@ -63,11 +63,11 @@ impl Mirrors {
         servers.filter(|server| self.hosts.contains_key(*server))
     }
 
-    /// Returns whether an event from a mirror server allows the server's clients to start. Clients start as soon as the
-    /// server is listening, because the server may need them to finish its own run.
+    /// Returns whether `event` shows that a mirror server's socket unit has been handled, so that the server's clients
+    /// may start. Clients do not wait for the server's whole run, because that run may itself wait for them.
     ///
-    /// With `--fail-fast`, the clients of a failed server keep waiting until the server's run ends. The failure then
-    /// stops the whole run, so these clients never start.
+    /// With `--fail-fast`, returns `false` if the socket unit failed or was skipped. The clients then wait until the
+    /// server's run ends. At that point the failure stops the whole run, so the clients never start.
     pub(super) fn allows_clients_to_start(event: &Event, stop: &Stop) -> bool {
         let Event::ResourceFinished { id, outcome, .. } = event else {
             return false;

@@ -1,7 +1,8 @@
-//! Executes a run on many hosts. Each host gets one task and exactly one result, even if its task panics.
+//! Executes a run on many hosts. Each host is handled by its own async task, and produces exactly one result even if
+//! that task panics.
 //!
 //! [`run_hosts`] runs agents over SSH, and [`run_sandboxes`] works in local directories. Both functions emit
-//! [`FleetEvent`]s, so reports don't depend on the kind of run.
+//! [`FleetEvent`]s, so the same reporting code serves both.
 
 mod access;
 mod adhoc;

@@ -16,7 +16,8 @@ const HEADER_BYTES: u64 = 64 * 1024;
 pub struct AgentProgram {
     path: PathBuf,
     bytes: Vec<u8>,
-    /// Open file from which the rest of the executable can be read. `None` if `bytes` contains the whole executable.
+    /// Open file from which to read the rest of the executable if `bytes` holds only the header. `None` if `bytes`
+    /// holds the whole executable.
     rest: Option<File>,
     digest: String,
     elf: Elf,
@@ -130,7 +131,7 @@ impl AgentProgram {
         &self.elf
     }
 
-    /// Returns whether the executable contains `text`. Searches only the bytes that have been read so far.
+    /// Returns whether the executable contains `text`. For an agent created by `with_digest`, searches only the header.
     pub(crate) fn contains(&self, text: &str) -> bool {
         let Some((first, others)) = text.as_bytes().split_first() else {
             return true;

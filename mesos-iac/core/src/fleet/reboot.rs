@@ -10,7 +10,8 @@ use crate::transport::{Captured, TransportError};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// File with a random ID that changes at each boot. A container that boots its own init system has its own ID.
+/// File with a random ID that changes at each boot. A container that boots its own init system has a different ID than
+/// the machine it runs on.
 const BOOT_ID_PATH: &str = "/proc/sys/kernel/random/boot_id";
 
 /// Prefix of the output line that reports the boot ID and the state of systemd. The prefix distinguishes this line from
@@ -70,15 +71,15 @@ impl<'a> HostReboot<'a, '_> {
         result.map_err(|_| HostError::Rebooting(format!("timed out after {limit}; last answer: {last_answer}")))?
     }
 
-    /// Returns whether the host is the machine that runs this program. The machine is recognized even if the program
-    /// connects to it over SSH.
+    /// Returns whether the host is the machine that runs this program. Comparing boot IDs detects this even if the host
+    /// is reached over SSH.
     fn is_own_machine(&self) -> bool {
         self.access.local.as_ref() == Some(&self.task.host)
             || std::fs::read_to_string(BOOT_ID_PATH).is_ok_and(|own| own.trim() == self.suspension.boot)
     }
 
-    /// Returns whether the host has begun to shut down. `systemctl reboot` can report a failure even though the reboot
-    /// has started, because the shutdown closes its D-Bus connection.
+    /// Returns whether the host has begun to shut down. The exit code of `systemctl reboot` does not tell: the shutdown
+    /// can close the command's D-Bus connection, and the command then fails although the reboot has started.
     async fn is_shutting_down(&self, login: &Login<'_>) -> bool {
         !self
             .read_boot_state(login)

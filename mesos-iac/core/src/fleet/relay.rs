@@ -38,8 +38,8 @@ pub(super) struct Relay {
 }
 
 enum Mailbox {
-    /// Buffers messages until the agent has started. If the agent is not installed, the first attempt to start it
-    /// fails, and messages sent during that attempt would be lost.
+    /// Buffers messages until the agent has started. Sending them earlier could lose them, because the first attempt to
+    /// start the agent fails if the agent is not installed yet.
     Closed(Vec<CoordinatorMessage>),
     Open(mpsc::UnboundedSender<CoordinatorMessage>),
 }

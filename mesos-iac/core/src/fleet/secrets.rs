@@ -6,10 +6,12 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
-/// Size limit of a secret in bytes. The limit exists because all secrets of a host must fit into one frame.
+/// Size limit of a secret in bytes. All secrets of a host are sent to its agent in one protocol frame, whose size is
+/// limited.
 const MAX_SIZE: u64 = 16 * 1024 * 1024;
 
-/// Time limit for reading a secret from a file. A pipe without a writer would otherwise block forever.
+/// Time limit for reading a secret from a file. The file may be a named pipe, and reading a pipe without a writer
+/// blocks forever.
 const FILE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time limit for a command that prints a secret. The limit is long, because the user may have to unlock a password

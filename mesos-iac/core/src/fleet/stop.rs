@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tokio::sync::watch;
 
-/// A handle to stop a run on many hosts. After a stop, running hosts do not begin another resource, and waiting hosts
-/// are not started.
+/// A handle to stop a run on many hosts. After a stop, hosts that have started do not begin another resource, and the
+/// remaining hosts do not start.
 #[derive(Debug, Clone)]
 pub struct Stop {
     /// Stop handles of the sandboxes. Each sandbox has its own, so that it can stop without stopping the other
@@ -82,8 +82,7 @@ impl Stop {
         }
     }
 
-    /// Returns an error if the run has been stopped, so that no further host starts. The error gives the reason for the
-    /// stop.
+    /// Returns an error with the reason if the run has been stopped. The caller must then not start another host.
     pub(super) fn check_not_stopped(&self) -> Result<(), HostError> {
         if self.is_requested() {
             return Err(HostError::Stopped);

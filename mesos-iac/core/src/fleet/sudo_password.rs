@@ -1,8 +1,8 @@
 //! Answers the password prompt of `sudo`.
 //!
-//! `sudo` and the script that it starts share one standard input. The password is therefore sent only after the prompt,
-//! and the script's input is sent only after the script has reported its start. This way, the script never reads the
-//! password, and `sudo` never reads the script's input.
+//! `sudo` and the script that it starts share one standard input, so either could read data meant for the other. To
+//! prevent this, the controller sends the password only after `sudo` prompts for it. It sends the script's input only
+//! after the script reports that it has started.
 
 use super::bootstrap::{IS_ROOT_MARKER, SUDO_PROMPT};
 use super::conversation::{capture_failure, find_subslice, last_lines, send};
@@ -30,8 +30,8 @@ const NON_PASSWORD_ERRORS: [&[u8]; 3] = [b"expired", b"is not in the sudoers fil
 #[derive(Debug, Clone)]
 pub(crate) struct SudoPassword {
     text: SecretText,
-    /// Result of the first attempt to use the password. Other hosts wait on this mutex until the result is known.
-    /// Sending a mistyped password to fifty hosts at once would lock a shared account.
+    /// Result of the first attempt to use the password. One host makes that attempt, while the other hosts wait on this
+    /// mutex. Otherwise, a mistyped password could fail on fifty hosts at once and lock an account that they share.
     first_attempt: Arc<Mutex<Attempt>>,
 }
 

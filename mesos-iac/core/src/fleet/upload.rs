@@ -1,4 +1,5 @@
-//! Uploads agents to hosts. An upload times out if the file on the host does not grow within the response timeout.
+//! Uploads agents to hosts. An upload times out if the partly uploaded file on the host stops growing for longer than
+//! the response timeout.
 
 use super::bootstrap::{UPLOAD_DONE_MARKER, UPLOAD_PROGRESS_MARKER};
 use super::error::HostError;

@@ -10,12 +10,14 @@ use serde_json::Value as Json;
 #[derive(Clone)]
 pub(super) struct ConvertedValue {
     pub(super) value: Value,
-    /// Warning that Ansible reads the imported text as something other than `value`. `None` if both agree.
+    /// Warning for the user if Ansible reads the imported text differently, such as `1.10` as the number 1.1. `None` if
+    /// Ansible reads the same value as `value`.
     pub(super) difference: Option<String>,
 }
 
-/// Converts a variable to the type of an attribute. Tries three interpretations in order: the value as written, the
-/// value with the type that Ansible infers, and the value with its strings parsed as numbers or booleans.
+/// Converts a variable to the type of an attribute. Uses the first reading that fits the type: the text as written, the
+/// value that Ansible reads, or that value with its strings parsed as numbers or booleans. As a last resort, reads the
+/// numbers `1` and `0` as booleans too.
 pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<ConvertedValue, Problem> {
     let Variable { name, value: data, at } = variable;
     if let Some(content) = data.unsupported() {

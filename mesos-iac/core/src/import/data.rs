@@ -112,8 +112,8 @@ impl Data {
         })
     }
 
-    /// Describes the first part of the value that Ansible reads differently from how it is written, for example
-    /// ``Ansible reads `1.10` as 1.1``. Returns `None` if Ansible reads every part as written.
+    /// Describes the first place in the value where Ansible reads something other than the written text, for example
+    /// ``Ansible reads `1.10` as 1.1``. Returns `None` if there is no such place.
     #[must_use]
     pub fn difference(&self) -> Option<String> {
         self.find_leaf(&|leaf| match leaf {

@@ -32,7 +32,8 @@ pub(super) struct TargetVariables<'a> {
 pub(super) enum UnmappedPolicy {
     /// The variable must be mapped to an attribute, so a missing mapping is an error.
     Attribute,
-    /// The variable needs no mapping. Either the importer handles it itself, or it has no effect on a run.
+    /// The variable needs no mapping, because the importer already handles it (such as `ansible_host`), or because it
+    /// has no effect on a run.
     Builtin,
     /// The variable is rejected. The string is a hint that tells the user what to use instead.
     Replaced(&'static str),
@@ -41,8 +42,8 @@ pub(super) enum UnmappedPolicy {
 /// A mapping of imported variables to attributes.
 ///
 /// A variable sets the attribute with the same name, unless [`Mapping::named`] selects another attribute. It is an
-/// error if a variable matches no attribute, or if an imported host is not in the cluster. To avoid these errors,
-/// ignore the variable or the host.
+/// error if a variable matches no attribute, or if an imported host is not in the cluster. Skip such variables with
+/// `.ignore(…)`, and such hosts with `.ignore_hosts(…)`.
 #[derive(Debug, Clone)]
 #[must_use = "a mapping has no effect until `.apply_to(cluster)` is called"]
 pub struct Mapping<'a> {
@@ -89,8 +90,8 @@ impl<'a> Mapping<'a> {
     }
 
     /// Uses a variable as the [address](crate::model::Host::addr) of each host that has no address yet. Pass
-    /// `inventory_hostname` to use the host's name as its address. This method does not change the address that the
-    /// controller connects to.
+    /// `inventory_hostname` to use the host's name as its address. The controller's SSH target for the host does not
+    /// change.
     #[track_caller]
     pub fn address_from(mut self, variable: impl Into<String>) -> Self {
         self.address = Some((variable.into(), Location::caller()));
@@ -135,9 +136,9 @@ impl<'a> Mapping<'a> {
         self
     }
 
-    /// Sets the attributes of `cluster` from the imported variables. Within one scope, values in the definition
-    /// override imported values, and a later import overrides an earlier one. `--set` and `--inputs` override all of
-    /// these values.
+    /// Sets the attributes of `cluster` from the imported variables. If several values are set at the same scope, such
+    /// as on the same host, the definition overrides imports, and a later import overrides an earlier one. `--set` and
+    /// `--inputs` override all of these values.
     ///
     /// # Errors
     /// Returns all problems at once. Examples are a variable that matches no attribute, a host that is not in the
@@ -172,8 +173,8 @@ impl<'a> Mapping<'a> {
         Ok(import.problems.into_result(import.cluster)?)
     }
 
-    /// Marks `hosts` as having variables that are not yet imported, so that the lint `unapplied-import` can report a
-    /// missing call to [`Mapping::apply_to`].
+    /// Marks `hosts` as having variables that are not yet imported. [`Mapping::apply_to`] clears the mark. If the
+    /// definition never calls that method, the lint `unapplied-import` finds the mark and reports it.
     pub(super) fn mark_unapplied(&self, mut hosts: Hosts) -> Hosts {
         let mut variables = BTreeMap::new();
         for variable in self.sections.iter().flat_map(|section| &section.variables) {
@@ -228,8 +229,9 @@ impl<'a> ImportState<'a> {
         }
     }
 
-    /// Warns if the mapping refers to a variable that is not set in any imported file. The name is probably misspelled.
-    /// Without this warning, `.ignore(["*"])` would silently skip the intended variable.
+    /// Warns if `.named(…)` or `.address_from(…)` names a variable that no imported file sets, which is probably a
+    /// typo. The correctly spelled variable then stays unmapped. That is normally an error, but `.ignore(["*"])` would
+    /// hide it.
     fn warn_about_unknown_variables(&mut self) {
         let variables = self.mapping.sections.iter().flat_map(|section| &section.variables);
         let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect();
@@ -254,8 +256,8 @@ impl<'a> ImportState<'a> {
         }
     }
 
-    /// Clears the "not yet imported" mark that [`Mapping::mark_unapplied`] set on the section's host. Keeps the mark if
-    /// the host was declared by a different file.
+    /// Clears the mark that [`Mapping::mark_unapplied`] set on the host whose variables are in `section`. Keeps the
+    /// mark if the host was declared by a different file, because that file's variables may still need importing.
     fn mark_applied(&mut self, section: &TargetVariables<'_>) {
         if let Target::Host(name) = section.target
             && let Some(&index) = self.hosts.get(name)
@@ -350,9 +352,9 @@ impl<'a> ImportState<'a> {
         }
     }
 
-    /// Converts a variable to an assignment of the attribute `key`. `is_effective` is false if a value with higher
-    /// precedence overrides the variable. In that case, conversion problems are not reported, because an overridden
-    /// value appears only in the output of `explain`.
+    /// Converts a variable to an assignment of the attribute `key`. `is_effective` is false if another value overrides
+    /// the variable. An overridden value is only displayed by `explain` and never used, so problems in converting it
+    /// are not reported.
     fn convert_to_assignment(&mut self, variable: &Variable, key: String, is_effective: bool) -> Option<Assignment> {
         let spec = self.cluster.keys.get(&key)?;
         let result = self

@@ -106,8 +106,8 @@ pub(super) fn check_depth(depth: usize, at: &Location) -> Result<(), Problem> {
     check_limit(depth, MAX_DEPTH, "levels of nesting", at)
 }
 
-/// Adds `problem` to `problems`, unless `MAX_PROBLEMS` has been reached. The limit exists because one mistake in a
-/// generated file can affect thousands of lines.
+/// Adds `problem` to `problems`. Once `MAX_PROBLEMS` is reached, adds only a single notice that further problems are
+/// omitted. The limit exists because one mistake in a generated file can affect thousands of lines.
 pub(super) fn report(problems: &mut Problems, problem: Problem) {
     problems.push(problem_or_limit_notice(problems, problem));
 }

@@ -72,18 +72,20 @@ pub struct AclBuilder {
 /// ```
 ///
 /// The entry uses the syntax of `setfacl`, but the host does not need that program. The path must exist. Symbolic links
-/// are followed. Existing files in a directory are not changed. New files inherit the default entries of their
-/// directory, so use `.after(…)` to create the files after those entries are set. In a sandbox, the result is reported
-/// as unknown.
+/// are followed. An entry on a directory does not change the files that are already in it. Files inherit `default:`
+/// entries only when they are created, so order those files `.after(…)` this resource. In a sandbox, the result is
+/// reported as unknown.
 ///
 /// The permissions are `r`, `w` and `x`. The conditional `X` of `setfacl` is not supported.
 ///
-/// The group bits of the path's mode act as the ACL mask, which limits the permissions of all named users and groups.
-/// Applying an entry adds only that entry's permissions to the mask. `check` rejects a `file` or `directory` whose mode
-/// would remove them from the mask again.
+/// The ACL mask is an upper limit on the permissions of all named users and groups. Applying an entry adds the entry's
+/// permissions to the mask, and no others. The mask is stored in the group bits of the path's mode, so setting the mode
+/// also sets the mask. `check` therefore rejects a `file` or `directory` for this path if its group bits lack the
+/// entry's permissions.
 ///
-/// New files ignore the umask while their directory has default entries. Removing the last default entry for a named
-/// user or group therefore also removes the remaining default entries, unless they differ from the directory's mode.
+/// As long as a directory has any default entries, new files in it ignore the umask. So when the last default entry for
+/// a named user or group is removed, the default entries for the owner, the owning group and others are removed too.
+/// They are kept only if they differ from the directory's mode.
 pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
     AclBuilder {
         path: path.into(),
@@ -181,7 +183,8 @@ fn encode(list: &AclEntries) -> Vec<u8> {
     bytes
 }
 
-/// Sets an entry, or removes it if `permissions` is `None`. Extends the ACL mask only as far as the entry needs.
+/// Sets an entry, or removes it if `permissions` is `None`. If the ACL mask would restrict the new entry, adds the
+/// missing permissions to the mask.
 fn update_entry(list: &mut AclEntries, qualifier: Qualifier, permissions: Option<u16>) {
     let group = list.get(&OWNING_GROUP).copied().unwrap_or_default();
     let mask = list.get(&MASK).copied();
@@ -203,8 +206,8 @@ impl Acl {
         &self.path
     }
 
-    /// Returns `mode` with the entry's permissions added to its group bits, which are the ACL mask. Returns `None` if
-    /// the mask in `mode` does not restrict the entry.
+    /// Returns the mode that the path needs for this entry to take full effect, or `None` if `mode` is sufficient. The
+    /// group bits of a mode are the ACL mask, so they must include the entry's permissions.
     pub(crate) fn required_mode(&self, mode: Mode) -> Option<Mode> {
         let bits = mode.bits() | u32::from(self.permissions.filter(|_| !self.is_default)?) << 3;
         Mode::new(bits).ok().filter(|required| *required != mode)

@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 const UPDATE_ALTERNATIVES: &str = "update-alternatives";
 const LINK_DIRECTORY: &str = "/etc/alternatives";
 
-/// Directories in which the various Linux distributions record alternatives, with one file per generic name.
+/// Directories in which the various Linux distributions record alternatives. Each generic name, such as `editor`, has
+/// one file there.
 const DATABASE_DIRECTORIES: [&str; 4] = [
     "/var/lib/dpkg/alternatives",
     "/var/lib/alternatives",
@@ -26,7 +27,8 @@ const REGISTERED_PROPERTY: &str = "registered";
 const MODE_PROPERTY: &str = "mode";
 const SELECTED_PROPERTY: &str = "selected";
 
-/// A choice for a generic name such as `editor`, managed with `update-alternatives`; see [`alternative()`].
+/// The program that a generic name such as `editor` points to, managed with `update-alternatives`; see
+/// [`alternative()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.alternative", key = name)]
@@ -35,7 +37,8 @@ pub struct Alternative {
     path: AbsPath,
     link: Option<AbsPath>,
     priority: Option<i32>,
-    /// Links that switch together with the generic link (`--slave`). Maps each name to a link path and its target.
+    /// Additional links that switch whenever another alternative is selected (`--slave`), such as the link to a manual
+    /// page. Maps each follower's name to its link path and target.
     followers: BTreeMap<String, (AbsPath, AbsPath)>,
     state: State,
 }
@@ -101,8 +104,8 @@ impl AlternativeBuilder {
         self
     }
 
-    /// Adds a link that switches together with the generic link (`--slave`), for example to select the matching manual
-    /// page.
+    /// Adds a follower (`--slave`): a further link that points to `path` while this alternative is selected. Use it,
+    /// for example, to select the matching manual page.
     pub fn follower(mut self, name: &str, link: &str, path: &str) -> Self {
         let link = self.deferred_error.catch(AbsPath::new(link));
         let paths = link.zip(self.deferred_error.catch(AbsPath::new(path)));
@@ -167,14 +170,15 @@ struct AlternativeGroup {
 #[derive(Debug, Default, PartialEq)]
 struct Choice {
     priority: i32,
-    /// Links that switch together with the generic link (`--slave`). Maps each name to a link path and its target.
+    /// Additional links that are set while this alternative is selected (`--slave`), such as the link to a manual page.
+    /// Maps each follower's name to its link path and target.
     followers: BTreeMap<String, (String, String)>,
 }
 
 impl AlternativeGroup {
-    /// Parses the file that describes a group. The file starts with the mode, the generic link, and the name and link
-    /// of each follower, one value per line. The alternatives follow after an empty line. Each alternative lists its
-    /// path, its priority and the target of each follower.
+    /// Parses the host's record of a generic name, which has one value per line. First come the mode, the generic link,
+    /// and the name and link of each follower (`--slave`). After an empty line, each alternative lists its path, its
+    /// priority and its target for each follower.
     fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         let (is_manual, link) = (lines.next()? == "manual", lines.next()?.to_owned());

@@ -27,8 +27,9 @@ pub struct AptRepository {
     name: String,
     present: bool,
     sources: File,
-    /// The file for the signing key, if the definition contains the key. If the repository must be absent, this field
-    /// lists both possible key files (`.asc` and `.gpg`) for removal.
+    /// Key files that this resource manages. A present repository has one if the definition supplies the key's content,
+    /// and none otherwise. An absent repository lists both possible files (`.asc` and `.gpg`), so that either one is
+    /// removed.
     keys: Vec<File>,
     /// The key file that another resource or package provides.
     signed_by: Option<AbsPath>,
@@ -60,7 +61,7 @@ enum SigningKey {
 
 /// Ensures that apt uses a repository, trusts its signing key and has downloaded its package lists.
 ///
-/// Declares the file `/etc/apt/sources.list.d/NAME.sources`. If the definition contains the key, also declares
+/// Declares the file `/etc/apt/sources.list.d/NAME.sources`. If the key is passed to `.signed_by(…)`, also declares
 /// `/etc/apt/keyrings/NAME.asc` (`.gpg` for a binary key). Both files are owned by root and readable by all users. The
 /// name may contain only letters, digits, `-`, `_` and `.`.
 ///
@@ -80,13 +81,13 @@ enum SigningKey {
 /// # }
 /// ```
 ///
-/// After a change, apt downloads the package lists of this repository only. If the download fails, the previous files
-/// are restored, so that the next run tries again. Packages are installed after all repositories are ready. If a
-/// repository is not ready yet, plans report changes to packages as unknown. apt uses its own proxy settings, or those
-/// in `/etc/environment`. Requires apt 1.1 or later (Debian 9).
+/// When the repository's files change, apt downloads the package lists of this repository only. If the download fails,
+/// the old files are restored, so the next run sees the change again and retries. Packages are installed after all
+/// repositories are set up. Until then, plans report changes to packages as unknown. apt uses its own proxy settings,
+/// or those in `/etc/environment`. Requires apt 1.1 or later (Debian 9).
 ///
-/// apt rejects a repository if another source file configures it with a different key. The packages of some vendors
-/// install such a file. Remove that file, or use its key:
+/// apt rejects a repository if another source file configures the same repository with a different key. Some vendors'
+/// packages install such a file. Either use the key from that file, or remove the file:
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -356,7 +357,8 @@ impl AptRepository {
         self.keys.first().filter(|_| self.present)
     }
 
-    /// Returns all files of the repository. The keys come first, so that apt never sees a repository without its key.
+    /// Returns all files of the repository, in the order in which they are written. The keys come first, so that apt
+    /// never sees a repository without its key.
     fn files(&self) -> impl Iterator<Item = &File> {
         self.keys.iter().chain([&self.sources])
     }

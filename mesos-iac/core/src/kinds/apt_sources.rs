@@ -185,8 +185,8 @@ mod tests {
     const MANAGED_SOURCES: &str = "Types: deb\nURIs: https://example.com/debian\nSuites: stable\nComponents: main\n\
                        Signed-By: /etc/apt/keyrings/own.asc\n";
 
-    /// Test cases. Each has the name and content of a second source file, and the expected error text (`None` if apt
-    /// accepts the file).
+    /// Test cases. Each has the name and content of a source file that exists alongside `MANAGED_SOURCES`, and the
+    /// expected error text (`None` if the two do not conflict).
     const CASES: [(&str, &str, Option<&str>); 13] = [
         (
             "vendor.list",

@@ -40,7 +40,7 @@ pub struct ArchiveFilesBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a shared directory contains the files of an archive. Other files in the directory are kept.
+/// Ensures that a directory contains the files of an archive. Other files in the directory are kept.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -103,8 +103,8 @@ impl ArchiveFilesBuilder {
         self
     }
 
-    /// Copies only the listed files and directories, such as `bin/app`. Omit the leading directories that `.strip(…)`
-    /// removes. Resources that use the listed paths are applied after this resource.
+    /// Copies only the listed files and directories, such as `bin/app`. Write each path without the leading directories
+    /// that `.strip(…)` removes. Resources that use the listed paths are applied after this resource.
     pub fn only<W: Into<String>>(mut self, paths: impl IntoIterator<Item = W>) -> Self {
         self.only.extend(paths.into_iter().map(Into::into));
         self

@@ -11,8 +11,8 @@ use crate::words::{AbsPath, CommandLine, Mode, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// Name patterns of files that never count as fragments. They match hidden files, and files left behind by editors and
-/// package managers.
+/// Name patterns of files that are never included in an assembled file: hidden files, and files left behind by editors
+/// and package managers.
 const IGNORED_NAME_PATTERNS: &str = ".* *~ *.bak *.dpkg-* *.ucf-* *.rpmnew *.rpmsave *.rpmorig";
 
 /// A file that consists of the fragments in a directory; see [`assembled_file()`].
@@ -57,13 +57,14 @@ pub struct AssembledFileBuilder {
 /// Links are followed. Directories, hidden files and leftovers such as `*~`, `*.bak`, `*.dpkg-old` and `*.rpmnew` are
 /// ignored.
 ///
-/// Resources that write or remove fragments are applied first. However, `--prune` removes orphaned fragments only at
-/// the end of a run, so their text stays in the assembled file until the next run. To avoid this delay, make the
-/// fragment directory exclusive.
+/// Resources that write or remove fragments are applied before the file is assembled. The exception is a fragment that
+/// was removed from the definition: `--prune` deletes it only at the end of a run, so its text stays in the assembled
+/// file until the next run. To avoid this delay, declare the fragment directory with `.exclusive()`.
 ///
-/// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644, or 0600 if the
-/// directory or a fragment is not world-readable. With such private fragments, the run fails if the existing file is
-/// world-readable and no mode is declared. If no fragment matches, the run fails instead of emptying an existing file.
+/// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644, or 0600 if any
+/// fragment is private, meaning that not all users can read it. If a fragment is private but the existing file is
+/// world-readable, the run fails unless a mode is declared. If no fragment matches, the run fails instead of emptying
+/// an existing file.
 pub fn assembled_file(path: impl Into<String>) -> AssembledFileBuilder {
     let path = path.into();
     AssembledFileBuilder {
@@ -98,7 +99,8 @@ impl AssembledFileBuilder {
 
     file_methods!();
 
-    /// Sets a command that validates the new file before the old file is replaced. `{}` is the path of the new file.
+    /// Sets a command that validates the new file before the old file is replaced. In the command, `{}` is replaced
+    /// with the path of the new file.
     pub fn verify<W: Into<String>>(mut self, command: impl IntoIterator<Item = W>) -> Self {
         self.verify = self.deferred_error.catch(CommandLine::new(command));
         self
@@ -189,7 +191,8 @@ impl AssembledFile {
         Ok(assembly)
     }
 
-    /// Fails if writing the file would expose private fragments, or would empty the file because no fragment matches.
+    /// Fails if writing would put fragments that not all users can read into a world-readable file with no declared
+    /// mode. Also fails if writing would empty the file because no fragment matches.
     fn require_safe_write(&self, assembly: &AssembledContent, current: &[u8], system: &dyn ReadSystem) -> Result<()> {
         let (path, from) = (&self.path, &self.from);
         if assembly.names.is_empty() && !current.is_empty() && current != assembly.content {

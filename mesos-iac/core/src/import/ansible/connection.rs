@@ -67,8 +67,8 @@ fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Pr
     }
 }
 
-/// Returns the policy for a variable that is not mapped to an attribute. An `ansible_*` setting is accepted if it is
-/// supported or has no effect on a run. All other variables are reported as errors.
+/// Decides what happens to a variable that is not mapped to an attribute. An `ansible_*` setting is accepted if the
+/// importer supports it or if it has no effect on a run. Any other unmapped variable is an error.
 pub(super) fn classify_unmapped_variable(variable: &Variable) -> UnmappedPolicy {
     let Some(name) = variable.name.strip_prefix("ansible_") else {
         return UnmappedPolicy::Attribute;

@@ -92,7 +92,8 @@ struct VariableReader<'a> {
 }
 
 impl VariableReader<'_> {
-    /// Reads `group_vars` or `host_vars`. Returns the variables of each group or host, keyed by its index in `names`.
+    /// Reads `group_vars` or `host_vars`, depending on `kind`. Returns the variables of each group or host, keyed by
+    /// the position of its name in `names`.
     fn read_directory<'n>(
         &mut self,
         parent: &Path,

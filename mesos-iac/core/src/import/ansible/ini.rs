@@ -151,7 +151,8 @@ fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> 
     builder.add_hosts_from_pattern(group, &pattern, variables, at)
 }
 
-/// Splits a host line as Python's `shlex` does. Unlike in a shell, `#` also starts a comment within a word.
+/// Splits a host line into words, as Python's `shlex` does. Unlike in a shell, an unquoted `#` starts a comment even in
+/// the middle of a word.
 fn split_words(builder: &mut Builder, line: &str, at: &Location) -> Result<Vec<String>, Problem> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;

@@ -20,8 +20,8 @@ pub(super) const UNGROUPED: usize = 1;
 pub struct Inventory {
     pub(super) hosts: Vec<InventoryHost>,
     pub(super) groups: Vec<InventoryGroup>,
-    /// Variables from `group_vars`, with one map per directory, keyed by group index. Later directories override
-    /// earlier ones.
+    /// Variables from the `group_vars` directories. Each directory has one map, from a group's index to that group's
+    /// variables. Later directories override earlier ones.
     pub(super) group_files: Vec<BTreeMap<usize, Vec<Variable>>>,
     pub(super) encrypted_files: Vec<Location>,
     pub(super) warnings: Problems,
@@ -187,8 +187,9 @@ impl Inventory {
         &self.warnings
     }
 
-    /// Returns the hosts that match a pattern such as `web:db:!web-3`. Like Ansible, applies all unions first, and then
-    /// the intersections (`&`) and exclusions (`!`), regardless of their order in the pattern.
+    /// Returns the hosts that match a pattern such as `web:db:!web-3`. Like Ansible, first collects the hosts of all
+    /// plain names, and then applies the intersections (`&`) and exclusions (`!`), regardless of the order in the
+    /// pattern.
     fn select_hosts(&self, names: &str) -> Result<impl Iterator<Item = &InventoryHost> + Clone, Problem> {
         let (filters, mut unions): (Vec<&str>, Vec<&str>) = names
             .split([':', ','])

@@ -33,7 +33,8 @@ struct Parser<'a> {
     at: &'a Location,
     depth: usize,
     values: usize,
-    /// True if the text contains `\N{…}`, which cannot be decoded without the table of Unicode names.
+    /// True if the text contains an escape such as `\N{BULLET}`. This parser cannot decode it, because it has no table
+    /// of Unicode character names.
     has_named_character: bool,
 }
 

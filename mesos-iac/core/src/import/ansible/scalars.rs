@@ -123,8 +123,8 @@ fn parse_base_60(text: &str) -> Option<u64> {
     })
 }
 
-/// Returns whether `word` is a YAML timestamp with both date and time. A date without a time is treated as text,
-/// because Ansible prints such a date unchanged.
+/// Returns whether `word` is a YAML timestamp with both date and time. A date alone, such as `2024-01-31`, does not
+/// count: Ansible prints it exactly as written, so it can stay text.
 fn is_timestamp(word: &str) -> bool {
     let has_three_numbers =
         |text: &str, separator| text.splitn(3, separator).filter(|part| starts_with_digit(part)).count() == 3;

@@ -29,7 +29,8 @@ pub(super) fn add_json(builder: &mut Builder, source: &Source) -> Result<(), Pro
     }
 }
 
-/// Returns the entries of a map. A missing value counts as an empty map. `subject` describes the map in error messages.
+/// Returns the entries of `value`, which must be a map. An empty or null value counts as an empty map. `subject`
+/// describes the map in error messages.
 pub(super) fn require_map_entries(value: Data, subject: &str, at: &Location) -> Result<Vec<Variable>, Problem> {
     let problem = || invalid(at, format!("invalid {subject}: expected a map"));
     match value {

@@ -8,7 +8,8 @@ use crate::model::{Problem, Problems};
 use crate::words::Location;
 use std::collections::HashMap;
 
-/// Parses a document. Tries JSON first, as Ansible does, because JSON and YAML 1.1 read some numbers differently.
+/// Parses a YAML document. Like Ansible, reads the document as JSON if it is valid JSON. This matters because JSON and
+/// YAML 1.1 read some numbers differently.
 pub(super) fn parse(source: &Source, warnings: &mut Problems) -> Result<Item, Problem> {
     if json::validate(source).is_ok() {
         return json::parse(source, warnings);

@@ -17,8 +17,8 @@ pub struct AttributeTable {
     warnings: Problems,
 }
 
-/// The attribute values for one target (a host, an appliance or `global`), merged from all of the target's rows and
-/// from the `default` row.
+/// The attribute values for one target: a host, an appliance or `global`. Merges all table rows that name the target.
+/// The table's `default` row fills in missing values.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct AttributeRow {
@@ -38,8 +38,8 @@ impl AttributeTable {
         &self.rows
     }
 
-    /// Returns the `environment` cell of the `global` row. If the cell is set, the row applies only to the hosts in
-    /// that environment.
+    /// Returns the `environment` cell of the `global` row. If the cell is set, the values in that row apply only to the
+    /// hosts in the named environment, instead of to the whole cluster.
     #[must_use]
     pub fn environment(&self) -> Option<&str> {
         self.environment.as_deref()

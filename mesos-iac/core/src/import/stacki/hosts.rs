@@ -39,8 +39,8 @@ pub struct TableHost {
     /// Location of the host's first row in the table.
     pub at: Location,
     /// Non-blank cells of the host, except those in the columns `NAME` and `DEFAULT`. Each variable is named after its
-    /// column in lower case, such as `rack`. Columns of the default interface keep their plain names, such as `ip`.
-    /// Columns of other interfaces get the interface name as a prefix, such as `eth1.ip`.
+    /// column in lower case, such as `rack`. A host has one row per network interface. The default interface's cells
+    /// get plain names, such as `ip`. For other interfaces, the name has a prefix, such as `eth1.ip`.
     pub variables: Vec<Variable>,
 }
 
