@@ -11,7 +11,8 @@ use std::borrow::Cow;
 /// Directory in which simulated hosts record the state that a real host keeps in its kernel or on its disks.
 const SIMULATED_STATE_DIRECTORY: &str = "/run/mesos-iac-simulated";
 
-/// Returns whether the host has a kernel and tools. Sandboxes and fake hosts have only files.
+/// Returns whether the host is real, which means that it has a kernel and can run commands. Sandboxes and fake hosts
+/// have only files.
 pub(super) fn is_real_host(system: &dyn ReadSystem) -> Result<bool> {
     Ok(system.runs_commands() && exists(system, "/proc/sys")?)
 }
@@ -121,7 +122,8 @@ pub(super) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
     stdout_or_error(words, system.run(&invoke(words.iter().copied())?)?).map(drop)
 }
 
-/// The output of `blkid` for a device or image file. It identifies the content, such as a file system.
+/// The output of `blkid` for a device or image file. The output identifies the content of the device, such as a file
+/// system.
 pub(super) struct Signature(String);
 
 impl Signature {
@@ -145,15 +147,16 @@ impl Signature {
         variable_value(&self.0, name)
     }
 
-    /// Describes the content, such as `ext4` or `a gpt partition table`. Returns `None` if the device has no known
-    /// content.
+    /// Describes the content of the device, such as `ext4` or `a gpt partition table`. Returns `None` if `blkid`
+    /// recognized no content.
     pub(super) fn describe_content(&self) -> Option<String> {
         let table = || self.tag("PTTYPE").map(|kind| format!("a {kind} partition table"));
         self.tag("TYPE").map(str::to_owned).or_else(table)
     }
 }
 
-/// Returns the error for a missing object. During a plan, an earlier resource may still create the object.
+/// Returns the error for a missing object. If an earlier resource may create the object, a plan reports this error as
+/// an unknown result instead of a failure.
 pub(super) fn missing_error(what: &str, name: &str) -> Error {
     let (what, name) = (what.to_owned(), name.to_owned());
     SystemError::Missing { what, name }.into()

@@ -52,8 +52,8 @@ impl Rows {
         self.find_first::<0>(key).is_some()
     }
 
-    /// Returns the privilege names that `SHOW PRIVILEGES` listed. Unlike other rows, these rows do not start with a
-    /// lower-case tag, so they are recognized by their initial capital letter.
+    /// Returns the privilege names that `SHOW PRIVILEGES` listed. Its rows have no tag, but they are the only rows that
+    /// start with a capital letter, because all tags are in lower case.
     pub(super) fn privilege_names(&self) -> impl Iterator<Item = &str> {
         let names = self.find_all(&[]).map(|[name]| name);
         names
@@ -66,7 +66,8 @@ impl Rows {
 pub(super) struct Client {
     server: &'static str,
     invocation: Invocation,
-    /// Statements that start each session, so that server and database settings do not affect it.
+    /// Statements that run at the start of each session. They override server and database settings that would affect
+    /// the later statements.
     preamble: &'static str,
     /// The SQL statement that makes a session read-only.
     read_only: &'static str,
@@ -194,8 +195,8 @@ impl Postgres {
         Effect::Object(format!("PostgreSQL {noun}"), self.resource_key(name))
     }
 
-    /// Returns a marker effect for ordering. A resource that reads this effect is applied before any user declared with
-    /// `.absent()` is dropped.
+    /// Returns an effect that only orders resources. A resource that reads this effect is applied first, and the users
+    /// that are declared with `.absent()` are dropped afterwards.
     pub(super) fn dropped_users_effect(self) -> Effect {
         self.object_effect("users", "to drop")
     }
@@ -260,7 +261,8 @@ impl Mysql {
         format!("{}@{}", Self::quote_string(user), Self::quote_string(host))
     }
 
-    /// Doubles the backslashes in a name, as the client does in its output. Valid names need no other escaping.
+    /// Doubles the backslashes in a name, so that the name can be compared with the client's output. The client escapes
+    /// no other character of a valid name.
     pub(super) fn escape_like_client_output(name: &str) -> String {
         name.replace('\\', "\\\\")
     }
@@ -375,8 +377,8 @@ pub(super) fn existence_diff(exists: bool, present: bool) -> Diff {
     diff
 }
 
-/// Checks the resource again, and fails if a difference remains. Servers accept some statements without making the
-/// change.
+/// Checks the resource again after a change, and fails if it still differs from the desired state. This is needed
+/// because servers accept some statements without making the change.
 pub(super) fn require_converged(resource: &dyn Converge, system: &dyn ReadSystem, hint: &str) -> Result<()> {
     let Check::Change(diff) = resource.check(system)? else {
         return Ok(());
@@ -391,8 +393,8 @@ pub(super) fn require_converged(resource: &dyn Converge, system: &dyn ReadSystem
 /// Defines a builder's `port` method. The builder must wrap a resource that has a `server` field.
 macro_rules! port_method {
     () => {
-        /// Selects one of several servers on the host by port number. The name of a server's socket includes this
-        /// number.
+        /// Selects the server by its port, if the host runs several servers. The port also identifies the server's Unix
+        /// socket, whose name contains the port number.
         pub const fn port(mut self, port: u16) -> Self {
             self.0.server.port = Some(port);
             self

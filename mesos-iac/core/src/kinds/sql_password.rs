@@ -1,5 +1,5 @@
-//! The hashes that database servers store instead of passwords. The hashes are computed and verified in this module, so
-//! that no server and no log receives a password.
+//! Computes and verifies the hashes that database servers store instead of passwords. The server receives only the
+//! hash, so the password cannot end up in a log.
 
 use crate::model::{Error, ReadSystem, Result, hex};
 use crate::words::Secret;
@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 const SCRAM_PREFIX: &str = "SCRAM-SHA-256$";
 const SCRAM_ITERATIONS: u32 = 4096;
 
-/// Maximum number of iterations for verifying a stored hash. A database user can store a hash with any iteration count,
+/// Maximum iteration count of a stored hash that this module verifies. A database user can store a hash with any count,
 /// and verifying a hash with a huge count would block the run.
 const MAX_ITERATIONS: u32 = 1_000_000;
 
@@ -35,8 +35,8 @@ impl Password {
         }
     }
 
-    /// Like [`Self::reveal`], but rejects passwords that a PostgreSQL client might alter by Unicode normalization
-    /// before hashing (RFC 4013).
+    /// Like [`Self::reveal`], but rejects passwords that Unicode normalization (RFC 4013) might alter. PostgreSQL
+    /// clients normalize a password before hashing it, and this module does not, so the hashes would differ.
     pub(super) fn reveal_for_postgres(system: &dyn ReadSystem, secret: &Secret) -> Result<Self> {
         let password = Self::reveal(system, secret)?;
         match password.0.chars().all(|c| c.is_ascii() || ('À'..='ÿ').contains(&c)) {

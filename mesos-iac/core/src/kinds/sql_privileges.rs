@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const GRANT_OPTION: &str = "GRANT OPTION";
 const ALL: &str = "ALL";
 
-/// Pairs of (alias, listed name). Some servers accept the alias but report the privilege under the listed name.
+/// Alternative names of privileges, as pairs of (alias, reported name). Some servers accept the alias in a statement,
+/// but use the second name when they list privileges.
 const ALIASES: [(&str, &str); 4] = [
     ("TEMP", "TEMPORARY"),
     ("REPLICATION CLIENT", "BINLOG MONITOR"),
@@ -34,14 +35,15 @@ pub(super) struct HeldPrivileges {
     /// All privileges that the server supports for this type of object.
     pub(super) known: BTreeSet<String>,
     pub(super) objects: u64,
-    /// Two counts for each privilege: the number of objects on which the user has it, and the number of objects on
-    /// which the user may grant it.
+    /// Two counts for each privilege: the number of objects on which the user has the privilege, and the number on
+    /// which the user may also grant it to others.
     pub(super) counts: BTreeMap<String, (u64, u64)>,
 }
 
 impl HeldPrivileges {
-    /// Records that the user has `grants` on `objects` more objects. Each grant is a privilege name and a flag that is
-    /// `true` if the user may grant the privilege to others. Duplicate grants count once.
+    /// Records a group of objects on which the user has the same `grants`. `objects` is the size of the group. Each
+    /// grant is a privilege name and a flag that is `true` if the user may grant the privilege to others. Duplicate
+    /// grants count once.
     pub(super) fn add<'g>(&mut self, grants: impl Iterator<Item = (&'g str, bool)>, objects: u64) {
         let mut merged = BTreeMap::<&str, bool>::new();
         for (name, is_grantable) in grants {
@@ -90,7 +92,8 @@ impl Privileges {
         })
     }
 
-    /// Validates the declaration. `allowed` is `None` if only the server knows the possible privileges.
+    /// Validates the declared privileges. `allowed` lists the valid privilege names, or is `None` if only the server
+    /// knows them.
     pub(super) fn validate(&self, allowed: Option<&[&str]>) -> Result<()> {
         for name in self.grant.iter().chain(&self.revoke).filter(|name| *name != ALL) {
             let is_words = name.starts_with(|c: char| c.is_ascii_uppercase())
@@ -123,8 +126,8 @@ impl Privileges {
         Ok(())
     }
 
-    /// Returns the privileges to grant and the privileges to revoke. If one of `.grant(…)` and `.revoke(…)` contains
-    /// `ALL`, the privileges named in the other are exceptions.
+    /// Returns the privileges to grant and the privileges to revoke. `ALL` excludes the privileges that the opposite
+    /// list names: granting `ALL` and revoking `DELETE` grants everything except `DELETE`.
     fn resolve_grants_and_revokes<'h>(
         &self,
         held: &'h HeldPrivileges,
@@ -164,7 +167,7 @@ impl Privileges {
     }
 
     /// Returns the `GRANT` and `REVOKE` statements that turn `held` into the declared privileges. `revoke_option` is
-    /// the server's SQL name for the grant option.
+    /// the text after `REVOKE` that revokes the grant option, such as `GRANT OPTION FOR ALL`.
     pub(super) fn statements(
         &self,
         held: &HeldPrivileges,
@@ -194,8 +197,8 @@ impl Privileges {
         Ok(statements)
     }
 
-    /// Returns whether the user has none of the privileges to grant yet. Pruning may revoke them only in that case,
-    /// because otherwise the user would lose a privilege held before.
+    /// Returns whether all privileges to grant are new to the user. Only then may pruning revoke them later. Otherwise,
+    /// pruning would take away a privilege that this resource did not add.
     pub(super) fn are_all_grants_new(&self, held: &HeldPrivileges) -> Result<bool> {
         let grant = self.resolve_grants_and_revokes(held)?.0;
         Ok(!grant.is_empty() && grant.iter().all(|name| held.counts_of(name).0 == 0))

@@ -101,8 +101,8 @@ impl SudoRuleBuilder {
     }
 }
 
-/// Formats a user or group name for `sudoers`. Quotes the name if it has special characters, as names from a directory
-/// service may.
+/// Formats a user or group name for `sudoers`. Quotes the name if it has special characters, which can occur in names
+/// from a directory service such as LDAP.
 fn format_account(prefix: &str, name: &str) -> Result<String> {
     super::builder::validate_account_name(name)?;
     if name.contains(['"', '\\']) || name.starts_with(['%', '#', '!']) {

@@ -50,9 +50,9 @@ pub struct SwapBuilder(Swap);
 /// # }
 /// ```
 ///
-/// A device is formatted only if it has no signature, such as that of a file system. An existing file must already be a
-/// swap file. `swap("*").absent()` turns off all swap areas and removes their entries from `/etc/fstab`, but deletes no
-/// files. In a sandbox, only the entry in `/etc/fstab` is managed.
+/// A device is formatted only if `blkid` finds no content on it, such as a file system. An existing file must already
+/// be a swap file. `swap("*").absent()` turns off all swap areas and removes their entries from `/etc/fstab`, but
+/// deletes no files. In a sandbox, only the entry in `/etc/fstab` is managed.
 pub fn swap(path: impl Into<String>) -> SwapBuilder {
     let path = path.into();
     SwapBuilder(Swap {
@@ -148,8 +148,9 @@ impl Swap {
             .collect())
     }
 
-    /// Returns the desired `/etc/fstab` entry, normally `current` with the declared priority. If `will_format` is set,
-    /// builds a new entry instead, because `current` may refer to a UUID or label that formatting changes.
+    /// Returns the desired `/etc/fstab` entry. This is normally the `current` entry, updated with the declared
+    /// priority. If the area will be formatted, builds a new entry instead: `current` may name the area by UUID or
+    /// label, and formatting changes both.
     fn desired_entry(&self, current: Option<&FstabEntry>, will_format: bool) -> Option<FstabEntry> {
         let mut entry = current.filter(|_| !will_format).cloned().unwrap_or_else(|| FstabEntry {
             source: self.path.clone(),
@@ -202,7 +203,8 @@ impl Swap {
         Err(Error::message(format!("cannot use {} for swap: {problem}", self.path)))
     }
 
-    /// Creates the file under a temporary name, so that an interrupted run leaves no incomplete swap file.
+    /// Creates the swap file. Writes it under a temporary name and then renames it, so that an interrupted run leaves
+    /// no incomplete file at the final path.
     fn create_file(&self, bytes: u64, system: &dyn System) -> Result<()> {
         let draft = AbsPath::new(format!("{}.mesos-iac-new", self.path))?;
         let attributes = PathAttributes {

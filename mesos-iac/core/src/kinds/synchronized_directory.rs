@@ -16,7 +16,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// Maximum total size of the files in MiB. The limit is low because the files are part of each host's catalog.
+/// Maximum total size of the source files in MiB. The limit is low because their content is copied into the catalog of
+/// each host.
 const MAX_MEBIBYTES: u64 = 8;
 
 /// Maximum number of files, directories and links in the source directory.
@@ -40,8 +41,8 @@ pub struct SynchronizedDirectory {
 enum Entry {
     Directory,
     Symlink(String),
-    /// A file. Its content is always in Base64, so that no text in it is mistaken for the placeholder of an observed
-    /// value.
+    /// A file. Even text content is stored in Base64, because plain text could be mistaken for a placeholder, which the
+    /// host would replace with an observed value.
     File {
         base64: String,
         executable: bool,
@@ -80,9 +81,9 @@ pub struct SynchronizedDirectoryBuilder {
 /// content.
 ///
 /// New entries belong to root. Their mode is 0755 for directories and executable files, and 0644 for other files,
-/// regardless of the controller's umask. Existing entries keep their attributes, except that a file is executable only
-/// if its source is. Links are copied as links. Paths that other resources declare are left to those resources. The
-/// parent directory must exist.
+/// regardless of the controller's umask. Existing entries keep their attributes, except that a file's execute
+/// permission follows the source file. Links are copied as links. Paths that other resources declare are left to those
+/// resources. The parent directory of `path` must exist.
 pub fn synchronized_directory(path: impl Into<String>) -> SynchronizedDirectoryBuilder {
     SynchronizedDirectoryBuilder {
         path: path.into(),
@@ -102,7 +103,8 @@ impl SynchronizedDirectoryBuilder {
 
     tree_methods!();
 
-    /// Removes all entries that the source lacks, unless they are excluded or declared by other resources.
+    /// Removes all entries on the host that are not in the source directory. Excluded entries and entries that other
+    /// resources declare are kept.
     pub const fn exclusive(mut self) -> Self {
         self.existing = ExistingEntryPolicy::Remove;
         self
@@ -150,7 +152,8 @@ fn read_error(path: &Path, reason: impl std::fmt::Display) -> Error {
     Error::message(format!("cannot read {} on the controller: {reason}", path.display()))
 }
 
-/// Lists the entries below a directory. Fails as soon as a limit is exceeded, before any file is read.
+/// Lists the entries below `top`, without reading any file content. Fails as soon as the number of entries or their
+/// total size exceeds its limit.
 fn list_source_entries(top: &Path, options: &TreeOptions) -> Result<Vec<(String, fs::Metadata)>> {
     let (mut entries, mut bytes) = (Vec::new(), 0);
     let mut pending = vec![(String::new(), top.to_owned())];

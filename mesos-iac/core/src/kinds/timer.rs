@@ -17,8 +17,8 @@ pub struct TimerBuilder {
 
 /// Ensures that the unit file of a systemd timer exists. Declares the [`File`] `/etc/systemd/system/NAME.timer`.
 ///
-/// A timer starts the service with the same name. Declare three resources: the service unit, the timer, and a
-/// [`service`](super::service()) that starts the timer.
+/// A timer starts the service with the same name. Declare three resources: the service's unit file, the timer, and a
+/// [`service`](super::service()) resource for `NAME.timer`, which activates the timer.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -31,8 +31,8 @@ pub struct TimerBuilder {
 /// # }
 /// ```
 ///
-/// The timer belongs to `timers.target`, so `.enabled()` starts it at boot. By default, systemd may start the service
-/// up to a minute late; see [`accuracy`](TimerBuilder::accuracy).
+/// The timer file sets `WantedBy=timers.target`, so `.enabled()` on the `service` resource activates the timer at boot.
+/// By default, the timer may fire up to a minute late; see [`accuracy`](TimerBuilder::accuracy).
 pub fn timer(name: impl AsRef<str>) -> TimerBuilder {
     let name = name.as_ref();
     let stem = name.strip_suffix(".timer").unwrap_or(name);

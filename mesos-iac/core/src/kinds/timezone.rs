@@ -43,8 +43,8 @@ pub struct TimezoneBuilder(Timezone);
 /// ```
 ///
 /// Sets the link `/etc/localtime`, and updates `/etc/timezone` if that file exists. The zone must already be installed,
-/// from the package `tzdata`. Many services read the zone only when they start. The machine keeps the zone if the
-/// resource is removed from the definition.
+/// from the package `tzdata`. Many services read the zone only when they start, so they need a restart after a change.
+/// The host keeps the zone if the resource is removed from the definition.
 pub fn timezone(name: impl Into<String>) -> TimezoneBuilder {
     TimezoneBuilder(Timezone { name: name.into() })
 }

@@ -41,10 +41,10 @@ pub struct TmpfilesBuilder {
 /// # }
 /// ```
 ///
-/// The entries are stored in `/etc/tmpfiles.d/NAME.conf`, and applied with `systemd-tmpfiles --create` when they
-/// change. They are also applied if the path of a `d`, `D`, `f`, `p` or `L` entry is missing, or has the wrong mode or
-/// owner. Pruning removes the configuration file, but keeps the created paths. In a sandbox, only the configuration
-/// file is written.
+/// The entries are stored in `/etc/tmpfiles.d/NAME.conf`. A run calls `systemd-tmpfiles --create` if the entries have
+/// changed. It also does so if a path is missing or has the wrong mode or owner, but checks this only for entries of
+/// type `d`, `D`, `f`, `p` and `L`. Pruning removes the configuration file, but keeps the created paths. In a sandbox,
+/// only the configuration file is written.
 pub fn tmpfiles(name: impl Into<String>) -> TmpfilesBuilder {
     TmpfilesBuilder {
         name: name.into(),
@@ -116,7 +116,8 @@ fn check_entry(line: &str) -> Result<()> {
 }
 
 /// Returns the path that a `d`, `D`, `f`, `p` or `L` entry creates, and the path's attributes. Returns `None` for other
-/// entries. Also returns `None` if the path has specifiers or escapes, because only systemd can interpret those.
+/// entries. Also returns `None` if the path has specifiers (`%`) or escapes (`\`), because only systemd can interpret
+/// those.
 fn created_path(line: &str) -> Option<(AbsPath, PathAttributes)> {
     let mut fields = line.split_whitespace();
     let kind = fields.next()?.trim_end_matches(['+', '=']);

@@ -65,7 +65,8 @@ impl ToolOptions {
 /// Defines the methods `user`, `variable` and `timeout` for a builder that has [`ToolOptions`] in its field `tool`.
 macro_rules! tool_methods {
     () => {
-        /// Sets the user who runs the tool. If the resource creates a directory, this user owns it. Defaults to root.
+        /// Sets the user who runs the tool. Defaults to root. If the resource creates a directory, this user owns the
+        /// directory.
         pub fn user(mut self, user: &str) -> Self {
             self.tool.set_user(user);
             self
@@ -134,16 +135,16 @@ impl Tool {
         })
     }
 
-    /// Returns a copy without the variables that contain secrets. The inverse resource uses this copy, because it is
-    /// applied during pruning, when secrets are not available.
+    /// Returns a copy without the variables that contain secrets. Pruning uses this copy to undo the resource, because
+    /// secrets are not available during pruning.
     pub(super) fn without_secrets(&self) -> Self {
         let mut tool = self.clone();
         tool.variables.retain(|_, value| value.plain_bytes().is_some());
         tool
     }
 
-    /// Creates a missing directory and makes the tool's user its owner. The tool itself may lack the permission to
-    /// create the directory.
+    /// Creates the directory `path` if it is missing, owned by the user who runs the tool. That user may lack the
+    /// permission to create the directory, so this cannot be left to the tool.
     pub(super) fn create_directory(&self, system: &dyn System, path: &AbsPath) -> Result<()> {
         if system.entry(path)?.is_some() {
             return Ok(());
@@ -181,8 +182,8 @@ impl ToolCall {
         self.stdout_or_error(&self.probe(system)?, system)
     }
 
-    /// Like [`ToolCall::query`], but caches the output. Resources that pass the same arguments and private data share a
-    /// single run of the command.
+    /// Like [`ToolCall::query`], but caches the output, so that identical calls from several resources run the command
+    /// only once. Calls are identical if both `invocation` and `data` match.
     pub(super) fn query_cached(&self, system: &dyn ReadSystem) -> Result<Arc<String>> {
         let data = &self.data;
         let key = (
@@ -232,8 +233,8 @@ pub(super) fn render_variables(sources: VariableSources, host: &HostView<'_>) ->
     sources.into_iter().map(render).collect()
 }
 
-/// Fails if `is_valid` is false, unless `text` contains the placeholder of an observed value. The host validates such
-/// text later, when the value is known.
+/// Fails if `is_valid` is false. Never fails if `text` contains a placeholder for an observed value, because that value
+/// is not known yet. The host validates the text once the value is filled in.
 pub(super) fn require_valid(is_valid: bool, noun: &str, text: &str, expected: &str) -> Result<()> {
     match is_valid || find_placeholders(text).next().is_some() {
         true => Ok(()),

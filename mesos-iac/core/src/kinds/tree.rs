@@ -57,9 +57,11 @@ pub(super) struct TreeOptions {
     pub(super) file_mode: Option<Mode>,
     pub(super) directory_mode: Option<Mode>,
     pub(super) excluding: Vec<String>,
-    /// Relative paths that other resources manage. These paths are known only after the catalog is compiled.
+    /// Relative paths in the tree that other resources manage. This set is filled in only after the catalog is
+    /// compiled.
     pub(super) declared: BTreeSet<String>,
-    /// Relative paths that other resources need. An exclusive tree keeps these paths and everything below them.
+    /// Relative paths that other resources create or edit without fully managing them. When the tree removes entries
+    /// that are not in its source, it keeps these paths and everything below them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) kept: BTreeSet<String>,
     /// Relative paths of the files that other resources edit.
@@ -140,8 +142,8 @@ pub(super) fn relative_name<'p>(path: &'p AbsPath, top: &AbsPath) -> Option<&'p 
     path.is_within(top).then(|| rest.trim_start_matches('/'))
 }
 
-/// Returns the error for a required path that is missing. On a simulated host, the error reports an unknown result
-/// instead of a failure, because such a host lacks the files that packages install.
+/// Returns the error for a required path that is missing. A simulated host lacks the files that packages install, so
+/// the path might exist on a real host. On a simulated host, the error therefore means "unknown" rather than "failed".
 pub(super) fn missing_path_error(path: &AbsPath, system: &dyn ReadSystem) -> Error {
     let error = match system.is_simulated() {
         true => SystemError::Unknowable {
@@ -240,8 +242,8 @@ impl Tree<'_> {
         self.options.attributes(declared.or(inherited))
     }
 
-    /// Returns the existing entry at an item's path. If the item is a directory, a link to a directory is followed,
-    /// except with [`Existing::Remove`].
+    /// Returns the existing entry at an item's path. If the item is a directory but the host has a link to a directory
+    /// there, returns the link's target instead. With `ExistingEntryPolicy::Remove`, links are never followed.
     fn find_existing_entry(&self, item: &SourceItem, system: &dyn ReadSystem) -> Result<(AbsPath, Option<PathEntry>)> {
         let path = self.path.join(&item.name)?;
         let entry = system.entry(&path)?;
@@ -329,8 +331,8 @@ impl Tree<'_> {
         Ok(diff)
     }
 
-    /// Returns whether an existing entry of type `current` must not be replaced by the item, which has a different
-    /// type.
+    /// Returns whether it is forbidden to replace the existing entry with `item`. `current` is the type of that entry,
+    /// and differs from the type of `item`.
     fn is_conflict(&self, item: &SourceItem, current: &PathKind) -> bool {
         match current {
             PathKind::Other => true,
@@ -486,8 +488,8 @@ pub(super) fn owner_effects(top: &AbsPath, options: &TreeOptions, existing: Exis
     effects.provide(Effect::Path(top.clone())).read_if(entries)
 }
 
-/// Returns the diff that removes a tree. Fails if the tree has entries that are not in `names`, because they may hold
-/// data.
+/// Returns the diff that removes the tree at `top`. `names` lists the entries that came from the source. Fails if the
+/// tree has any other entry, because removing it could destroy data.
 pub(super) fn compare_removal(top: &AbsPath, names: &BTreeSet<&str>, system: &dyn ReadSystem) -> Result<Diff> {
     let mut diff = Diff::new();
     for found in list_tree(system, top, &|_| false, MAX_ENTRIES)? {

@@ -50,8 +50,8 @@ pub struct UfwBuilder {
 /// ```
 ///
 /// Properties that are not set are left unchanged. The resource is applied after all [`ufw_rule`](super::ufw_rule())
-/// resources of the host, and is skipped if one of them fails. `--prune` disables ufw if a run enabled it, but leaves
-/// the policies unchanged.
+/// resources of the host, and is skipped if one of them fails. If a run enabled ufw, `--prune` disables ufw again, but
+/// does not restore the default policies.
 pub fn ufw() -> UfwBuilder {
     UfwBuilder {
         ufw: Ufw {

@@ -236,7 +236,8 @@ impl Traffic {
         if self.is_outgoing { "out" } else { "in" }
     }
 
-    /// Returns the `ufw` arguments that select this traffic. They follow the action on the command line.
+    /// Returns the `ufw` arguments that select this traffic. On the command line, they come after the action, such as
+    /// `allow`.
     fn arguments(&self) -> Vec<&str> {
         let mut words = Vec::new();
         if !self.is_routed || self.interface.is_some() {

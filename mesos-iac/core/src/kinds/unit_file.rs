@@ -37,10 +37,10 @@ pub struct UnitFileBuilder {
 /// # }
 /// ```
 ///
-/// Settings are written in the order in which you add them, and repeated settings are kept. Their names and values are
-/// not checked: use `systemd-analyze verify`. The file is owned by root and has mode 0644, or 0600 if it contains a
-/// secret. systemd reloads the file before a declared service is started or restarted. For a drop-in, you must also
-/// declare the directory `/etc/systemd/system/UNIT.d`.
+/// Settings are written in the order in which you add them. A setting that you add twice is written twice. Names and
+/// values are not checked: use `systemd-analyze verify`. The file is owned by root and has mode 0644, or 0600 if it
+/// contains a secret. systemd reloads the file before a `service` resource starts or restarts a unit. For a drop-in,
+/// you must also declare the directory `/etc/systemd/system/UNIT.d`.
 pub fn unit_file(name: impl AsRef<str>) -> UnitFileBuilder {
     UnitFileBuilder {
         name: full_unit_name(name.as_ref()),
@@ -60,7 +60,8 @@ impl UnitFileBuilder {
         self
     }
 
-    /// Adds a setting to a section: `.set("Socket", "ListenStream", "8080")`. An empty value resets earlier values.
+    /// Adds a setting to a section: `.set("Socket", "ListenStream", "8080")`. An empty value makes systemd discard the
+    /// earlier values of that key.
     pub fn set(mut self, section: &str, key: &str, value: impl AsRef<str>) -> Self {
         if let Some(setting) = self.deferred_error.catch(check_setting(section, key, value.as_ref())) {
             match self.sections.iter_mut().find(|(name, _)| name == section) {

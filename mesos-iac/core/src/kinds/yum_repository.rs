@@ -19,8 +19,8 @@ pub struct YumRepository {
     name: String,
     present: bool,
     definition: File,
-    /// File for the signing key. Set if the declaration supplies the key's content. Also set if the repository must be
-    /// absent, so that the key file is removed.
+    /// File for the signing key. This is `Some` in two cases: the declaration supplies the key's content, or the
+    /// repository is declared absent and its key file must be removed.
     key: Option<File>,
 }
 
@@ -78,8 +78,8 @@ pub fn yum_repository(name: impl Into<String>) -> YumRepositoryBuilder {
 }
 
 impl YumRepositoryBuilder {
-    /// Sets the address of the repository. yum replaces `$releasever` and `$basearch`. The address is optional if
-    /// [`option`](Self::option) sets `metalink` or `mirrorlist`.
+    /// Sets the URL of the repository. The URL may contain yum's variables `$releasever` and `$basearch`. No URL is
+    /// needed if [`option`](Self::option) sets `metalink` or `mirrorlist`.
     pub fn base_url(mut self, url: &str) -> Self {
         self.base_url = self
             .deferred_error
@@ -260,7 +260,8 @@ impl YumRepository {
         self.key.as_ref().filter(|_| self.present)
     }
 
-    /// Returns all files of the repository. The key comes first, so that yum never sees a repository without its key.
+    /// Returns the repository's files in the order in which they are written. The key comes first, so that yum never
+    /// sees a repository without its key.
     fn files(&self) -> impl Iterator<Item = &File> {
         self.key.iter().chain([&self.definition])
     }

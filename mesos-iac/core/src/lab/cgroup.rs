@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// A control group (cgroup). Contains the group's directory in each cgroup hierarchy that systemd uses.
+/// A control group (cgroup). A machine can mount several cgroup hierarchies, so this type stores one directory for each
+/// hierarchy that systemd uses.
 #[derive(Debug, Clone)]
 pub(super) struct Cgroup(Vec<PathBuf>);
 

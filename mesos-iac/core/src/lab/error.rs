@@ -31,8 +31,8 @@ pub enum LabError {
     /// The lab cannot assign a host's declared address.
     #[error("{0} cannot have the address {1} in the lab: {2}")]
     Address(HostName, IpAddr, String),
-    /// A host declares an address that an existing host already uses, for example after a rename. The fields are the
-    /// new host and the existing host.
+    /// A host declares an address that an existing host already uses, for example because the host was renamed in the
+    /// definition. The fields are the new host and the existing host.
     #[error("{0} cannot have its address in the lab: {1} has that address")]
     AddressInUse(HostName, HostName),
     /// The host already exists, but was created with a different value for a setting. The fields are the host and the

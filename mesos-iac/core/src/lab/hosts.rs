@@ -1,7 +1,8 @@
 //! Operations on the hosts of a lab.
 //!
-//! Locks are always taken in this order: the lab, then one host, then the state that all hosts share. Removing the lab
-//! takes the lab's lock in exclusive mode. Other operations that need this lock take it in shared mode.
+//! There are three types of lock, which are always taken in this order: the lock of the whole lab, the lock of one
+//! host, and the lock of the state that all hosts share. Only removing the lab takes the first lock in exclusive mode,
+//! so other operations can run in parallel.
 
 use super::cgroup::Cgroup;
 use super::container::{Container, LockedHost, nsenter_command};
@@ -115,8 +116,9 @@ impl Lab {
         self
     }
 
-    /// Switches the lab to a single subnet, 198.18.0.0/16, in the given network namespace. Hosts then have no other
-    /// route, and cannot resolve each other's names. This machine has the address 198.18.0.1.
+    /// Puts all hosts in the subnet 198.18.0.0/16, and uses `namespace` as the name of the lab's network namespace.
+    /// Hosts then have no route beyond that subnet, and cannot resolve each other's names. They reach the machine that
+    /// runs the lab at 198.18.0.1.
     #[must_use]
     pub fn single_subnet(mut self, namespace: &HostName) -> Self {
         self.network = Network {
@@ -203,8 +205,9 @@ impl Lab {
             .or_else(|error| self.require_hosts(std::slice::from_ref(host)).and(Err(error)))
     }
 
-    /// Makes the given kernel parameters writable on a running host, until the host next boots. A parameter that the
-    /// host shares with this machine is simulated by a plain file. Returns the names of the simulated parameters.
+    /// Makes the given kernel parameters writable on a running host, until the host next boots. Writing most parameters
+    /// would also affect the machine that runs the lab, so these are simulated by plain files. Returns the names of the
+    /// simulated parameters.
     pub(crate) fn allow_sysctls(&self, host: &HostName, names: &[&str]) -> Result<Vec<String>> {
         let Some(init) = Container::new(self, host).init_pid() else {
             return Ok(Vec::new());

@@ -26,8 +26,8 @@ pub(super) const LOG_FILE: &str = "proxy.log";
 const FORMAT_VERSION: u32 = 1;
 const PORT: u16 = 3128;
 const MAX_HEAD_BYTES: u64 = 64 * 1024;
-/// Maximum number of entries in `no_proxy`. This limit keeps the value below the kernel's maximum size for an
-/// environment variable.
+/// Maximum number of entries in the environment variable `no_proxy`. The kernel limits the size of a variable, and a
+/// longer list could exceed that size.
 const MAX_NO_PROXY_ENTRIES: usize = 2000;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
@@ -52,8 +52,8 @@ impl Destination {
     }
 
     /// Returns the destinations that the proxy must allow so that hosts can download from an HTTP or HTTPS URL. Omits
-    /// loopback and link-local addresses. The proxy runs outside the lab, so these addresses would lead to this machine
-    /// or its network instead of the lab host.
+    /// loopback and link-local addresses. The proxy connects from outside the lab, so `localhost`, for example, would
+    /// reach the machine that runs the lab instead of the lab host.
     pub fn for_downloads(url: &str) -> BTreeSet<Self> {
         let mut servers = Url::parse(url)
             .and_then(|url| Self::parse_all(url.server).ok())
@@ -201,9 +201,9 @@ impl Settings {
 }
 
 impl Lab {
-    /// Allows hosts to download from `servers` in addition to those already allowed, and starts the lab's proxy if
-    /// necessary. Hosts that were created before the first call do not use this proxy. `upstream` is the external proxy
-    /// that this machine needs to reach the servers. `None` keeps the previous setting.
+    /// Adds `servers` to the servers from which hosts may download, and starts the lab's proxy if necessary. A host
+    /// uses this proxy only if it is created after the first call of this method. `upstream` is a second, external
+    /// proxy through which this machine reaches the servers. If `upstream` is `None`, its previous value is kept.
     ///
     /// The proxy is started by running the current executable again, so the program's `main` must call
     /// `mesos_iac::main`. The calling thread must be in this machine's network namespace, not in the lab's.

@@ -202,7 +202,8 @@ impl Registry {
         machine::replace(&file, &serde_json::to_string(self).context("write", &file)?)
     }
 
-    /// Gives each member an address. `bridge_addresses` are the addresses of this machine in the lab.
+    /// Gives each member an address. No member may use one of the `bridge_addresses`, which belong to the machine that
+    /// runs the lab.
     pub(super) fn reserve(&mut self, members: &[Member], bridge_addresses: &[IpAddr]) -> Result<()> {
         let existing = self.entries.iter().filter(|(_, entry)| entry.spec.is_some());
         let mut owners: BTreeMap<IpAddr, HostName> =

@@ -50,8 +50,8 @@ pub fn check(cluster: &Cluster, compiled: &Compiled) -> Findings {
     findings
 }
 
-/// Runs the rules on two threads, and keeps the order of their findings. More threads would cost memory, because each
-/// thread needs its own copy of all rendered files.
+/// Runs half of the rules on each of two threads, and collects the findings in the order of `rules`. More threads would
+/// cost memory, because each thread needs its own copy of all rendered files.
 fn run_rules<'c>(rules: &[&Rule], cluster: &'c Cluster, compiled: &'c Compiled) -> LintCx<'c> {
     let run = |rules: &[&Rule]| {
         let cx = LintCx::new(cluster, compiled);

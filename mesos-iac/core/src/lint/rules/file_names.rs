@@ -31,7 +31,7 @@ enum NameRule {
 }
 
 /// Directories in which a program ignores some file names. Each tuple has the directory, the program and the rule for
-/// accepted names. `/etc/cron.d` has its own lint, `cron-file-ignored`.
+/// accepted names. `/etc/cron.d` is not listed, because the lint `cron-file-ignored` covers it.
 const NAME_RULES_BY_DIRECTORY: [(&str, &str, NameRule); 52] = [
     (
         "/etc/NetworkManager/conf.d",
