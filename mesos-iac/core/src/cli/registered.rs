@@ -10,7 +10,8 @@ use clap::ArgMatches;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-/// A command that a crate adds to every cluster program. Registered with [`program_command!`](crate::program_command).
+/// A command that a crate adds to every cluster program. Use [`program_command!`](crate::program_command) to define
+/// one.
 #[derive(Debug, Clone, Copy)]
 pub struct ProgramCommand {
     describe: fn() -> clap::Command,
@@ -19,8 +20,8 @@ pub struct ProgramCommand {
 
 inventory::collect!(ProgramCommand);
 
-/// Adds a command to every cluster program that links this crate. The first function describes the name and the
-/// arguments; the second function runs the command.
+/// Adds a command to every cluster program that links the calling crate. Takes two functions: the first returns the
+/// command's `clap` definition, and the second runs the command.
 ///
 /// ```no_run
 /// use mesos_iac::cli::{CommandCx, CommandError, CommandOutput, clap};

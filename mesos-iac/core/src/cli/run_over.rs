@@ -90,8 +90,8 @@ pub(super) fn execute(
     })
 }
 
-/// Installs signal handlers that stop the run, and returns the `Stop` handle that they trigger. Installs no handlers
-/// for a read-only run, which is safe to kill.
+/// Returns a `Stop` handle that signals such as Ctrl-C trigger. For a read-only run, installs no signal handlers,
+/// because such a run is safe to kill.
 pub(super) fn stop_on_interrupt(mode: Mode) -> Stop {
     let stop = Stop::new();
     if !mode.only_looks() && stop_on_signals(&stop).is_err() {
@@ -112,8 +112,8 @@ pub(super) struct HostRun<'r> {
     pub(super) secrets: &'r Secrets,
 }
 
-/// All hosts of a run, with their secrets. Includes supporting hosts, which are not selected but provide values or take
-/// part in a rolling update.
+/// All hosts of a run, with their secrets. Besides the hosts that the user selected, this includes the hosts that
+/// provide values to them or share a rolling update with them.
 struct HostsAndSecrets<'r> {
     roster: Roster<'r>,
     secrets: Secrets,
@@ -393,7 +393,7 @@ impl HostRun<'_> {
     }
 }
 
-/// Raises the open file limit to allow one more connection for each of `hosts` hosts. Connections can exceed
+/// Raises the open file limit so that all `hosts` can be connected at once. There can be more connections than
 /// `--parallel`, because a host stays connected while it waits for other hosts.
 fn raise_open_file_limit(hosts: usize) {
     /// File descriptors per connection: an OpenSSH client needs three pipes and a process handle.
@@ -408,11 +408,12 @@ fn raise_open_file_limit(hosts: usize) {
     setrlimit(Resource::Nofile, limit).ok();
 }
 
-/// Filter that hides most events of supporting hosts. A supporting host is not selected, but a selected host depends on
-/// it. Supporting hosts affect neither the totals nor the exit code.
+/// Filter that hides most events of supporting hosts. These hosts take part in the run only because a host that the
+/// user selected needs them. They affect neither the totals nor the exit code.
 #[derive(Default)]
 struct SupportingHostFilter {
-    /// Supporting hosts that are currently retrying a health check and thereby delay the update of the selected hosts.
+    /// Supporting hosts that are waiting for a health check to pass. The filter shows these waits, because they delay
+    /// the update of the selected hosts.
     checking: BTreeSet<HostName>,
 }
 
@@ -575,7 +576,8 @@ fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, C
     }
 }
 
-/// Checks that each secret value can be written in all formats that the resources use for it, such as a single word.
+/// Checks that each secret fits the format in which the resources write it. For example, a secret that is written as a
+/// single word must not contain spaces.
 fn check_secret_values(catalogs: &[&Catalog], secrets: &Secrets) -> Result<(), CliError> {
     let mut invalid = BTreeMap::<UnfitSecret, SecretUsers<'_>>::new();
     for catalog in catalogs {

@@ -73,8 +73,9 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Orders the resource at `index` after the owner of the nearest managed ancestor of `path`. Also orders it after
-    /// the providers of `path` (such as packages), or else after those of the nearest ancestor that has providers.
+    /// Orders the resource at `index` after the resources that may create the directories of `path`. One is the
+    /// resource that manages the nearest ancestor of `path`. The others, such as packages, provide `path` or, if none
+    /// does, the nearest provided ancestor.
     fn add_parent_edges(&mut self, index: usize, path: &AbsPath) {
         let owner = path
             .ancestors()
@@ -97,9 +98,9 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Adds edges for an `Assertion` or `WaitFor` node that needs a path to be absent. Orders the node after each
-    /// resource that removes the path or one of its ancestors. A resource that creates the path gets no edge, because
-    /// it may depend on the node.
+    /// If the node at `index` is an `Assertion` or `WaitFor` that expects a path to be absent, orders it after the
+    /// resources that remove the path or an ancestor. A resource that creates the path gets no edge, because it may
+    /// need to run after the check.
     fn add_removal_edges(&mut self, index: usize) {
         let nodes = self.nodes;
         let resource: &dyn Any = &*nodes[index].draft.parts.resource;
@@ -188,11 +189,11 @@ impl<'a> AutomaticEdges<'a> {
         }
     }
 
-    /// Orders `reader` after `owner`. Reverses the order if `owner` removes the object that `reader` reads. If the edge
-    /// contradicts a declared dependency, a later step drops it.
+    /// Orders `reader` after `owner`. If `owner` removes the object that `reader` reads, `reader` comes first instead.
+    /// `break_cycles` later drops the edge if it contradicts a declared dependency.
     ///
-    /// Exception: a `reader` of all repositories stays after the removal. Obsolete package manager settings must be
-    /// removed first, because an old repository may conflict with a new one.
+    /// Exception: if `reader` uses the package repositories, as a package does, a removal still comes first. Otherwise
+    /// an obsolete repository could conflict with a new one.
     fn add_edge(&mut self, owner: usize, reader: usize, reason: Reason) {
         let (owned, read) = (&self.nodes[owner].effects, &self.nodes[reader].effects);
         let reads_repositories = read.reads.contains(&Effect::Repositories);

@@ -13,8 +13,8 @@ fn as_edit(node: &Node) -> Option<&Edit> {
     resource.downcast_ref()
 }
 
-/// Finds edits that undo each other, expose a secret, or change a file that another resource manages entirely. Must run
-/// before `values::connect_values_and_conditions`, which removes the nodes' conditions.
+/// Finds edits that undo each other, expose a secret, or change a file that another resource manages entirely. This
+/// check needs the nodes' conditions, so call it before `values::connect_values_and_conditions` removes them.
 pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     let mut files = BTreeMap::<&AbsPath, Vec<&Node>>::new();
@@ -99,9 +99,8 @@ pub(super) fn may_both_apply(one: &Node, two: &Node) -> bool {
     !guards.is_some_and(|(one, two)| one.excludes(two))
 }
 
-/// Finds two edits that contradict each other. Returns the edit that gets undone, followed by the edit that undoes it.
-/// Two conditional edits are compared only if they have the same condition. An unconditional edit is compared with
-/// every edit.
+/// Finds two edits of which one undoes the other, and returns the undone edit first. Edits with different conditions
+/// are not compared, but an edit without a condition is compared with all others.
 fn find_contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     let mut guards = Vec::<&Option<Expression>>::new();
     for node in nodes {
@@ -118,8 +117,8 @@ fn find_contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     })
 }
 
-/// Returns an edge from each edit to the next edit of the same file. The edges follow `order`, so they cannot form a
-/// cycle.
+/// Returns an edge from each edit to the next edit of the same file in `order`. All edges point forward in `order`, so
+/// they cannot form a cycle.
 pub(super) fn edit_edges(nodes: &[Node], order: &[usize]) -> Vec<OrderEdge> {
     let mut latest = HashMap::new();
     let edge = |&then: &usize| {

@@ -5,11 +5,11 @@ use super::node::Node;
 use crate::kinds::{FirewalldDefaultZone, FirewalldRule};
 use std::any::Any;
 
-/// Assigns the declared default zone to each rule that has no zone. The rules can then be applied even before firewalld
-/// switches to that default zone.
+/// Assigns the default zone that the definition declares to each firewalld rule without a zone. Such a rule then goes
+/// into the right zone even while firewalld still has its old default.
 ///
-/// Ignores a default zone that is declared under a condition, because it may not take effect. The rules then run after
-/// the default zone resource, and use firewalld's default zone at that time.
+/// Does nothing if the default zone is declared under a condition, because the condition may be false. Rules without a
+/// zone are then applied after the default zone resource, and go into whichever zone is the default by then.
 pub(super) fn assign_default_zone(nodes: &mut [Node], effects_of: EffectsFn) {
     let declared = nodes.iter().filter(|node| node.draft.guard.is_none()).find_map(|node| {
         let resource: &dyn Any = &*node.draft.parts.resource;

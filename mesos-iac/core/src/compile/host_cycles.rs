@@ -10,8 +10,8 @@ use std::collections::{BTreeSet, HashMap};
 /// Node in the cross-host dependency graph: a host and one of its catalog entries.
 type HostEntry<'c> = (&'c CompiledHost, &'c Entry);
 
-/// Removes the hosts that are part of a cycle. Returns one problem for each group of hosts that wait for each other.
-/// The problem shows the group's shortest cycle.
+/// Removes the hosts that would wait for each other's values in a cycle. Returns one problem for each group of such
+/// hosts, showing the group's shortest cycle.
 pub(super) fn remove_hosts_in_cycles(hosts: &mut Vec<CompiledHost>) -> Vec<Problem> {
     let is_relay = |host: &&CompiledHost| {
         host.catalog.all::<RemoteValue>().next().is_some() && host.catalog.all::<ValueReader>().next().is_some()

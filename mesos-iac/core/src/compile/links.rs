@@ -6,8 +6,8 @@ use std::collections::HashMap;
 /// Maximum number of nested links, as on Linux.
 const MAX_NESTED_LINKS: usize = 40;
 
-/// Finds conflicts caused by the symbolic links in the definition. Through a link, two declared paths can lead to the
-/// same file. A path can also lead into a directory whose unmanaged files are deleted.
+/// Finds conflicts caused by the symbolic links in the definition. A link can make two declared paths refer to the same
+/// file. It can also put a declared file into a directory that would delete the file as unmanaged.
 ///
 /// Links that exist only on the host are checked during the run.
 pub(super) fn find_link_conflicts(nodes: &[Node], host: &HostName) -> Problems {

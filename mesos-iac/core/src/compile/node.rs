@@ -9,8 +9,8 @@ pub(super) struct Node {
     pub(super) effects: Effects,
     pub(super) also: Vec<(Location, String)>,
     pub(super) subscriptions: BTreeSet<Subscription>,
-    /// Other desired states of the same resource. Each has a condition that is mutually exclusive with the condition of
-    /// `draft`.
+    /// Other desired states of the same resource, each under its own condition. None of these conditions can be true
+    /// together with the condition of `draft`.
     pub(super) alternatives: Vec<Branch>,
     /// Description of an anchor. `None` for a resource.
     pub(super) anchor: Option<AnchorLabel>,

@@ -59,9 +59,9 @@ pub(super) struct CyclicEdge {
 
 /// Drops the automatic edges that would create a cycle. Returns the kept edges and the dropped edges.
 ///
-/// Takes linear time if there are no cycles. Otherwise, removes the automatic edges of each cycle, then adds each one
-/// back unless it closes a cycle. Edges guessed from a package's contents are tried last, so they are the most likely
-/// to be dropped.
+/// Takes linear time if there are no cycles. Otherwise, removes all automatic edges that lie on a cycle, and adds them
+/// back one by one, skipping any that would close a cycle again. Edges that only guess what a package contains are
+/// added last, so they are the most likely to be dropped.
 pub(super) fn break_cycles(
     count: usize,
     declared: &[OrderEdge],

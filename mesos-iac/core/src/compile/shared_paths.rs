@@ -1,4 +1,4 @@
-//! Detects `Acl` and `KnownHost` resources that conflict with the resource that manages the whole file or directory.
+//! Detects `Acl` and `KnownHost` resources whose changes another resource would undo.
 
 use super::conflicts::conflict_error;
 use super::edits::may_both_apply;
@@ -8,8 +8,8 @@ use crate::model::{Effect, Problems};
 use crate::words::HostName;
 use std::any::Any;
 
-/// Finds `Acl` and `KnownHost` resources that conflict with another resource that manages the whole file or directory.
-/// The other resource would undo their changes in every run.
+/// Finds conflicts between an `Acl` or `KnownHost`, which changes one part of a file or directory, and a resource that
+/// manages all of it. That resource would undo the change in every run.
 pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     for node in nodes {

@@ -10,7 +10,8 @@ use crate::words::{HostName, Location, ResourceId, ValueRef, visible};
 use std::any::Any;
 use std::collections::{BTreeSet, HashMap};
 
-/// Lookup table of observed values. Each value is stored under its placeholder and under its host-qualified name.
+/// Lookup table of observed values. Each value has two keys: the placeholder that represents it in text, and its name
+/// qualified with its host.
 #[derive(Default)]
 pub(super) struct KnownValues(HashMap<String, ValueRef>);
 
@@ -30,8 +31,8 @@ impl KnownValues {
     }
 }
 
-/// Merges the condition of `draft` into `node`, which declares the same resource. Returns `false` if the two
-/// declarations conflict: they differ, and both conditions can be true at the same time.
+/// Merges `draft` into `node`. Both declare the same resource, possibly under different conditions. Returns `false` if
+/// they conflict, which means that their settings differ and both can apply in the same run.
 pub(super) fn merge_branch(node: &mut Node, draft: &Draft, is_identical: bool) -> bool {
     let (Some(first), Some(condition)) = (&mut node.draft.guard, &draft.guard) else {
         let is_compatible = is_identical && node.alternatives.is_empty();
@@ -68,8 +69,8 @@ pub(super) fn merge_branch(node: &mut Node, draft: &Draft, is_identical: bool) -
     true
 }
 
-/// Adds the nodes for conditions and for the values of other hosts. Returns the edges from values and conditions to the
-/// resources that use them.
+/// Adds nodes that evaluate conditions and nodes that receive values from other hosts. Returns the edges that order
+/// each resource after the values and conditions that it uses.
 pub(super) fn connect_values_and_conditions(
     graph: &mut Graph<'_>,
     waits: &[Wait],

@@ -1,5 +1,5 @@
-//! Confirms the changes of `apply --confirm` after each turn of a rolling update. If the run is interrupted, at most
-//! one batch of hosts is reverted.
+//! Confirms a host's changes at the end of each of its turns when `apply --confirm` runs a rolling update. An
+//! interrupted run therefore reverts only the batch of hosts that it was updating.
 
 use super::event::Event;
 use super::executor::Run;
@@ -76,13 +76,13 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Reduces the undo index to the changes that the new connection has not tested. A change is untested if it takes
-    /// effect only after a pending refresh, such as a restart of `sshd`. Returns the ledger to restore if the untested
-    /// changes are reverted.
+    /// Keeps only the changes in the undo index that still wait for a refresh. For example, a new connection does not
+    /// test a changed `sshd` configuration until `sshd` has restarted. Returns the ledger to restore if these changes
+    /// are reverted.
     ///
-    /// A revert must not refresh a role that has a rolling update, because all hosts of the role would be refreshed at
-    /// once. Instead, the returned ledger marks the refresh as pending. The next run then performs it during the host's
-    /// turn.
+    /// Reverting such a change may also require a refresh in a role with a rolling update. All hosts of the role would
+    /// perform that refresh at once. So the returned ledger marks it as pending instead, and the next run performs it
+    /// during the host's turn.
     fn retain_untested_changes(&mut self, catalog: &Catalog) -> Ledger {
         let mut ledger = self.store.ledger().clone();
         let pending = &self.store.ledger().owed;

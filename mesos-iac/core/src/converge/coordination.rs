@@ -92,7 +92,7 @@ impl Turn {
     }
 }
 
-/// The result of one host's turn in a rolling update. A turn that was needed but never started also has a result.
+/// The result of one host's turn in a rolling update. Also reported if the host needed a turn but never got one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TurnResult {

@@ -1,5 +1,5 @@
-//! Applies the extra resources of a rolling update: the drains that take other hosts out of service, and the steps that
-//! run before and after this host's turn.
+//! Applies the resources that exist only for a rolling update. These are the drains, which take other hosts out of
+//! service, and the steps that run before and after this host is updated.
 
 use super::coordination::Drain;
 use super::event::{Event, Outcome, RefreshOutcome};
@@ -15,8 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 impl<'c> Run<'c, '_> {
-    /// Finds and records the drains that earlier runs left in place. These drains stay in place until the scheduler
-    /// ends them.
+    /// Finds the drains that earlier runs left in place, and records them as active. Does not end them, because the
+    /// scheduler decides when a drain ends.
     pub(super) fn record_leftover_drains(&mut self) {
         for rule in self.turns.drain_rules {
             let is_managed = self.store.ledger().owned.contains_key(&rule.normal.id);
@@ -84,8 +84,8 @@ impl<'c> Run<'c, '_> {
         is_ended
     }
 
-    /// Returns whether a failed dependency blocks a pending refresh of one of the rule's subscribers. Starting or
-    /// ending the drain would refresh that subscriber and make it load incomplete files.
+    /// Returns whether starting or ending the drain would refresh a service whose files may be incomplete. This is the
+    /// case if a subscriber of the rule has both a pending refresh and a failed dependency.
     fn has_blocked_refresh(&self, rule: &DrainRule) -> bool {
         rule.subscribers.iter().any(|target| {
             let root = self.root_failure(target);
@@ -100,8 +100,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Applies the drained or the normal state of a rule, and refreshes its subscribers. Returns whether that
-    /// succeeded.
+    /// Applies `state`, which is either `rule.drained` or `rule.normal`, and refreshes the resources that subscribe to
+    /// it. Returns whether that succeeded.
     fn switch_state(&mut self, rule: &'c DrainRule, state: &'c Entry) -> bool {
         let Err(error) = self.apply_and_refresh(rule, state) else {
             return true;

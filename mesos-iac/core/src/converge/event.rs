@@ -60,8 +60,8 @@ pub enum Event {
         /// The result.
         outcome: OrphanOutcome,
     },
-    /// The host will revert the run unless a confirmation arrives over a new connection. Holds the time limit, counted
-    /// from the end of the run.
+    /// The host will revert the run's changes unless the controller confirms them over a new connection. Holds the time
+    /// limit, counted from the end of the run.
     Armed(HumanDuration),
     /// The run entered a phase that may take a while, such as `packages` or `restart service[zookeeper]`.
     Working(String),
@@ -88,8 +88,8 @@ pub enum Event {
     Resumed,
     /// The host started its turn in a rolling update.
     TurnStarted(Turn),
-    /// The changes so far were confirmed over a new connection, as `--confirm` requires. Later changes need another
-    /// confirmation.
+    /// The controller opened a new connection and thereby confirmed the changes so far (see `--confirm`). Later changes
+    /// need another confirmation.
     TurnConfirmed {
         /// True if all changes so far are permanent. If `false`, the changes that wait for a restart or reload may
         /// still be reverted.
@@ -97,20 +97,21 @@ pub enum Event {
     },
     /// The turn of the host ended, or will not start in this run.
     TurnFinished(TurnResult),
-    /// A plan predicted the batch in which `apply` would update the host during a rolling update.
+    /// Prediction of the batch in which `apply` would update this host during a rolling update. Sent only when
+    /// planning.
     TurnPlanned(PlannedTurn),
     /// The host drained another host, or kept a drain that an earlier run left in place.
     DrainStarted(Drain),
     /// The host ended a drain. If this event is missing, the other host stays drained.
     DrainFinished(Drain),
-    /// The host is not selected for this run. It takes part only to provide values, health checks and drains for the
-    /// selected hosts.
+    /// The user did not select this host. It takes part in the run only to provide values, health checks and drains for
+    /// the selected hosts.
     Supporting,
 }
 
 impl Event {
-    /// Returns whether the event must be stored for a later run if it cannot be delivered now. Returns `false` for
-    /// progress events and events about unchanged resources.
+    /// Returns whether the host should store the event if the controller is disconnected, so that a later run can
+    /// report it. Returns `false` for progress events and events about unchanged resources.
     #[must_use]
     pub const fn is_worth_keeping(&self) -> bool {
         !matches!(
@@ -157,9 +158,11 @@ pub enum Outcome {
         /// The failed resource.
         because: ResourceId,
     },
-    /// The run was stopped before it reached the resource, or the host got no turn in a rolling update.
+    /// The resource was not applied, because the run was stopped or a rolling update never allowed this host to
+    /// proceed.
     NotReached,
-    /// The resource was left alone, because a condition on an observed value is false. Holds the condition as text.
+    /// The resource was left alone, because it is declared under a condition that is false in this run. Holds the
+    /// condition as text.
     ConditionFalse(String),
     /// The resource was skipped, because it needs an observed value that is not available.
     MissingValue(MissingValue),
@@ -184,7 +187,7 @@ pub enum RefreshOutcome {
         /// The failed resource.
         because: ResourceId,
     },
-    /// The refresh stays pending, because the run was stopped or the host got no turn in a rolling update.
+    /// The refresh stays pending, because the run was stopped or a rolling update never allowed this host to proceed.
     NotReached,
     /// The refresh stays pending, because `--only` does not select its target.
     NotSelected,
@@ -226,7 +229,8 @@ pub struct Summary {
     pub refreshed: usize,
     /// Number of failed refreshes.
     pub refreshes_failed: usize,
-    /// Number of refreshes that stay pending because a resource failed, the run was stopped or the host got no turn.
+    /// Number of refreshes that stay pending because a resource failed, the run was stopped, or a rolling update never
+    /// allowed this host to proceed.
     pub refreshes_owed: usize,
     /// True if the run was stopped early.
     pub stopped: bool,

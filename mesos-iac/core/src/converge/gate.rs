@@ -1,4 +1,5 @@
-//! Decides which resources of a host may change now during a rolling update, and which turn the host must request next.
+//! Decides which resources of a host may change during a rolling update. A role may change only during its turn, so
+//! this module also decides for which roles the host requests the next turn.
 
 use super::schedule::Schedule;
 use crate::model::turns::{RoleProgress, RoleStatus};
@@ -7,8 +8,8 @@ use crate::model::{Catalog, Entry, RemoteValue};
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// Holds back the changes of each role until the role gets its turn in a rolling update. A role is identified by its
-/// index in the rolling updates of the host.
+/// Gate that holds back a role's changes until the role gets its turn in a rolling update. Roles are identified by
+/// their index in `updates`.
 #[derive(Default)]
 pub(super) struct TurnGate<'c> {
     updates: &'c [RoleUpdate],
@@ -54,9 +55,9 @@ impl<'c> TurnGate<'c> {
         self.may_change_during(entry, &self.granted)
     }
 
-    /// Returns whether the resource may change during a turn of `roles`. If several roles share a service, the turn
-    /// must include all of them. For other shared resources, such as packages, one of the roles is enough, because a
-    /// role is affected only when its own service restarts.
+    /// Returns whether the resource may change during a turn of `roles`. Restarting a shared service interrupts every
+    /// role that contains it, so all of those must be in `roles`. Changing another shared resource, such as a package,
+    /// interrupts no role by itself, so one of its roles is enough.
     fn may_change_during(&self, entry: &Entry, roles: &BTreeSet<usize>) -> bool {
         let owners = self.owning_roles(entry);
         let is_service = |role: &usize| self.updates[*role].services.iter().any(|(id, _)| *id == entry.id);
@@ -72,8 +73,9 @@ impl<'c> TurnGate<'c> {
             .any(|entry| self.owning_roles(entry).contains(&role))
     }
 
-    /// Builds the request for the turn that `role` needs. The request also includes the roles that `role` must wait
-    /// for, and no others. As a result, a host never has to request a second turn during the first.
+    /// Builds the request for a turn of `role`. If `role` cannot finish until other roles on this host are updated, the
+    /// request includes exactly those roles too. Otherwise the host would need a second turn in the middle of the
+    /// first.
     pub(super) fn build_request(
         &self,
         role: usize,

@@ -11,8 +11,9 @@ use std::time::Duration;
 
 /// The real path of each resource, as far as the run knows it.
 ///
-/// All paths are resolved at the start of the run, as in a plan. Each path is resolved again when its resource is
-/// ready, because earlier changes, such as package installations, may have created unexpected symbolic links.
+/// All paths are resolved at the start of the run, as they are when planning. Each path is resolved again just before
+/// its resource is checked, because a change in between, such as a package installation, may have created a symbolic
+/// link.
 pub(super) struct RunLocations<'c> {
     catalog: &'c Catalog,
     /// Real path of each resource at the start of the run.

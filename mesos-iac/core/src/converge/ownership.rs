@@ -40,8 +40,8 @@ impl<'c> Run<'c, '_> {
         })
     }
 
-    /// Clears the stored inverse of a file or copy that is declared with `.only_if_missing()`, so that pruning keeps
-    /// the file. The inverse is the resource that pruning would apply to remove the file.
+    /// Prevents pruning from deleting a file or copy that is declared with `.only_if_missing()`. Pruning deletes a file
+    /// by applying the inverse resource stored in the ledger, so this function clears that inverse.
     pub(super) fn clear_inverse_if_only_if_missing(&mut self, place: usize, entry: &Entry) {
         let is_kept = entry.as_kind().is_some_and(File::is_only_if_missing)
             || entry.as_kind().is_some_and(CopiedPath::keeps_existing_content);

@@ -1,4 +1,4 @@
-//! Installs and removes packages in one transaction, and determines the result of each package.
+//! Installs and removes packages in bulk, and determines the result of each package.
 
 use super::executor::Change;
 use crate::kinds::Package;
@@ -13,9 +13,9 @@ use std::time::Instant;
 /// Removes packages in one transaction, and then installs packages in another one. `versions` contains the exact
 /// package versions that a saved plan requires.
 ///
-/// A transaction can fail even though its packages succeeded, because dpkg also fails when it cannot configure an
-/// unrelated package. Each package's result is therefore read from the package database. If all packages reach the
-/// desired state despite an error, that error is returned as the second value.
+/// dpkg also fails a transaction if it cannot configure an unrelated package. So the result of each package is read
+/// from the package database. If a transaction failed but every requested change was made, the second return value
+/// holds the transaction's error.
 pub(super) fn apply_package_changes<'c>(
     system: &dyn System,
     changes: Vec<Change<'c>>,

@@ -4,8 +4,8 @@ use super::executor::Run;
 use crate::model::{Entry, OwedRefresh, Timing};
 
 impl<'c> Run<'c, '_> {
-    /// Marks an unselected entry as finished without checking it. A change to a selected resource may still refresh the
-    /// entry.
+    /// Marks an entry that `--only` excludes as finished, without checking it. The entry may still be refreshed if an
+    /// included resource changes.
     pub(super) fn skip_unselected(&mut self, index: usize, entry: &'c Entry) {
         self.propagate_failure(entry);
         if self.part.may_refresh(&entry.id) {
@@ -18,7 +18,8 @@ impl<'c> Run<'c, '_> {
         self.schedule.finish(index);
     }
 
-    /// Returns whether a pending refresh belongs to the part of the catalog that this run covers.
+    /// Returns whether this run is responsible for the pending refresh. A run that `--only` limits to part of the
+    /// catalog may not be.
     pub(super) fn is_refresh_selected(&self, entry: &Entry, pending: &OwedRefresh) -> bool {
         self.part.refreshes(&entry.id, pending.because.keys())
     }

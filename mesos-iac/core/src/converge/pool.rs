@@ -13,8 +13,8 @@ const WORKER_START_DELAY: Duration = Duration::from_millis(5);
 
 /// The indices of the unprocessed items, as one range per worker.
 ///
-/// Separate ranges keep the workers far apart in the list. Neighboring resources often need the output of the same
-/// program, so workers that check them at the same time would wait for each other.
+/// Neighboring resources often need the cached output of the same program. If two workers checked them at once, one
+/// would wait while the other runs the program. Separate ranges keep the workers far apart in the list.
 struct WorkShares(Vec<Range<usize>>);
 
 impl WorkShares {
@@ -25,7 +25,8 @@ impl WorkShares {
         Self(shares)
     }
 
-    /// Returns the next index for a worker. A worker without items takes the second half of the largest share.
+    /// Returns the next index for a worker. If the worker's range is empty, it first takes over the second half of the
+    /// largest range.
     fn next(&mut self, worker: usize) -> Option<usize> {
         if self.0[worker].is_empty() {
             let largest = self.0.iter_mut().max_by_key(ExactSizeIterator::len)?;

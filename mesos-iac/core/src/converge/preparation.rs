@@ -1,4 +1,4 @@
-//! Prepares the host before the first change: tracks the processes that the run starts and, with `--confirm`, saves the
+//! Prepares the host before the first change. Starts tracking the run's processes and, with `--confirm`, saves the
 //! state needed to revert the run.
 
 use super::event::{Event, Outcome};
@@ -68,8 +68,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// With `--confirm`, saves the steps that undo a change of this resource. The steps hold the current state of
-    /// everything that the change affects, including the resources that it refreshes.
+    /// With `--confirm`, saves the steps that undo a change of this resource. The steps record the current state of
+    /// everything that the change will affect, including the resources that it will refresh.
     fn record_undo_steps(
         &mut self,
         id: &ResourceId,
@@ -92,9 +92,8 @@ impl<'c> Run<'c, '_> {
         log.remember(&steps).map_err(|error| error.to_string())
     }
 
-    /// With `--confirm`, saves the undo steps for refreshing a `target` that uses observed values. For other targets,
-    /// the steps are saved earlier, with the change that triggers the refresh. Observed values are still unknown at
-    /// that point.
+    /// With `--confirm`, saves the steps that undo a refresh of `target`, if `target` uses observed values. Such steps
+    /// are normally saved with the change that triggers the refresh, but the values are not yet known at that time.
     pub(super) fn record_late_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
         match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
             Some(log) if target.depends_on_observed_values() => log
@@ -116,8 +115,8 @@ impl<'c> Run<'c, '_> {
         Ok(steps)
     }
 
-    /// Reports processes that commands left running. The processes are not terminated, because a command may start a
-    /// daemon on purpose. The next run terminates them only if this run is interrupted.
+    /// Reports processes that commands left running. Does not terminate them, because a command may start a daemon on
+    /// purpose. However, if this run is interrupted, the next run terminates them.
     pub(super) fn report_background_processes(&mut self) {
         let processes = self.system.left_running();
         if !processes.is_empty() {

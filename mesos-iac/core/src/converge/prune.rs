@@ -144,9 +144,9 @@ fn objects_owned_by(orphan: &Orphan) -> Vec<Effect> {
 }
 
 impl Run<'_, '_> {
-    /// Prunes an orphan, then reapplies the resources that manage the same object. Different IDs can refer to one
-    /// object. For example, a firewall rule may name the default zone or omit it, and an SSH key is also a line of the
-    /// key file.
+    /// Prunes an orphan, then reapplies the resources that the removal has undone. This happens if the catalog manages
+    /// the same object under another ID. For example, one firewall rule may name the default zone while an equal rule
+    /// omits it. An SSH key may also be managed as a line of the key file.
     fn prune_and_restore(&mut self, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
         let system = self.system;
         let owns_object = objects_owned_by(orphan)

@@ -73,8 +73,8 @@ impl<'c> Run<'c, '_> {
             .then(|| pending.clone())
     }
 
-    /// Records in the journal which resources are about to be refreshed at the end of the run. All records are written
-    /// in one batch, to save disk writes.
+    /// Records in the journal that the refreshes at the end of the run are about to start. Writes all records in one
+    /// batch, to save disk writes.
     pub(super) fn journal_refreshes(&mut self, catalog: &'c Catalog) {
         if self.options.control.is_stopped() {
             return;
@@ -175,8 +175,8 @@ impl<'c> Run<'c, '_> {
         self.emit(refresh_finished_event(&entry.id, &pending, is_recovered, outcome));
     }
 
-    /// Records an upcoming refresh in the journal, together with the follow-up refreshes that it triggers. Returns the
-    /// targets of the newly pending refreshes.
+    /// Records in the journal that `entry` is about to be refreshed. If that refresh triggers refreshes of other
+    /// resources, marks those as pending. Returns the resources that were newly marked.
     fn journal_refresh(
         &mut self,
         entry: &Entry,
@@ -207,8 +207,8 @@ impl<'c> Run<'c, '_> {
         Ok(caused)
     }
 
-    /// Cancels the refreshes that `cause` made pending for `targets`. Called when an expected change or refresh of
-    /// `cause` did not happen.
+    /// Cancels the refreshes of `targets` that are pending because of `cause`. Refreshes are recorded before `cause` is
+    /// changed or refreshed, so call this if that did not happen after all.
     pub(super) fn cancel_refreshes(&mut self, cause: &ResourceId, targets: &[ResourceId]) {
         let canceled = targets.iter().map(|target| LedgerRecord::Forgiven {
             target: target.clone(),
@@ -217,8 +217,8 @@ impl<'c> Run<'c, '_> {
         self.record_in_journal(canceled.collect());
     }
 
-    /// Returns whether the saved plan forbids this refresh. A refresh that would do nothing is always allowed, because
-    /// plans never list such refreshes.
+    /// Returns whether the saved plan forbids this refresh. A refresh that the plan does not list is still allowed if
+    /// it would do nothing, because plans omit such refreshes.
     pub(super) fn is_refresh_excluded(&self, entry: &Entry, action: RefreshAction) -> bool {
         let Some(bounds) = &self.options.bounds else {
             return false;

@@ -1,4 +1,5 @@
-//! Runs steps: waits, reboots, and commands that do not count as changes. Steps start when no other resource is ready.
+//! Runs steps. A step is a wait, a reboot, or a command that does not count as a change. Steps start only when no other
+//! resource is ready.
 
 use super::coordination::{Wait, WaitReason};
 use super::event::{Event, Outcome};
@@ -56,8 +57,8 @@ impl<'c> Run<'c, '_> {
         resources
     }
 
-    /// Makes one attempt at each queued step that is due. A waiting step must not block the other steps, because its
-    /// condition may become true only after another step has finished.
+    /// Makes one attempt at each queued step that is due. Does not wait for any one step to finish, because that step
+    /// may be waiting for something that another queued step does.
     pub(super) fn advance_steps(&mut self, catalog: &'c Catalog) {
         if self.handle_queued_reboot(catalog) {
             return;
@@ -160,7 +161,8 @@ impl<'c> Run<'c, '_> {
         None
     }
 
-    /// Applies a resource without writing to the journal, so that the change triggers no refresh.
+    /// Applies a resource without writing to the journal. The change therefore triggers no refresh, because only the
+    /// journal marks refreshes as pending.
     fn apply_without_journal(&mut self, entry: &'c Entry) -> Result<(), Error> {
         let Check::Change(diff) = self.check_step(entry)? else {
             return Ok(());

@@ -37,8 +37,8 @@ pub(super) struct Turns<'c> {
     partial_roles: BTreeSet<usize>,
     /// Roles that get no further turn in this run, each with the outcome that was reported for it.
     abandoned: BTreeMap<usize, TurnOutcome>,
-    /// Resources that are postponed to a later run. Each resource maps to the turn outcome to report for the roles that
-    /// depend on it.
+    /// Resources that are postponed to a later run, because their role got no turn. A role that depends on such a
+    /// resource cannot be updated either, and reports the outcome stored here.
     pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
 }
 
@@ -169,8 +169,8 @@ impl<'c> Run<'c, '_> {
         false
     }
 
-    /// Returns whether pruning must wait for a turn. Pruning needs a joint turn of all installed roles, because the run
-    /// does not know which role an orphan belonged to.
+    /// Returns whether pruning must wait for a turn. The run does not know which role an orphan belonged to, so it
+    /// prunes only during a turn that covers all installed roles.
     pub(super) fn prune_needs_turn(&self, catalog: &Catalog) -> bool {
         self.options.prune
             && self.turns.installed_roles() != self.turns.gate.granted
@@ -210,8 +210,8 @@ impl<'c> Run<'c, '_> {
         false
     }
 
-    /// Ends the rolling updates on this host, and postpones the deferred resources to a later run. Returns whether any
-    /// resource was postponed. An unfinished turn stays recorded, so that the next run continues it.
+    /// Ends the rolling updates on this host. Resources that still wait for a turn are postponed to a later run;
+    /// returns whether there were any. An unfinished turn stays recorded, so that the next run continues it.
     fn end_rolling_updates(&mut self) -> bool {
         self.turns.is_active = false;
         for role in 0..self.turns.updates.len() {
@@ -354,8 +354,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Postpones the deferred resources of all abandoned roles (roles that get no further turn) to a later run. Returns
-    /// whether any resource was postponed.
+    /// Postpones the resources that wait for a turn to a later run, if their role gets no further turn in this run.
+    /// Returns whether any resource was postponed.
     fn postpone_abandoned_resources(&mut self) -> bool {
         let deferred = self.turns.gate.deferred.clone();
         for (&index, &entry) in &deferred {
@@ -379,9 +379,9 @@ impl<'c> Run<'c, '_> {
         self.turns.gate.deferred.len() < deferred.len()
     }
 
-    /// Performs the delayed refreshes of the finished resources. Also handles the orphans if all resources are
-    /// finished. Call this before ending a turn or reporting the host's status, because other hosts then rely on this
-    /// host's services.
+    /// Performs the refreshes that would normally wait for the end of the run, for all finished resources. If no
+    /// resource is left, also handles the orphans. Call this before ending a turn or reporting the host's status,
+    /// because other hosts then assume that this host's services are ready.
     fn run_delayed_refreshes_and_prune(&mut self, catalog: &'c Catalog) {
         let is_last = self.schedule.is_complete();
         if is_last && !self.prune_needs_turn(catalog) {
@@ -465,7 +465,8 @@ impl<'c> Run<'c, '_> {
             })
     }
 
-    /// Marks the turn of each role in `roles` as started (`is_open`) or finished, and saves the mark on the host.
+    /// Marks the turn of each role in `roles` as started if `is_open` is true, and as finished otherwise. Saves the
+    /// marks on the host.
     fn set_turn_open(&mut self, roles: &[usize], is_open: bool) -> Result<()> {
         roles
             .iter()

@@ -338,8 +338,8 @@ impl Rollback<'_> {
         self.record_result(("disabled", "disable"), name, result);
     }
 
-    /// Restarts, reloads or reruns each resource that a refresh step names. Refreshes each resource only once, and
-    /// skips the units in `stopped`.
+    /// Restarts, reloads or reruns the target of each `UndoStep::Refresh`, at most once per target. Skips the units in
+    /// `stopped`, which were not running before the reverted run.
     fn refresh_targets(&mut self, steps: &[UndoStep], stopped: &BTreeSet<&str>) {
         let mut targets = BTreeMap::<ResourceId, (&dyn Resource, RefreshAction)>::new();
         for step in steps {

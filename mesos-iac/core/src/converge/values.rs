@@ -50,8 +50,8 @@ impl<'c> RunValues<'c> {
         }
     }
 
-    /// Inserts the observed values into an entry again after a reboot. Returns the entry unchanged if it uses no
-    /// values.
+    /// Returns `entry` with its observed values inserted, for a run that resumes after a reboot. Returns the entry
+    /// unchanged if it uses no values.
     pub(super) fn restore_entry(&mut self, index: usize, entry: &'c Entry) -> &'c Entry {
         match entry.depends_on_observed_values().then(|| self.readings.resolve(entry)) {
             Some(Resolution::Resolved(resource)) => self.store_resolved(index, entry, resource),
@@ -63,8 +63,8 @@ impl<'c> RunValues<'c> {
         }
     }
 
-    /// Stores and returns a copy of `entry` in which `resource` replaces the original resource. `resource` already
-    /// contains its observed values.
+    /// Stores and returns a copy of `entry` that holds `resource`, which is the entry's resource with the observed
+    /// values inserted.
     fn store_resolved(&mut self, index: usize, entry: &'c Entry, resource: Box<dyn Resource>) -> &'c Entry {
         let resolved = self.storage[index].get_or_init(|| {
             Box::new(Entry {
@@ -91,9 +91,9 @@ impl<'c> RunValues<'c> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Returns `entry` with its observed values inserted. The entry's dependencies must have finished. Returns `None`
-    /// if the entry must wait for another host, or if this call has already reported its outcome, such as a false
-    /// condition.
+    /// Returns `entry` with its observed values inserted. Call this only after the entry's dependencies have finished.
+    /// Returns `None` if the entry must wait for another host. Also returns `None` if the entry cannot be applied, for
+    /// example because its condition is false, and reports that outcome.
     pub(super) fn resolve_values(&mut self, index: usize, entry: &'c Entry) -> Option<&'c Entry> {
         if let Some(RemoteValue { value }) = entry.as_kind() {
             self.values.awaited.push((index, entry, value));
@@ -120,7 +120,7 @@ impl<'c> Run<'c, '_> {
         None
     }
 
-    /// Inserts the observed values into an entry so that it can be refreshed, even though this run does not check the
+    /// Inserts the observed values into an entry that `--only` excludes, because the run may still have to refresh that
     /// entry. Returns whether the values could be inserted.
     pub(super) fn resolve_for_refresh(&mut self, index: usize, entry: &'c Entry) -> bool {
         match self.values.readings.resolve(entry) {
@@ -152,7 +152,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Finishes all entries that still wait for a value from another host. Call this when no more values can arrive.
+    /// Reports each entry that still waits for a value from another host as failed, or as not reached if the run was
+    /// stopped. Call this when no more values can arrive.
     pub(super) fn abandon_awaited_values(&mut self, error: &WaitError) {
         for (index, entry, _) in std::mem::take(&mut self.values.awaited) {
             let outcome = match error {
@@ -244,8 +245,9 @@ impl<'c> Run<'c, '_> {
         self.values.readings.record(&entry.id, Err(reason), self.system);
     }
 
-    /// Returns the entry to refresh, with its observed values inserted. Returns `None` if the refresh was already
-    /// attempted. If the values could not be inserted, reports the outcome of the refresh and returns `None`.
+    /// Returns the entry to refresh, with its observed values inserted. Returns `None` if this run has already
+    /// attempted the refresh. Also returns `None` if the values are not available, and then reports why the refresh
+    /// does not run.
     pub(super) fn resolve_refresh_target(&mut self, entry: &'c Entry, pending: &OwedRefresh) -> Option<&'c Entry> {
         if self.values.refreshed_early.contains(&entry.id) {
             return None;
@@ -269,9 +271,9 @@ impl<'c> Run<'c, '_> {
         None
     }
 
-    /// Returns whether the `blocked` entries should keep waiting for their missing programs to be installed. Returns
-    /// `true` while this host expects a value from another host, because the resource that installs a program may need
-    /// that value. As an exception, returns `false` if the wait would delay a value that this host exports.
+    /// Returns whether the `blocked` entries, which need programs that are not installed, should keep waiting. They
+    /// wait while this host expects a value from another host, because the resource that installs a program may need
+    /// that value. They do not wait if that would delay a value that another host needs from this one.
     pub(super) fn should_wait_for_programs(&self, blocked: &[(usize, &'c Entry)]) -> bool {
         let catalog = self.values.catalog;
         let is_exported =

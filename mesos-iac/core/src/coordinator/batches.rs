@@ -35,8 +35,9 @@ pub(super) struct HostRole {
     pub(super) group: usize,
     pub(super) target: DrainTarget,
     pub(super) drainers: BTreeSet<usize>,
-    /// Subset of `drainers` whose drain resource affects only this member. Only such a drain proves that this member is
-    /// out of service. A shared drain, such as a muted alert, may have been set up for another member.
+    /// Hosts in `drainers` that use a separate drain resource for this host. Only such a drain proves that this host is
+    /// out of service. A drain resource that several hosts share, such as a muted alert, may be active for one of the
+    /// others.
     exclusive_drainers: BTreeSet<usize>,
     /// True if this host has received a turn (permission to change) for the role during this run.
     pub(super) had_turn: bool,
@@ -49,17 +50,17 @@ pub(super) struct Member {
     pub(super) role: usize,
 }
 
-/// A role on a set of hosts that are updated together. The hosts share one limit on how many may be unavailable.
+/// The hosts that take part in one rolling update of a role. They share one limit on how many may be unavailable.
 #[derive(Debug, Clone, Default)]
 pub(super) struct UpdateGroup {
     pub(super) name: String,
     pub(super) members: Vec<Member>,
-    /// Limits on unavailable hosts, as declared by the members. Each inner list is one declaration and holds one limit
-    /// per batch. The strictest limit applies.
+    /// Limits on unavailable hosts. Members may declare different limits, so there is one list per declaration, and the
+    /// strictest applies. Each list holds the limit for the first batch, the second batch, and so on.
     limits: Vec<Vec<MaxUnavailable>>,
     predecessors: BTreeSet<usize>,
-    /// Groups that share a host with this group, drain it, or are drained by it. Neighboring groups are updated in
-    /// separate batches, unless one host requests both updates together.
+    /// Groups that share a host with this group, or whose hosts drain this group's hosts or are drained by them. Two
+    /// neighbors are never updated in the same batch, unless one host requests both updates together.
     neighbors: BTreeSet<usize>,
     pub(super) started_batches: usize,
     pub(super) successful_batches: usize,
@@ -73,7 +74,7 @@ impl UpdateGroup {
             .any(|limits| limits.contains(&MaxUnavailable::OneWithQuorum))
     }
 
-    /// Returns the number of hosts that may be unavailable. `batches` is the number of successful batches so far.
+    /// Returns how many hosts may be unavailable after the given number of successful `batches`.
     pub(super) fn max_unavailable(&self, batches: usize) -> usize {
         let limits = self
             .limits
@@ -83,8 +84,8 @@ impl UpdateGroup {
     }
 }
 
-/// Availability of a member. Members are updated in the order of these variants. A batch never mixes ranks within one
-/// group.
+/// Availability of a member. Members are updated in the order of these variants. Within one batch, all members of a
+/// group have the same rank.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     /// The member is out of service, so updating it cannot reduce availability.
@@ -97,7 +98,7 @@ enum Rank {
 }
 
 /// An exception to the usual update order. The scheduler makes an exception only if no host could continue otherwise.
-/// Each variant includes the variants before it.
+/// Each variant also permits the exceptions listed before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Relaxation {
     None,
@@ -111,8 +112,8 @@ enum Relaxation {
 #[derive(Debug)]
 struct Capacity {
     limit: usize,
-    /// Number of unavailable members of each rank. An unavailable member without a pending update counts as
-    /// `Rank::Down`.
+    /// Number of unavailable members of each rank. An unavailable member that has no pending update counts as
+    /// `Rank::Down`, so that it counts against the limit for all higher ranks.
     unavailable: BTreeMap<Rank, usize>,
     /// Number of healthy members that can go down without breaking the quorum.
     spare: usize,
@@ -211,8 +212,8 @@ impl UpdateState {
         });
     }
 
-    /// Records which members a host drains. Also marks the host's groups as neighbors of each other, and as neighbors
-    /// of the groups that the host drains.
+    /// Records which members `host` drains. Also updates `UpdateGroup::neighbors`: each group of the host becomes a
+    /// neighbor of the host's other groups and of the groups that it drains.
     fn record_drains_and_neighbors(&mut self, host: usize, updates: &HostUpdates) {
         let mut targets = BTreeMap::<_, BTreeSet<_>>::new();
         for rule in &updates.drains {
@@ -253,8 +254,8 @@ impl UpdateState {
             .collect()
     }
 
-    /// Returns the hosts that must take part in the run. These are the selected hosts, all members of the groups that a
-    /// selected host belongs to or drains, and the hosts that drain those members.
+    /// Returns the hosts that must take part in the run. Starts with the selected hosts, and finds the groups that they
+    /// belong to or drain. Adds all members of those groups, and the hosts that drain these members.
     pub(super) fn needed_hosts(&self) -> BTreeSet<usize> {
         let selected = (0..self.hosts.len()).filter(|host| self.hosts[*host].is_selected);
         let groups: BTreeSet<usize> = selected.clone().flat_map(|host| self.related_groups(host)).collect();
@@ -321,8 +322,8 @@ impl UpdateState {
         self.hosts[member.host].is_present && self.status(member).health == Health::Healthy
     }
 
-    /// Returns whether a member failed in this run. A member also counts as failed if it is unhealthy, stopped or
-    /// disconnected after receiving its turn.
+    /// Returns whether a member failed in this run. A member that has received its turn also counts as failed if it is
+    /// now unhealthy, stopped or disconnected.
     pub(super) fn has_failed(&self, member: Member) -> bool {
         let status = self.status(member);
         let is_down =
@@ -375,9 +376,9 @@ impl UpdateState {
         }
     }
 
-    /// Returns the hosts that request a turn and do not have to wait for a preceding update. If there are none, returns
-    /// all hosts that request a turn, because the preceding updates must then be waiting for values from a later
-    /// update.
+    /// Returns the hosts that request a turn and whose preceding updates are done. If there are none, returns all hosts
+    /// that request a turn. In that case, an earlier update is stuck waiting for a value from a later one, so the later
+    /// one must go first.
     pub(super) fn batch_candidates(&self) -> Vec<usize> {
         let is_pending = |group: &UpdateGroup| group.members.iter().any(|member| self.is_pending(*member));
         let pending: Vec<bool> = self.groups.iter().map(is_pending).collect();
@@ -440,7 +441,8 @@ impl UpdateState {
     }
 
     /// Returns why the update of `group` must stop, or `None` if it may continue. The update stops if too many hosts
-    /// have failed or a preceding update is incomplete. This function does not check the limit on unavailable hosts.
+    /// have failed or a preceding update is incomplete. The limit on unavailable hosts is checked by `next_batch`
+    /// instead.
     pub(super) fn stop_reason(&self, group: &UpdateGroup) -> Option<String> {
         let failure = |group: &UpdateGroup| {
             let failed = self.matching_host_names(group, |member| self.has_failed(member));
