@@ -1,9 +1,9 @@
-//! Cluster from "Setting up a Multi-Node Mesos Cluster running Docker, HAProxy and Marathon with Ansible". Three
-//! masters run ZooKeeper, Marathon and HAProxy, and two slaves run Docker. A wildcard DNS record points to the masters,
-//! so the app `www` is available at `www.example.com`.
+//! Cluster from the article "Setting up a Multi-Node Mesos Cluster running Docker, HAProxy and Marathon with Ansible".
+//! Three masters run ZooKeeper, Marathon and HAProxy, and two slaves run Docker. A wildcard DNS record points
+//! `*.example.com` to the masters, where HAProxy forwards `www.example.com` to the app `www`.
 //!
-//! The article uses Mesos 0.21 and Docker 1.6. This example uses the last releases of Mesos and Marathon 1.4. Debian
-//! 12's Docker 20.10 needs Mesos 0.23 or later ([`docker::clash`](mesos_iac::roles::docker::clash)).
+//! This example uses Mesos 1.11, Marathon 1.4 and Debian 12's Docker 20.10. The article uses Mesos 0.21 and Docker 1.6,
+//! but Mesos before 0.23 does not work with Docker 20.10 (see [`docker::clash`](mesos_iac::roles::docker::clash)).
 //!
 //! ```text
 //! cargo run --example ansible_mesos -- apply --sandbox target/ansible

@@ -1,6 +1,6 @@
-//! Private cloud from "Building on Project Photon & Project Lightwave". Each tenant chooses the orchestration layers
-//! for its developers: Mesos alone, or with Marathon, Chronos or both. The operations team deploys all tenants in the
-//! same way, from one definition.
+//! Private cloud from "Building on Project Photon & Project Lightwave". Each tenant has its own Mesos cluster and
+//! chooses the frameworks on top: Marathon, Chronos, both or neither. One definition deploys all tenants in the same
+//! way.
 //!
 //! ```text
 //! cargo run --example cloud_native_stack -- list roles

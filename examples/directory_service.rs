@@ -1,6 +1,6 @@
-//! An LDAP directory server and the hosts that look up users in it. Each tenant has one account, so its tasks run with
-//! the same user ID on every host. The accounts have no passwords and cannot log in. Connections are not encrypted, so
-//! the network must be private.
+//! An LDAP directory server and the hosts that look up users in it. The directory holds one account per tenant, so a
+//! tenant's tasks run with the same user ID on every host. The accounts have no passwords and cannot log in.
+//! Connections are not encrypted, so the network must be private.
 //!
 //! ```text
 //! cargo build --example directory_service
@@ -16,7 +16,8 @@ use std::process::ExitCode;
 /// Names and user IDs of the tenants.
 const TENANTS: [(&str, u32); 2] = [("analytics", 20_001), ("retail", 20_002)];
 
-/// Configuration of `slapd`. Its `ldif` backend reads each entry from a file, so account changes need no restart.
+/// Configuration of the LDAP server `slapd`. The `ldif` backend reads an account from its file on each lookup, so
+/// changing an account needs no restart.
 const SLAPD_CONF: &str = "\
 include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema

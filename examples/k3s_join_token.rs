@@ -7,7 +7,8 @@ use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 use std::time::Duration;
 
-/// URL and join token that the server exposes. Each agent renders them as its configuration file.
+/// URL and token that an agent needs to join the k3s server. The server provides the values, and each agent writes them
+/// to its configuration file.
 #[derive(Debug, Clone, Template)]
 #[template(source = "server: {{ url }}\ntoken: {{ token }}\n")]
 struct JoinConfig {

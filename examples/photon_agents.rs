@@ -1,12 +1,15 @@
-//! Photon OS hosts as Mesos slaves, based on a document about Photon TP2 and Mesos. The masters are external. The
-//! slaves detect their own addresses and register with the masters. An nginx app runs on port 80.
+//! Photon OS hosts that join an existing Mesos cluster as slaves, based on a document about Photon TP2 and Mesos. The
+//! masters are not managed here. Each slave detects its own address and registers with the masters. An nginx app runs
+//! on port 80.
 //!
-//! In that document, the first slave fails to start, because Mesos 0.22 cannot parse the version that Docker 1.8
-//! prints. `check` reports this conflict ([`docker::DOCKER_VERSION`](mesos_iac::roles::docker::DOCKER_VERSION)). This
-//! example uses the versions that finally worked, but differs from the document in two ways. The systemd unit keeps the
-//! agent's metadata at startup, so tasks survive a restart. The host names come from the definition instead of DHCP.
+//! In the Photon document, the first slave fails to start, because Mesos 0.22 cannot parse the version number of Docker
+//! 1.8. `check` rejects that combination ([`docker::DOCKER_VERSION`](mesos_iac::roles::docker::DOCKER_VERSION)). This
+//! example uses Mesos 0.23, which is also the document's fix. Two things differ from the document. The systemd unit
+//! does not delete the slave's metadata at startup, so tasks survive a restart. Host names come from the definition
+//! instead of DHCP.
 //!
-//! The full image of Photon contains Docker and Mesos. With `PHOTON_IMAGE=minimal`, the hosts install them as packages.
+//! By default, the example assumes Photon's full image, which contains Docker and Mesos. With `PHOTON_IMAGE=minimal`,
+//! the hosts install both as packages.
 //!
 //! ```text
 //! cargo run --example photon_agents -- check
@@ -23,14 +26,14 @@ use mesos_iac::workloads::marathon::{PortMapping, app, docker};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Mesos version in the Photon image. It is the first release that can parse the version that Docker 1.8 prints.
+/// Mesos version in the Photon image. Earlier releases cannot parse the version number of Docker 1.8.
 const MESOS_VERSION: Version = Version::new(0, 23, 0);
 
 /// Docker version of Photon TP2.
 const PHOTON_DOCKER_VERSION: Version = Version::new(1, 8, 1);
 
-/// A role that sets the host name. Slaves register under their host name by default, but a machine cloned from a
-/// template has no name.
+/// A role that sets the host name. A slave registers with the masters under its host name by default, but a machine
+/// cloned from a VM template has no name yet.
 #[derive(Role, Clone)]
 #[role(name = "host-name")]
 struct HostName;

@@ -19,7 +19,7 @@ struct DemoSettings {
     /// Release of the app. The app starts only if this is a number, so any other text simulates a broken release.
     #[attr(default = "1")]
     release: String,
-    /// Percentage of servers that may be unavailable at the same time, after the first server is updated.
+    /// Percentage of servers to update at the same time. The first server is always updated alone.
     #[attr(default = 50)]
     batch_percent: u8,
     /// Time in which a server must become healthy.

@@ -1,5 +1,5 @@
 //! Database migrations that run once, on one host, before any app server starts the new release. If a migration fails,
-//! the app servers keep their release.
+//! the app servers stay on the old release.
 //!
 //! Try it with `cargo run --example schema_migration -- apply --sandbox target/orders --set orders.release=2`.
 

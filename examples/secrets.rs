@@ -1,5 +1,5 @@
-//! Writes secrets to configuration files. Output and stored state show only where a secret comes from. A host receives
-//! the value only if it uses the secret. `check`, `render` and snapshots work without the values.
+//! Writes secrets to configuration files. Output and stored state show a secret's source, never its value. Only the
+//! hosts that use a secret receive its value. `check`, `render` and snapshot tests work without the values.
 //!
 //! ```text
 //! cargo run --example secrets -- render

@@ -1,5 +1,5 @@
-//! The cluster of `stacki_mesos.rs`, defined with one appliance per host type instead of attributes and conditions.
-//! This version is shorter, because it uses the role library.
+//! The same cluster as in `stacki_mesos.rs`, but shorter, because the roles come from the library. Each host type is an
+//! appliance (a named set of roles), so no attributes or conditions are needed to tell masters from slaves.
 //!
 //! ```text
 //! cargo run --example stacki_appliances -- plan --sandbox target/appliances

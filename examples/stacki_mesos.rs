@@ -1,5 +1,5 @@
-//! Cluster of the Stacki use case "Mesos, Marathon, ZooKeeper": one master and four slaves, distinguished by
-//! attributes. The hosts run Debian. With `STACKI_OS=centos`, they run CentOS 7 with the use case's packages.
+//! Cluster of the Stacki use case "Mesos, Marathon, ZooKeeper". Host attributes mark one master and four slaves. The
+//! hosts run Debian by default. With `STACKI_OS=centos`, they run CentOS 7 and the same packages as in the use case.
 //!
 //! ```text
 //! cargo run --example stacki_mesos -- apply --sandbox target/lab
@@ -25,7 +25,7 @@ struct Lab {
     zookeeper_ip: IpAddr,
 }
 
-/// Mesos as in the use case's `extend-base.xml`: one role for all hosts, with conditions for masters and slaves.
+/// Mesos role for all hosts, as in Stacki's `extend-base.xml`. `when` limits a resource to masters or to slaves.
 #[derive(Role, Clone)]
 #[role(name = "mesos", attributes = Lab)]
 #[resource(package("mesos")

@@ -1,10 +1,11 @@
-//! Two storage profiles in one cluster, from "Multiple Storage I/O Profiles in Apache Mesos & Mesosphere Marathon".
-//! Each slave publishes the profile of its datastore, and each app selects the profiles that it can use. HAProxy runs
-//! on all nodes.
+//! Two kinds of storage (profiles) in one cluster, from the document "Multiple Storage I/O Profiles in Apache Mesos &
+//! Mesosphere Marathon". Each slave reports its profile to Mesos, and each app runs only on slaves with a suitable
+//! profile. HAProxy runs on all nodes.
 //!
-//! That document also upgrades Mesos from 0.21 to 0.22 and Marathon to 0.8. The new packages install to `/usr` instead
-//! of `/usr/local`. To upgrade here, just change [`RELEASE`]. `apply` then upgrades the packages, updates the paths in
-//! Upstart jobs and restarts the services. The document's hosts use Upstart; systemd units need no change.
+//! The storage document also upgrades Mesos from 0.21 to 0.22 and Marathon to 0.8, which moves the programs from
+//! `/usr/local` to `/usr`. To upgrade here, change [`RELEASE`]: `apply` then upgrades the packages and restarts the
+//! services. On hosts with Upstart, as in the document, `apply` also updates the program paths in the Upstart jobs.
+//! Systemd units need no change.
 //!
 //! ```text
 //! cargo run --example storage_profiles -- apply --sandbox target/storage
@@ -21,7 +22,8 @@ use mesos_iac::workloads::marathon::{Constraint, PortMapping, app, docker};
 use serde::{Deserialize, Serialize};
 use std::process::ExitCode;
 
-/// Release to run. To reproduce the upgrade, change this to `V0_22`, review `plan` and run `apply`.
+/// Release to run. To reproduce the upgrade, first apply `V0_21`. Then switch to `V0_22`, review `plan` and run
+/// `apply`.
 pub const RELEASE: Release = Release::V0_22;
 
 /// A Mesos version and the Marathon version that goes with it.

@@ -1,5 +1,5 @@
-//! The servers of a web shop: load balancers, app servers and a database, with accounts, a firewall and backups.
-//! Production and staging are two environments of one definition.
+//! The servers of a web shop: load balancers, app servers and a database, with accounts, a firewall and backups. The
+//! same definition serves both production and staging.
 //!
 //! Try it with `DATABASE_PASSWORD=example cargo run --example web_shop -- apply --sandbox target/shop`.
 

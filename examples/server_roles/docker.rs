@@ -17,7 +17,8 @@ pub struct Settings {
     /// Release channel: `stable` or `test`.
     #[attr(default = "stable")]
     channel: String,
-    /// Version of the engine and the client, in the package manager's format. If unset, nothing is upgraded.
+    /// Version of the Docker engine and client, in the package manager's format. If unset, an installed Docker keeps
+    /// its version.
     #[attr(default = None)]
     version: Option<String>,
     /// Plugin packages to install.

@@ -1,13 +1,14 @@
 //! Strict settings for the server and the client of OpenSSH 8.7 or later.
 //!
-//! By default, root cannot log in and passwords are rejected. Connect as a user with a key and `sudo`.
+//! By default, the role disables root login and password login. Connect as a user who has an SSH key and may use
+//! `sudo`.
 //!
-//! Apply the role with `apply --confirm 60s`, which reverts the files if a new login fails. The role rejects settings
-//! that would block a host's declared SSH user or port. This check does not consider `~/.ssh/config`, `--user` or the
-//! user's groups.
+//! To avoid a lockout, use `apply --confirm 60s`, which restores the old files if a fresh SSH login fails after the
+//! run. The role also rejects settings that would block the SSH user or port declared for a host. That check ignores
+//! `~/.ssh/config`, `--user` and the user's groups.
 //!
-//! The new configuration files ignore the drop-ins in `sshd_config.d` and `ssh_config.d`, so any settings in those
-//! directories stop applying.
+//! The role replaces `sshd_config` and `ssh_config` with files that have no `Include` line, so settings in
+//! `sshd_config.d` and `ssh_config.d` no longer apply.
 
 use mesos_iac::prelude::*;
 
@@ -54,7 +55,8 @@ pub struct Settings {
     /// Message authentication codes of the server and the client.
     #[attr(default = ["hmac-sha2-512-etm@openssh.com", "hmac-sha2-256-etm@openssh.com", "hmac-sha2-256"])]
     macs: Vec<String>,
-    /// Key exchange methods of the server and the client. The defaults do not use `/etc/ssh/moduli`.
+    /// Key exchange methods of the server and the client. None of the default methods reads Diffie-Hellman groups from
+    /// `/etc/ssh/moduli`.
     #[attr(default = ["sntrup761x25519-sha512@openssh.com", "curve25519-sha256", "diffie-hellman-group16-sha512"])]
     kex_algorithms: Vec<String>,
     /// Lines of `sshd_config` that override the other settings.

@@ -291,8 +291,8 @@ fn type_name(ty: &Type) -> Option<String> {
     (path.qself.is_none() && last.arguments.is_none()).then(|| last.ident.to_string())
 }
 
-/// Generates a `Key` constant for each attribute. Each constant also gets a hidden alias with the exact name of the
-/// field. `when = …` conditions use the alias, so that compiler errors show the field name that the user wrote.
+/// Generates a `Key` constant for each attribute, plus a hidden alias spelled like the field: `IS_MASTER` and
+/// `is_master`. `when = …` conditions use the alias, so that compiler errors show the name that the user wrote.
 fn generate_keys(input: &DeriveInput, specs: &[AttributeSpec<'_>]) -> TokenStream {
     let (ident, vis) = (&input.ident, &input.vis);
     let constants = specs.iter().map(|spec| {
@@ -445,7 +445,8 @@ fn generate_registration(ident: &Ident, spec: &AttributeSpec<'_>) -> TokenStream
     }
 }
 
-/// Generates a stub impl after an error, to prevent follow-up errors in code that uses the attributes.
+/// Generates a stub impl for a struct whose derive has failed. Without the stub, code that uses the attributes would
+/// cause more compiler errors.
 fn generate_stub(input: &DeriveInput) -> TokenStream {
     let ident = &input.ident;
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();

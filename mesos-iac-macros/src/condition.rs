@@ -12,8 +12,8 @@ use syn::{
 const UNSUPPORTED_CONDITION: &str = "unsupported condition: expected fields of the attribute struct with `!`, `&&`, `||`, `==`, `!=` \
                        and parentheses; put any other expression in braces: `{ … }`";
 
-/// Generates a helper trait that converts a `bool` attribute to a condition, as in `when = is_master`. For an attribute
-/// of another type, the trait provides a readable compiler error.
+/// Generates a helper trait that converts a `bool` attribute to a condition, as in `when = is_master`. If the attribute
+/// is not a `bool`, the compiler shows the trait's custom error message.
 pub(crate) fn generate_helper_trait() -> TokenStream {
     quote! {
         #[diagnostic::on_unimplemented(
@@ -114,8 +114,8 @@ impl Converter<'_> {
         }
     }
 
-    /// Generates the path to the `Key` constant of `field`. The path uses a hidden alias that is spelled like the
-    /// field, so compiler errors show the name that the user wrote.
+    /// Generates the path to the `Key` constant of `field`. The path ends in the constant's hidden alias (`is_master`
+    /// instead of `IS_MASTER`), so that compiler errors show the name that the user wrote.
     fn generate_key_path(&mut self, field: &Ident) -> TokenStream {
         if let Some(attributes) = self.attributes {
             quote_spanned!(field.span()=> <#attributes>::#field)

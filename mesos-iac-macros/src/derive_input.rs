@@ -84,10 +84,11 @@ fn parse_separator(input: ParseStream<'_>) -> syn::Result<()> {
 /// Creates an identifier for generated code, such as `self` or `host`. Compiler errors about the identifier point to
 /// `location`.
 ///
-/// The identifier takes only the source position from `location`, not the scope for name resolution (hygiene).
-/// Otherwise, if the user's tokens came from a `macro_rules!`, the name would be looked up in that macro's caller. The
-/// downside is that compiler errors about the identifier get an extra note that mentions the derive. To avoid the note
-/// on an error-prone expression, first bind the expression to a local variable with the span of the user's tokens.
+/// The identifier takes its source position from `location`, but is resolved where the derive is written. With the full
+/// span of `location`, tokens passed through a `macro_rules!` would make the compiler look for `host` in that macro's
+/// caller, where it is not defined. The downside is that errors about the identifier get an extra note that mentions
+/// the derive. To avoid the note, copy the value into a local variable that has the user's span, and use that variable
+/// where an error is likely.
 pub(crate) fn create_ident_at(name: &str, location: Span) -> Ident {
     Ident::new(name, Span::call_site().located_at(location))
 }

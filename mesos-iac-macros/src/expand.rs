@@ -31,8 +31,8 @@ fn assert_expansion(name: &str, (tokens, errors): (TokenStream, Errors)) {
     settings.bind(|| insta::assert_snapshot!(format!("expand__{name}"), formatted));
 }
 
-/// Asserts that generated code uses full paths for standard library items. User code may define its own `Result` or
-/// `Option`.
+/// Asserts that generated code uses full paths for standard library items. A bare `Result` or `Option` could resolve to
+/// the user's own type of that name.
 fn assert_absolute_paths(tokens: TokenStream) {
     let mut previous = [String::new(), String::new()];
     for token in tokens {

@@ -151,7 +151,8 @@ fn generate_impl(input: &DeriveInput, variants: &[(&Ident, HostArgs)]) -> TokenS
     }
 }
 
-/// Generates stub methods and impls after an error, to prevent follow-up errors in code that uses the hosts.
+/// Generates stub methods and impls for a type whose derive has failed. Without the stubs, code that uses the type
+/// would cause more compiler errors.
 fn generate_stub(input: &DeriveInput) -> TokenStream {
     let (ident, vis) = (&input.ident, &input.vis);
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();

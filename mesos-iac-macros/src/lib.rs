@@ -1,8 +1,8 @@
 //! Derive macros of `mesos-iac`. Use them through that crate, which re-exports them.
 //!
-//! Each macro has its own module. A function in that module takes the input tokens and returns the generated tokens and
-//! any errors. This file only converts between `proc_macro` and `proc_macro2` tokens. The generated code calls public
-//! items of `mesos-iac` by absolute paths, so everything that a derive does can also be written by hand.
+//! Each macro is implemented in its own module, by a function that turns the input tokens into generated tokens and
+//! errors. This file only converts between `proc_macro` and `proc_macro2` tokens. The generated code calls public items
+//! of `mesos-iac` by absolute paths. Users can therefore write the same code by hand instead of using a derive.
 
 mod attributes;
 mod calling_crate;

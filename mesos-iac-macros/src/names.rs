@@ -28,7 +28,8 @@ pub(crate) fn join_quoted(names: &[&str]) -> String {
     quoted.join(", ")
 }
 
-/// Returns whether the name is valid for a role. Role names are used in commands and directory names.
+/// Returns whether `name` is valid for a role. The characters are restricted, because role names appear on the command
+/// line and in directory names.
 pub(crate) fn is_role_name(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_lowercase())
         && name

@@ -107,8 +107,8 @@ fn unknown_field_message(key: &Member, fields: &Fields) -> String {
     format!("unknown field `{}`: {hint}", name(key))
 }
 
-/// Generates the `Kind` and `Resource` impls. Invalid arguments are replaced by placeholders, to prevent follow-up
-/// errors in code that uses the resource type.
+/// Generates the `Kind` and `Resource` impls, using placeholders for invalid arguments. Without the impls, code that
+/// uses the resource type would cause more compiler errors.
 fn generate_impl(input: &DeriveInput, args: &ResourceArgs) -> TokenStream {
     let ident = &input.ident;
     let kind = args

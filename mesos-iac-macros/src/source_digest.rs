@@ -20,8 +20,8 @@ pub(crate) fn expand(directory: &Path) -> io::Result<TokenStream> {
     }))
 }
 
-/// Returns a hexadecimal digest of all files in a crate's `src` directory. Uses FNV-1a, because the standard library's
-/// hasher may change between Rust releases.
+/// Returns a hexadecimal digest of all files in a crate's `src` directory. The same files must give the same digest
+/// with every Rust release, so this function uses FNV-1a instead of the standard library's hasher.
 fn crate_digest(directory: &Path) -> io::Result<String> {
     let source = directory.join("src");
     let mut digest: u64 = 0xcbf2_9ce4_8422_2325;

@@ -1,9 +1,9 @@
 //! Benchmark that compares a thousand file edits with a thousand `file` resources, on a host that is already up to
-//! date. Each measurement covers a whole process, including definition, compilation, checks and state handling. Every
-//! edit has a different search pattern.
+//! date. Each measurement times a whole process: building and compiling the definition, checking the resources and
+//! handling the stored state. Every edit has a different search pattern.
 //!
-//! Run `cargo bench -p mesos-iac --bench edits`. The last lines of the output contain the results, and the benchmark
-//! fails if a result exceeds `MAX_RATIO`.
+//! Run `cargo bench -p mesos-iac --bench edits`. The last lines of the output contain the results. The benchmark fails
+//! if the edits take more than `MAX_RATIO` times as long as the `file` resources.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -31,8 +31,8 @@ const ROUNDS: usize = 21;
 /// Maximum run time of a definition with edits, as a multiple of the run time with `file` resources.
 const MAX_RATIO: f64 = 1.5;
 
-/// Definitions to measure, each with its name and its number of edits per file. The first definition manages whole
-/// files.
+/// Cluster definitions to measure, as pairs of a name and the number of edits per file. The first definition is the
+/// baseline: it uses `file` resources instead of edits.
 const DEFINITIONS: [(&str, usize); 3] = [
     ("1000 files", 0),
     ("1000 files x 1 edit", 1),

@@ -41,7 +41,7 @@ const LARGE_GRAPH_SIZE: usize = 10_000;
 /// Number of resources in a smaller graph. Timing both sizes shows how the duration grows with the size.
 const HALF_GRAPH_SIZE: usize = LARGE_GRAPH_SIZE / 2;
 
-/// Number of resources in a row of [`Shape::Grid`]. The large grid has as many rows as columns.
+/// Number of resources in a row of [`Shape::Grid`]. With `LARGE_GRAPH_SIZE` resources, the grid is square.
 const GRID_WIDTH: usize = 100;
 
 fn main() {
@@ -212,7 +212,8 @@ impl fmt::Display for Shape {
     }
 }
 
-/// Resource that claims to write `path`, but changes nothing. If `differs` is set, each check reports a change.
+/// Dummy resource that declares a write to `path`, but never touches the file. If `differs` is set, `check` always
+/// reports that a change is needed.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "bench.node", key = path)]
 struct Node {
@@ -307,8 +308,8 @@ impl GraphRole {
     }
 }
 
-/// Measures how long a graph takes to compile and to converge. Every resource reports a change, but applying that
-/// change does nothing. The journal is kept in memory.
+/// Measures how long a resource graph takes to compile and to converge. Only the engine's own work is timed: every
+/// resource needs a change that does nothing, and the journal stays in memory.
 fn measure_graph(criterion: &mut Criterion, shape: Shape) -> [Option<String>; 2] {
     let [mut compiles, mut runs] = [[None; 2]; 2];
     for (place, count) in [HALF_GRAPH_SIZE, LARGE_GRAPH_SIZE].into_iter().enumerate() {

@@ -214,7 +214,8 @@ fn compare_with_cfengine() -> BenchResult<()> {
     Ok(())
 }
 
-/// Prints the minimum, median and maximum of the durations, and returns the median. Ignores the first round.
+/// Prints the minimum, median and maximum of the durations, and returns the median. Drops the first duration, which
+/// comes from a warm-up round.
 fn print_row(name: &str, took: &mut Vec<Duration>) -> f64 {
     took.remove(0);
     took.sort_unstable();

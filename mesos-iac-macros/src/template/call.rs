@@ -87,7 +87,8 @@ fn generate_attribute_template(args: &CallArgs, loaded: &LoadedTemplate) -> Toke
     }
 }
 
-/// Generates a stub `AttributeTemplate` after an error, to prevent follow-up errors in the surrounding code.
+/// Generates a stub `AttributeTemplate` for a `template!` call that has failed. Without the stub, the surrounding code
+/// would cause more compiler errors.
 fn generate_stub() -> TokenStream {
     quote! {
         ::mesos_iac::AttributeTemplate {

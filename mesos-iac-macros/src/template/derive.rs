@@ -125,7 +125,8 @@ fn generate_impl(
     }
 }
 
-/// Generates a stub impl after an error, to prevent follow-up errors in code that uses the template.
+/// Generates a stub impl for a template whose derive has failed. Without the stub, code that uses the template would
+/// cause more compiler errors.
 fn generate_stub(input: &DeriveInput) -> TokenStream {
     let ident = &input.ident;
     let (impl_generics, ty_generics, where_clause) = input.generics.split_for_impl();

@@ -17,8 +17,8 @@ const JINJA_TESTS: &str = "boolean defined divisibleby endingwith eq equalto esc
     int integer iterable le lessthan lower lt mapping ne none number odd safe sameas sequence startingwith \
     string test true undefined upper";
 
-/// Keywords that cannot be the left operand of `is`. After one of these keywords, `is` is an ordinary name and not the
-/// test operator.
+/// Keywords after which `is` is an ordinary name, as in `{% if is %}`. The test operator `is` needs a value on its
+/// left, and a keyword is not a value.
 const KEYWORDS: &str = "if elif else in not and or is for as import set with do call recursive";
 
 /// Returns the line number and an error message for each unknown Jinja filter or test in the tags.

@@ -3,8 +3,8 @@
 use minijinja::syntax::SyntaxConfig;
 use minijinja::{AutoEscape, Environment};
 
-/// Creates the minijinja environment for checking templates. Keep its syntax settings in sync with
-/// `model/template/environment.rs`, where `mesos-iac` creates the environment for rendering templates.
+/// Creates the `minijinja::Environment` that checks templates at compile time. Its syntax settings must match those
+/// that `mesos-iac` uses for rendering, in `model/template/environment.rs`.
 pub(crate) fn environment() -> Environment<'static> {
     let mut environment = Environment::new();
     if let Ok(syntax) = SyntaxConfig::builder().keep_trailing_newline(true).build() {
@@ -23,10 +23,12 @@ pub(crate) const OPTIONAL_FILTERS: [&str; 2] = ["tojson", "urlencode"];
 /// Variables that every `template!` can use in addition to the attributes. Must match `BUILT_INS` in `mesos-iac`.
 pub(crate) const BUILT_INS: [&str; 2] = ["host", "cluster"];
 
-/// Variables that minijinja defines inside loops and macros. They hide a field of the same name.
+/// Variables that minijinja defines inside loops and macros. There, a template cannot read a struct field of the same
+/// name.
 const LOCAL_VARIABLES: [&str; 2] = ["loop", "caller"];
 
-/// Returns whether the name is a built-in variable or keyword, which would hide a field of the same name.
+/// Returns whether `name` is a Jinja keyword or built-in variable. A template could not reliably read a struct field
+/// with such a name.
 pub(crate) fn is_reserved(name: &str) -> bool {
     let environment = environment();
     let is_variable = environment

@@ -1,7 +1,7 @@
 //! Detection of the variables that a template takes from its context.
 //!
-//! minijinja's `undeclared_variables` misses some context variables, and wrongly includes some names that the templates
-//! define themselves. This module corrects both errors.
+//! minijinja's `undeclared_variables` should list these variables, but it misses some, and it wrongly lists some names
+//! that the templates define themselves. This module corrects both errors.
 
 use super::scan::{Tag, Token, Word, tags};
 use super::syntax::environment;
@@ -54,16 +54,16 @@ pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
 /// Names that a template defines itself, but that minijinja's `undeclared_variables` may report as undeclared.
 #[derive(Debug, Default)]
 struct DefinedNames<'t> {
-    /// Names that stay defined after their block ends, such as a variable that is `set` inside an `if`. If another
-    /// template includes this one, it can use these names too.
+    /// Names that stay defined after their block ends, such as a variable that is `set` inside an `if`. A template that
+    /// includes the defining template can use these names too.
     lasting: BTreeSet<&'t str>,
     /// Names that are only defined inside a block, such as loop variables. A template that is included inside the block
     /// can use these names too.
     local: BTreeSet<&'t str>,
 }
 
-/// Returns the names that the tags define. In unclear cases a name counts as defined, so that a valid template is never
-/// rejected.
+/// Returns the names that the tags define. In unclear cases a name counts as defined, because an undefined name would
+/// make the macro reject a template that may be valid.
 fn find_defined_names<'t>(tags: &[Tag<'t>]) -> DefinedNames<'t> {
     let mut definitions = DefinedNames::default();
     let DefinedNames { lasting, local } = &mut definitions;
@@ -126,10 +126,12 @@ fn line_of_first_use(variable: &str, tags: &[Tag<'_>]) -> usize {
     uses.map(|(_, token)| token.line).next().unwrap_or(1)
 }
 
-/// Rewrites a template so that minijinja's analysis finds all of its variables. The result cannot be rendered.
+/// Rewrites a template so that minijinja's `undeclared_variables` finds all of its variables. The result is only for
+/// that analysis, not for rendering.
 ///
-/// minijinja's analysis misses variables in three places: slices, filter arguments of block tags, and the argument of
-/// `autoescape`. The rewrite puts these variables into ordinary expressions in the same scope.
+/// minijinja overlooks variables in three places: in slices (`a[x:]`), in the filter arguments of block tags
+/// (`{% filter indent(x) %}`), and in `{% autoescape x %}`. The rewrite puts these variables into ordinary expressions
+/// in the same scope.
 fn make_analyzable(text: &str) -> String {
     let edits = tags(text)
         .iter()
@@ -160,8 +162,8 @@ fn apply_edits(text: &str, mut edits: Vec<Edit>) -> String {
     result
 }
 
-/// For a `filter`, `autoescape` or `set` tag, returns an edit that copies the tag's filter or argument into a new
-/// `{{ … }}` before the tag. minijinja's analysis then finds the variables in the copy.
+/// Returns an edit that copies the expression of a `filter`, `autoescape` or `set` tag to a place where minijinja finds
+/// its variables. For example, the edit inserts `{{ x }}` before `{% autoescape x %}`.
 fn copy_argument_into_expression(text: &str, tag: &Tag<'_>) -> Option<Edit> {
     let (first, prefix) = match tag.keyword()? {
         "filter" => (tag.tokens.get(1)?, "''|"),
@@ -197,8 +199,8 @@ fn has_assignment(tag: &Tag<'_>) -> bool {
     false
 }
 
-/// Returns edits that turn each slice into an index with a list, so that minijinja finds its variables. For example,
-/// `a[b:]` becomes `a[[b,0]]`.
+/// Returns edits that rewrite each slice as a list index: `a[b:]` becomes `a[[b,0]]`. minijinja overlooks the variables
+/// in a slice, but finds those in a list.
 fn replace_slices(tag: &Tag<'_>) -> Vec<Edit> {
     let replace = |index: usize, replacement: String| {
         let Token { start, end, .. } = tag.tokens[index];

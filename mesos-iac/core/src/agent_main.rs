@@ -1,5 +1,5 @@
-//! Entry point of the agent. Both `mesos-iac-agent` and cluster programs act as an agent if their first argument is an
-//! agent command.
+//! Entry point of the agent. The agent is either the standalone `mesos-iac-agent` or a user's cluster program. Both act
+//! as the agent if their first argument is an agent command, such as `agent` or `guard`.
 
 use crate::agent::{Machinery, revert_at_boot, run_guard, serve};
 use crate::model::{Facts, ReadSystem as _, System, SystemError, registry};
@@ -53,8 +53,9 @@ pub(crate) fn source_digests() -> Vec<&'static str> {
         .collect()
 }
 
-/// Returns a digest of the code that this program runs as an agent. Returns `None` if a crate adds a kind or command
-/// without registering a [`LibrarySource`], because the digest would then be incomplete.
+/// Returns a digest of the source code of all libraries that make up the agent. Returns `None` if a crate adds a
+/// resource kind or agent command but registers no [`LibrarySource`], because the digest would miss changes to that
+/// crate.
 #[cfg(feature = "controller")]
 pub(crate) fn agent_code_digest() -> Option<u64> {
     let libraries: BTreeMap<&str, &str> = inventory::iter::<LibrarySource>()

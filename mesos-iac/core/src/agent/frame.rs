@@ -19,8 +19,9 @@ const HEADER_SIZE: usize = 5;
 pub enum Frame {
     /// A JSON message in serde's externally tagged enum format.
     Json(Vec<u8>),
-    /// Raw bytes. Before a run, a blob is a large text of the catalog, identified by its SHA-256 digest. During a run,
-    /// a blob is either the agent's request for a file or a part of the requested file.
+    /// Raw bytes. Before a run, a blob carries a large text, which the catalog refers to by its SHA-256 digest. During
+    /// a run, blobs transfer files: the agent requests a file in one blob, and the controller sends the file's parts in
+    /// further blobs.
     Blob(Vec<u8>),
 }
 

@@ -15,8 +15,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum number of attempts to revert the changes of a run.
 const MAX_ATTEMPTS: u32 = 5;
 
-/// Waits until the run has ended, then waits for its confirmation. Reverts the run if the confirmation does not arrive
-/// in time.
+/// Waits for a `--confirm` run to end, and then for the controller to confirm that run. Reverts the run if the
+/// confirmation does not arrive in time.
 ///
 /// # Errors
 /// The state cannot be read or written. The caller then retries.
@@ -64,8 +64,8 @@ fn open_system(machinery: &dyn Machinery) -> Result<Box<dyn System>, String> {
     machinery.system(BTreeMap::new()).map_err(|error| error.to_string())
 }
 
-/// Reverts the unconfirmed run. `own` is the run that this guard process watches, if any. Does nothing if a different
-/// run now awaits confirmation.
+/// Reverts the run that awaits confirmation. A guard process passes the run that it watches as `own`, and then no other
+/// run is reverted. At boot, `own` is `None`.
 fn revert_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boot: bool) -> Result<(), String> {
     let system = open_system(machinery)?;
     let hold = Hold::wait(state).map_err(|error| error.to_string())?;

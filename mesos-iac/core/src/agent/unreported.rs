@@ -1,5 +1,5 @@
-//! Reports of runs whose controller disconnected. The host stores these reports, and sends them to the controller of
-//! the next run.
+//! Reports of runs that lost the connection to their controller. The host stores the events of such a run, and sends
+//! them to the controller during the next run.
 
 use crate::converge::{Event, OrphanOutcome, Outcome};
 use crate::state::{KeptReport, Reports, StateError};
@@ -72,8 +72,8 @@ impl PendingReports {
         self.events.is_empty() && self.sent.is_empty()
     }
 
-    /// If the report exceeds `MAX_REPORT_BYTES`, removes the events of successful changes, so that the report fits into
-    /// one message.
+    /// Shortens a report that exceeds `MAX_REPORT_BYTES`, so that it fits into one message. Events that may contain
+    /// file contents are replaced by a note with their count.
     fn shorten_if_too_long(&mut self) {
         let is_long = serde_json::to_vec(&self.events).is_ok_and(|json| json.len() > MAX_REPORT_BYTES);
         if is_long {

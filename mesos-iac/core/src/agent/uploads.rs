@@ -1,8 +1,8 @@
 //! Transfer of files that are too large for a catalog. The agent requests these files during a run.
 //!
-//! The agent requests a file by sending its digest in a blob. The controller responds with one `PART_TAG` blob for each
-//! part of the file, followed by an `END_TAG` blob. The first byte of each response is its type. The rest of the
-//! `END_TAG` blob is an error message, or is empty on success.
+//! The agent requests a file by sending a blob with the file's digest. The controller replies with blobs whose first
+//! byte is a tag: one `PART_TAG` blob for each part of the file, then one `END_TAG` blob. If the transfer failed, an
+//! error message follows `END_TAG`.
 
 use super::frame::{Frame, encode};
 use super::serve::{AnswerWriter, RESPONSE_TIMEOUT};

@@ -11,8 +11,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// Minimum age that an agent file must have for its digest to be cached. A newer file could change again without
-/// getting a new timestamp.
+/// Time for which an agent file must be unchanged before its digest is cached. The cache detects changes by timestamp,
+/// and two writes in quick succession can get the same timestamp.
 const MIN_AGE: Duration = Duration::from_secs(2);
 
 /// An agent executable, and whether it was built from the same sources as this program.
@@ -22,7 +22,8 @@ pub(super) struct Agent {
     pub(super) has_same_sources: bool,
 }
 
-/// A cache directory with one record per agent path. Cache errors are ignored, because they only make the run slower.
+/// A cache directory with one record per agent path. Errors in accessing the cache are ignored, because the digest can
+/// always be computed again.
 pub(super) struct AgentCache {
     directory: Option<PathBuf>,
     now: SystemTime,
@@ -82,8 +83,8 @@ impl AgentCache {
         })
     }
 
-    /// Returns the path of the cache record for an agent. All stripped copies of a program share one record: the part
-    /// of the file name after `.agent-` is ignored.
+    /// Returns the path of an agent's cache record. The stripped copies of a program are named `PROGRAM.agent-ID`. The
+    /// suffix is ignored, so all these copies share one record.
     fn record_path(&self, agent: &Path) -> Option<PathBuf> {
         let agent = std::path::absolute(agent).ok()?;
         let name = Sha256Digest::of(agent.to_string_lossy().split(".agent-").next()?.as_bytes());
@@ -126,8 +127,8 @@ mod tests {
     use super::*;
     use std::io::Write as _;
 
-    /// Creates a temporary directory that contains an agent. Also creates a cache and advances its clock, so that the
-    /// agent's age appears to be `age`.
+    /// Creates an agent file and a cache in a temporary directory. Sets the cache's clock ahead, so that the file
+    /// appears to be `age` old.
     fn create_agent_and_cache(age: Duration) -> (tempfile::TempDir, PathBuf, AgentCache) {
         let directory = tempfile::tempdir().unwrap();
         let agent = directory.path().join("agent");

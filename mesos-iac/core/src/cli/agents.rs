@@ -17,15 +17,16 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// Marker in the file name of a stripped copy that is still being written: `PROGRAM.agent-new-PID`.
+/// Marker in the file name `PROGRAM.agent-new-PID`. A stripped copy of this program has that name while `strip` is
+/// still writing it.
 const UNFINISHED_MARKER: &str = "new-";
 
 /// Age after which an unfinished copy is assumed to have been left behind by a killed process.
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 
-/// Returns the agents to upload. Agents named on the command line take precedence. The next choice is a kinds-only
-/// agent that has all required kinds and was built from the same sources as this program. The last choice is this
-/// program itself.
+/// Returns the agent executables to upload: those named on the command line, if any. Otherwise, looks for a standalone
+/// `mesos-iac-agent` that supports all `kinds` and was built from the same sources as this program. Without such an
+/// agent, this program itself is uploaded.
 pub(super) fn select_agents(
     session: &Session<'_>,
     named: &[PathBuf],
@@ -56,9 +57,9 @@ pub(super) fn select_agents(
     Ok(AgentPrograms::new([agent]))
 }
 
-/// Returns whether an automatically found agent was built from the same sources as this program. Warns about an
-/// outdated agent only if it is in this program's directory. A warning about the output of `cargo agent` would appear
-/// after every edit of the library.
+/// Returns whether `agent` was built from the same sources as this program (`own`). If not, prints a warning, but only
+/// for an agent in this program's directory. An agent built by `cargo agent` is ignored silently, because every edit of
+/// the library makes it outdated.
 fn is_up_to_date(agent: &Agent, own: &Path) -> bool {
     if agent.has_same_sources {
         return true;
@@ -114,11 +115,12 @@ fn has_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
     kinds.iter().all(is_supported)
 }
 
-/// Creates a stripped copy of this program and returns its path. Debugging symbols would add fifty megabytes to each
-/// upload. Returns `None` if the copy cannot be made, for example because `strip` is not installed.
+/// Creates a copy of this program without debugging symbols, which would add fifty megabytes to each upload. Returns
+/// the copy's path, or `None` if the copy cannot be made, for example because `strip` is not installed.
 ///
-/// Reuses an existing copy as long as the agent code is unchanged, so editing the definition causes no new upload. The
-/// copy contains the cluster's definition, and is therefore never shared with other programs or clusters.
+/// An existing copy is reused until the agent's code changes, so editing only the cluster definition causes no new
+/// upload. Each program and cluster gets its own copy, because the copy contains a definition that the hosts of other
+/// clusters must not receive.
 fn ensure_stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     let stem = format!("{}.agent-", own.file_name()?.to_str()?);
     let code = match agent_code_digest() {
@@ -152,9 +154,9 @@ fn ensure_stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     None
 }
 
-/// Returns an identifier for this build, made of the executable's size and modification time. The identifier links a
-/// stripped copy to its build. Checking that the copy is newer than the program is not enough: a program restored from
-/// a build cache may be older than another build's copy.
+/// Returns an identifier for this build: the executable's size and modification time. The stripped copy is named after
+/// this identifier, so that only the same build reuses it. Reusing any copy that is newer than the program would be
+/// wrong: after an old program is restored from a build cache, a newer copy may belong to another build.
 fn build_identifier(own: &Path) -> Option<String> {
     let metadata = std::fs::metadata(own).ok()?;
     let built = metadata.modified().ok()?.duration_since(std::time::UNIX_EPOCH).ok()?;
@@ -191,9 +193,9 @@ fn remove_old_stripped_copies(own: &Path, stem: &str, current: &Path) {
 mod tests {
     use super::*;
 
-    /// Creates a fake agent that prints `kinds`. A child process writes the file, so this process never opens it.
-    /// Otherwise, the child processes of concurrent tests could inherit the descriptor, and running the agent would
-    /// fail with "text file busy".
+    /// Creates a fake agent that prints `kinds`. A shell writes the file. If this process did, a child process of a
+    /// concurrent test could inherit the open descriptor. Running a file that is still open for writing fails with
+    /// "text file busy".
     fn create_agent(path: &Path, kinds: &str) {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         let script = "printf '#!/bin/sh\\ncat <<END\\n%s\\nEND\\n' \"$1\" >\"$0\" && chmod 755 \"$0\"";

@@ -31,8 +31,8 @@ pub(super) fn host_task(host: &Host, connection: &ConnectionArguments) -> HostTa
     }
 }
 
-/// Builds the fleet options from the command line and the environment. The result contains no agent programs yet. It
-/// also omits the default key files and known-hosts files, which are added to each host's route later.
+/// Builds the fleet options from the command line and environment variables. Later steps add the agent programs and,
+/// for each host, the default SSH key files and known-hosts files.
 pub(super) fn fleet_options(environment: &Environment, connection: &ConnectionArguments) -> FleetOptions {
     FleetOptions {
         method: connection.transport.into(),
@@ -54,8 +54,8 @@ pub(super) fn fleet_options(environment: &Environment, connection: &ConnectionAr
 
 /// Returns the route to each host. `file` is the path of the SSH configuration, as given to `--ssh-config`.
 ///
-/// If `file` is `None`, an unusable `~/.ssh/config` causes a warning instead of an error. The first release did not
-/// read `~/.ssh/config`, and existing programs must keep working.
+/// Without `--ssh-config`, an unusable `~/.ssh/config` causes a warning instead of an error. The first release of
+/// mesos-iac ignored that file, so an error would break setups that used to work.
 pub(super) fn resolve_routes(
     environment: &Environment,
     connection: &ConnectionArguments,
@@ -117,8 +117,8 @@ pub(super) fn prepare_access(
     prepare_access_unchecked(environment, connection, hosts)
 }
 
-/// Finds the routes and gets the sudo password. Unlike [`prepare_access`], accepts lab machines and machines that still
-/// await their first login.
+/// Finds the SSH routes to the hosts and gets the sudo password. Unlike [`prepare_access`], does not reject machines
+/// that were launched in the lab, or that `launch` has not yet logged in to.
 pub(super) fn prepare_access_unchecked(
     environment: &Environment,
     connection: &ConnectionArguments,

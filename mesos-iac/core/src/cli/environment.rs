@@ -6,8 +6,8 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
 use tracing_subscriber::EnvFilter;
 
-/// Environment variables and terminal state of this process. The rest of the crate must read them through this type.
-/// Only clap reads variables directly, to set command-line options.
+/// Environment variables and terminal state of this process. All code in this crate must read them through this type.
+/// The only exception is clap, which reads the variables that set command-line options.
 #[derive(Debug)]
 pub(super) struct Environment {
     home: Option<PathBuf>,

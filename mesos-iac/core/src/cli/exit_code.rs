@@ -2,10 +2,11 @@
 
 use std::process::ExitCode;
 
-/// Success. With `--detailed-exitcode`, this code also means that nothing changed and nothing would change.
+/// Success. With `--detailed-exitcode`, this code also means that no changes were made or planned.
 pub const SUCCESS: u8 = 0;
 
-/// Success, and something changed, will change or may change. Returned only with `--detailed-exitcode`.
+/// Success, with changes: the command changed something, or its plan contains certain or possible changes. Returned
+/// only with `--detailed-exitcode`.
 pub const CHANGED: u8 = 2;
 
 /// The command is incomplete. Either a rolling update was paused, or manual work remains (for example after a partial

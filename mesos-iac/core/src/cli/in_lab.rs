@@ -77,8 +77,9 @@ impl Drop for LabRunGuard {
     }
 }
 
-/// Redirects the hosts and the command's SSH settings to the lab, and moves this thread into the lab's network
-/// namespace. Afterwards this thread cannot reach a real host, and neither can the threads and programs that it starts.
+/// Makes `command` run against the lab: gives each host its lab address, and switches to the lab's SSH settings. Also
+/// moves this thread into the lab's network namespace, so that neither this thread nor the threads and programs that it
+/// starts can reach a real host.
 pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabRunGuard, CliError> {
     let arguments = connection_arguments(command)?;
     let lab = Lab::of_cluster(&labs_directory(), cluster.name())?;
@@ -176,8 +177,8 @@ fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection)
     Ok(())
 }
 
-/// Allows each lab host to set the kernel parameters that its `sysctl` resources declare. Warns about parameters that
-/// the lab can only simulate.
+/// Allows each lab host to set the kernel parameters that its `sysctl` resources declare. A parameter that the lab host
+/// shares with this machine is only simulated, with a warning.
 fn allow_sysctls(lab: &Lab, hosts: &[CompiledHost]) -> Result<(), CliError> {
     let mut simulated = BTreeSet::new();
     for CompiledHost { catalog, .. } in hosts {

@@ -9,7 +9,8 @@ use crate::model::{Cluster, Finding, Host, Level};
 use crate::words::{HostName, fold_names};
 use std::collections::BTreeSet;
 
-/// Compiles the cluster for a run on the selected hosts. The session omits unselected hosts that do not compile.
+/// Compiles the cluster for a run on the selected hosts. If an unselected host does not compile, that host is left out
+/// of the returned session.
 ///
 /// # Errors
 /// The definition has an error that affects a selected host or the whole cluster.
@@ -70,11 +71,12 @@ pub(super) fn compile_session<'e>(
     Ok(session)
 }
 
-/// Removes the lint errors that do not involve a selected host, and returns the hosts of the removed errors.
+/// Removes the lint errors that involve only unselected hosts, and returns the hosts on which those errors were
+/// reported.
 ///
-/// If two hosts conflict, for example by sharing an ID, a lint reports the error on only one of them. The other host
-/// may be a selected one. An error therefore counts as unrelated only if the lints still find it without the selected
-/// hosts.
+/// An error on an unselected host can still involve a selected host: if two hosts share an ID, for example, a lint
+/// reports only one of them. This function therefore runs the lints again without the selected hosts, and removes only
+/// the errors that appear again.
 fn remove_unrelated_errors(
     findings: &mut Findings,
     cluster: &Cluster,

@@ -34,8 +34,9 @@ use std::process::ExitCode;
 /// }
 /// ```
 ///
-/// Parses the command line, builds the cluster, adds the inputs and executes the command. `--help` lists the commands,
-/// and [`exit_code`] lists the exit codes. When the program runs as the agent on a host, it does not call `cluster`.
+/// Parses the command line, calls `cluster` to build the cluster, applies `--set` and `--inputs`, and executes the
+/// command. `--help` lists the commands, and [`exit_code`] lists the exit codes. When the program runs as the agent on
+/// a host, it does not call `cluster`.
 pub fn main(cluster: impl FnOnce() -> Result<Cluster>) -> ExitCode {
     let environment = Environment::read();
     if let Some(status) = crate::agent_main::run_as_agent() {

@@ -48,7 +48,8 @@ pub(super) fn select_for_run(
     Ok(parts)
 }
 
-/// Reduces the catalogs to the resources that `--only` selects. Used by commands that only print catalogs.
+/// Reduces the catalogs to the resources that `--only` selects. Used by commands that contact no host, such as `render`
+/// and `graph`.
 pub(super) fn remove_unselected<'e>(
     mut session: Session<'e>,
     limit: Option<&str>,

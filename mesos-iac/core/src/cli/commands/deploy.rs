@@ -137,7 +137,8 @@ impl DeployRun<'_> {
         Ok(())
     }
 
-    /// Plans or deploys the workloads from one host. `events` come from the plan run that just finished on that host.
+    /// Deploys the workloads through the host `candidate`. The caller has already planned the deployment on that host
+    /// and passes the resulting `events`. With `--plan`, only prints these events.
     fn deploy_from(
         &self,
         candidate: &DeploymentCatalog,
@@ -294,7 +295,7 @@ fn orphaned_workloads(plan: &Plan, leftovers: Option<&ResourceId>) -> Vec<String
     }
 }
 
-/// Removes the resource `id` from the event's plan. Returns an event without a plan unchanged.
+/// Removes the resource `id` from the plan that `event` contains. Events that contain no plan are returned unchanged.
 fn without_resource(event: FleetEvent, id: &ResourceId) -> FleetEvent {
     match event {
         FleetEvent::HostFinished {
@@ -327,7 +328,8 @@ mod tests {
 
     const UNSET_SECRET_VARIABLE: &str = "MESOS_IAC_TEST_UNSET";
 
-    /// Workload that belongs to one of two fake schedulers. Only the second scheduler needs a secret.
+    /// Test workload. `needs_secret` selects its scheduler: one of the two fake schedulers needs a secret, and the
+    /// other does not.
     #[derive(Debug, Clone)]
     struct FakeWorkload {
         needs_secret: bool,

@@ -16,7 +16,8 @@ use std::process::ExitCode;
 
 /// Runs `forget`: stops managing orphaned resources without removing them from the hosts.
 ///
-/// Queries all hosts first. Changes nothing unless every given resource is orphaned on at least one host.
+/// First asks all selected hosts for their orphaned resources. If one of `resources` is not orphaned on any host, the
+/// command changes nothing.
 pub(in super::super) fn forget(
     session: &Session<'_>,
     target: &TargetArguments,

@@ -6,7 +6,8 @@ use crate::report::{dot, mermaid};
 use std::io::Write as _;
 use std::process::ExitCode;
 
-/// Runs `graph`: prints the resource graphs. `-v` adds the automatic edges that were dropped to avoid cycles.
+/// Runs `graph`: prints the resource graph of each host. With `-v`, also shows the automatic dependencies that were
+/// dropped because they would form a cycle.
 pub(in super::super) fn print_graphs(
     session: &Session<'_>,
     language: GraphLanguage,

@@ -191,8 +191,8 @@ fn parse_mount(text: &str) -> Result<(PathBuf, PathBuf), CliError> {
     }
 }
 
-/// Chooses an image for each host. The first choice is `supplied`, and the second is the host's current image.
-/// Otherwise, uses the recipe for the host's declared operating system.
+/// Chooses an image for each lab host: `supplied` if given, otherwise the image that the host already uses. A new host
+/// gets a recipe for building an image of its declared operating system.
 fn choose_images(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<Vec<ImageSource>, CliError> {
     let existing = lab.hosts()?;
     let own_arch = rustix::system::uname().machine().to_string_lossy().into_owned();

@@ -86,7 +86,8 @@ impl Changes {
     }
 }
 
-/// Runs `mirror`: locks, verifies or exports a directory of packages. Does not need a cluster definition.
+/// Runs `mirror`: writes the lock file for a directory of packages, verifies the packages against that file, or builds
+/// a repository from them. Needs no cluster definition.
 pub(in super::super) fn run_mirror_command(
     terminal: &Terminal<'_>,
     command: &MirrorCommand,

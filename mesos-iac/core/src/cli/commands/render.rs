@@ -16,9 +16,10 @@ struct RenderedFile<'s> {
     host: &'s HostName,
     file: &'s File,
     text: String,
-    /// Condition for writing the file. Set only if the condition depends on values observed on the host.
+    /// Condition under which the host writes the file. Set only if the condition depends on a value that is read from
+    /// the host during the run.
     condition: Option<String>,
-    /// Index of this declaration among those of the same file. A file can be declared several times under mutually
+    /// Index of the declaration that this text comes from. The same file can have several declarations, with mutually
     /// exclusive conditions.
     branch: usize,
 }
