@@ -53,7 +53,7 @@ pub struct HostInput {
     pub port: Option<u16>,
     /// The attribute values for the matching hosts.
     pub attributes: Vec<InputValue>,
-    /// The command-line option or file that the values come from. `[host.…]` sections with the same origin must not
+    /// The command-line option or file that the values come from. Two `[host.…]` sections of the same file must not
     /// contradict each other.
     pub origin: String,
     /// The line of the file where this `[host.…]` section starts.
@@ -205,8 +205,9 @@ fn quoting_or_list_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static st
     is_valid(Json::Array(vec![json.clone()])).then_some("write a list, with the value in square brackets")
 }
 
-/// Returns a hint for an invalid attribute value. Suggests different quoting or a list, if that would make the value
-/// valid. Otherwise, shows the attribute's default, or its documentation if the default is missing or long.
+/// Returns a hint for an invalid attribute value. The hint suggests different quoting or a list, if that would make the
+/// value valid. Otherwise, it shows the attribute's default. If the default is missing or long, it shows the
+/// attribute's description.
 fn value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
     if let RawValue::Data(json) = invalid
         && let Some(hint) = quoting_or_list_hint(spec, json)

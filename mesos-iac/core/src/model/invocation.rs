@@ -24,7 +24,7 @@ pub struct Invocation {
 }
 
 impl Invocation {
-    /// Creates an invocation that runs as root in the root directory, with a minimal environment.
+    /// Creates an invocation that runs as root, in the directory `/`, with a minimal set of environment variables.
     #[must_use]
     pub const fn new(command: CommandLine) -> Self {
         Self {
@@ -43,7 +43,7 @@ impl Invocation {
 pub struct Probe {
     /// The command.
     pub invocation: Invocation,
-    /// Set if the definition declares that the command changes nothing. Plans run only read-only probes.
+    /// True if the definition declares that the command changes nothing. A plan runs only such probes.
     pub read_only: bool,
 }
 

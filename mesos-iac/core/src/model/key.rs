@@ -11,7 +11,7 @@ use std::marker::PhantomData;
 /// const PORT: Key<u16> = Key::new("lab.port").default(|| 5050);
 /// ```
 ///
-/// `--set` accepts a handwritten key only if the definition sets a value for the key, or passes the key to
+/// `--set` does not know a handwritten key until the definition sets a value for it or passes it to
 /// `ClusterBuilder::attribute`.
 pub struct Key<T: 'static> {
     name: &'static str,

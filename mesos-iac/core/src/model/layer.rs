@@ -8,14 +8,14 @@ use crate::words::{AbsPath, SecretSource, SecretText, ValueRef};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// A wrapper that overrides some results of a [`ReadSystem`]. The blanket implementation below makes every `Layer` a
-/// [`ReadSystem`], so that layers need not repeat the code that forwards each method.
+/// A wrapper that overrides some results of a [`ReadSystem`]. Every `Layer` is itself a [`ReadSystem`]: a blanket
+/// implementation forwards each method to the wrapped system, so a layer implements only what it overrides.
 pub(crate) trait Layer: Send + Sync {
     /// Returns the underlying system.
     fn underlying_system(&self) -> &dyn ReadSystem;
 
-    /// Translates `path` to the location of the same file or directory in the underlying system. A layer may resolve
-    /// symlinks in the parent directories, but not in the last component.
+    /// Returns the path that the underlying system uses for the file or directory at `path`. An implementation may
+    /// resolve symlinks in the parent directories, but not in the last component.
     ///
     /// # Errors
     /// The path can't be resolved.
@@ -39,8 +39,8 @@ pub(crate) trait Layer: Send + Sync {
         Ok(path.clone())
     }
 
-    /// Notifies the layer of a query whose answer may differ after any change on the host. Examples are HTTP requests
-    /// and lookups of available packages. The default does nothing.
+    /// Notifies the layer that it is forwarding a query whose answer any change on the host may affect, such as an HTTP
+    /// request or a lookup of available packages. The default does nothing.
     fn on_volatile_query(&self) {}
 
     /// Returns the cache for [`ReadSystem::shared_answers`]. The default is the cache of the underlying system.

@@ -25,10 +25,10 @@ pub struct Ledger {
 pub struct OwnedResource {
     /// The origin of the resource: created by a run, adopted, or transient.
     pub ownership: Ownership,
-    /// The digest of the desired state that the resource last converged to. `None` if the resource has never converged.
+    /// The digest of the desired state at the time when the resource last converged. `None` if it has never converged.
     pub desired: Option<String>,
-    /// The position of the resource in the last catalog that contained it. Pruning removes the orphaned resource with
-    /// the highest position first.
+    /// The position of the resource in the last catalog that contained it. Pruning removes orphaned resources in
+    /// reverse order of position.
     pub place: usize,
     /// The resource that undoes this one during pruning. Only set if a run created this resource.
     pub inverse: Option<Inverse>,
@@ -49,8 +49,8 @@ pub enum Ownership {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OwedRefresh {
-    /// The action to perform. If the changes that caused the refresh request different actions, the strongest action is
-    /// used: a restart overrides a reload.
+    /// The action to perform. If several changes request different actions, this is the strongest one: a restart
+    /// overrides a reload.
     pub action: RefreshAction,
     /// Timing of the refresh: immediate, or at the end of the run.
     pub timing: Timing,
@@ -65,8 +65,9 @@ pub struct OwedRefresh {
 }
 
 impl OwedRefresh {
-    /// Returns the action with which to refresh `target`. This is the recorded action, unless the current definition
-    /// requests a stronger action for the same changed resources. For example, a restart is stronger than a reload.
+    /// Returns the action with which to refresh `target`. The definition may have changed since the refresh was
+    /// recorded. If it now requests a stronger action, such as a restart instead of a reload, that action overrides the
+    /// recorded one.
     pub(crate) fn action_for(&self, target: &Entry) -> RefreshAction {
         let subscriptions = target.refresh_on.iter();
         let current = subscriptions.filter(|subscription| self.because.contains_key(&subscription.on));
@@ -76,9 +77,9 @@ impl OwedRefresh {
     }
 }
 
-/// Returns whether two results of [`Entry::digest_with_secrets`] describe the same desired state. Secret values are
-/// compared only if both digests cover them and were computed with the same key. Digests written by release 0.1.0 do
-/// not cover secret values.
+/// Returns whether two results of [`Entry::digest_with_secrets`] describe the same desired state. Each has the form
+/// `DIGEST:KEY:VALUES`, where `VALUES` is an HMAC of the secrets. `VALUES` is ignored if the keys differ, or if one
+/// result has only `DIGEST`, as in release 0.1.0.
 fn is_same_definition(known: &str, desired: &str) -> bool {
     let (mut known, mut desired) = (known.split(':'), desired.split(':'));
     let [same_resource, same_key, same_values] = std::array::from_fn(|_| known.next() == desired.next());
@@ -281,9 +282,9 @@ pub enum LedgerRecord {
         /// The identifier of the current boot, if known.
         boot: Option<String>,
     },
-    /// A resource is about to be refreshed or changed, and may then read its changed dependencies. For example, a
-    /// service may read its new configuration file. After this record, reverting those dependencies no longer cancels
-    /// the pending refresh.
+    /// `target` is about to be refreshed or changed, and may then read its changed dependencies. For example, a service
+    /// may read its new configuration file. From then on, reverting that file no longer cancels the service's pending
+    /// refresh.
     Reading {
         /// The resource that may read its changed dependencies.
         target: ResourceId,
@@ -327,8 +328,8 @@ pub struct RefreshCause {
     /// The digest of the state that the resource had before the change. The refresh is canceled if the resource returns
     /// to this state.
     ///
-    /// `None` if the refresh can't be canceled. Either the changed resource is of a kind that has no digest, or the
-    /// resource to refresh may already have read the new state.
+    /// `None` if the refresh can't be canceled. That is the case if the changed resource has no digest, or if the
+    /// target of the refresh, such as a service, may already have read the new state.
     pub before: Option<String>,
 }
 

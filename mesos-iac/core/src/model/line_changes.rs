@@ -5,8 +5,8 @@ use similar::algorithms::{Capture, Compact, Replace, myers};
 
 /// Returns the ranges of lines that are equal, deleted, inserted or replaced.
 ///
-/// This function calls the Myers algorithm directly. The convenience functions of the `similar` crate would compile all
-/// of the crate's algorithms into every program, once for each type of line.
+/// This function calls the Myers algorithm directly to keep programs small. The convenience functions of the `similar`
+/// crate would compile in all of its diff algorithms, once for each type that represents a line.
 pub(crate) fn diff_lines(old: &[&[u8]], new: &[&[u8]]) -> Vec<DiffOp> {
     let mut changes = Compact::new(Replace::new(Capture::new()), old, new);
     let Ok(()) = myers::diff(&mut changes, old, 0..old.len(), new, 0..new.len());

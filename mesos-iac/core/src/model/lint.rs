@@ -3,8 +3,8 @@ use crate::words::{HostName, Location, ResourceId};
 use serde::Serialize;
 use std::fmt;
 
-/// A check for mistakes in a definition that compile but cause trouble later. Examples are an even number of masters
-/// and a well-known password.
+/// A check for a definition that compiles but would cause trouble later. For example, a lint can report an even number
+/// of masters or a well-known password.
 ///
 /// `check` runs all lints on the compiled catalogs before any host is changed.
 ///

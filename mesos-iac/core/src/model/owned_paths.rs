@@ -2,7 +2,8 @@ use super::{Effect, Effects};
 use crate::words::AbsPath;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The paths that the resources of a host own or provide, including paths that must be absent.
+/// The paths that the resources of a host manage or provide. For example, a package provides its directories. Paths
+/// that are declared absent are included.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OwnedPaths {
     all: BTreeSet<AbsPath>,
@@ -11,7 +12,7 @@ pub struct OwnedPaths {
     edited: BTreeSet<AbsPath>,
     /// The directories whose permissions a resource sets recursively.
     permissions: BTreeSet<AbsPath>,
-    /// The packages that must be installed, keyed by name. The value is `true` if the definition determines the
+    /// The packages that are declared as installed, keyed by name. The value is `true` if the definition pins the
     /// package's version.
     pub(crate) packages: BTreeMap<String, bool>,
 }
@@ -41,8 +42,8 @@ impl OwnedPaths {
         paths
     }
 
-    /// Returns the paths below `directory` that resources manage completely. The paths are relative to `directory`.
-    /// Omits partly edited files, and paths that are provided but not owned, such as the directories of a package.
+    /// Returns the paths below `directory` that resources manage completely, relative to `directory`. Omits files that
+    /// are managed only in part, and paths that only come with a resource, such as the directories of a package.
     pub(crate) fn fully_managed_below(&self, directory: &AbsPath) -> BTreeSet<String> {
         relative_paths_below(&self.written, directory)
     }

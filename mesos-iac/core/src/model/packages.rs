@@ -49,8 +49,8 @@ impl PackageForecast {
 }
 
 impl Diff {
-    /// Makes the diff show the exact `version` as the new value of its `version` property. A diff that removes the
-    /// package stays unchanged.
+    /// Replaces the diff's target version, such as "the repository's candidate", with the exact `version`. A diff that
+    /// removes the package stays unchanged.
     #[must_use]
     pub(crate) fn with_exact_version(mut self, version: &str) -> Self {
         for change in &mut self.changes {
@@ -90,7 +90,7 @@ pub struct PackageRequest {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PackageOptions {
-    /// The choice for each package to install its recommended packages (`true`) or to skip them (`false`).
+    /// The packages whose recommended packages are also installed (`true`) or are skipped (`false`).
     pub recommends: BTreeMap<String, bool>,
     /// The package files on the host that are installed instead of the packages in a repository.
     pub files: BTreeMap<String, AbsPath>,
@@ -111,7 +111,7 @@ impl PackageOptions {
     };
 
     /// Groups packages by their `recommends` option, because package managers apply that option to a whole transaction.
-    /// The group that installs recommended packages comes first, so that a dependency shared between groups also gets
+    /// The group with `true` comes first. If an earlier group installed a shared dependency, that dependency could lack
     /// its recommended packages.
     pub(crate) fn group_by_recommends(&self, packages: &[PackageRequest]) -> Vec<Vec<PackageRequest>> {
         let group = |wanted: Option<bool>| {
@@ -122,8 +122,8 @@ impl PackageOptions {
         groups.into_iter().filter(|group| !group.is_empty()).collect()
     }
 
-    /// Returns the `recommends` option for a transaction that installs `packages`. The last package decides, because in
-    /// a dry run the list starts with the packages of earlier transactions.
+    /// Returns the `recommends` option for a transaction that installs `packages`. Uses the option of the last package:
+    /// in a dry run, the list also includes the packages of earlier transactions, and those come first.
     pub(crate) fn recommends_option_for(&self, packages: &[PackageRequest]) -> Option<bool> {
         self.recommends.get(&packages.last()?.name).copied()
     }
@@ -152,7 +152,8 @@ pub enum PackageMaintenance<'a> {
 pub struct PackageSource {
     /// The configuration file, such as `/etc/apt/sources.list.d/mesosphere.sources`.
     pub file: AbsPath,
-    /// The file name prefixes of the repository's downloaded package lists. There is one prefix for each suite.
+    /// The prefixes with which the file names of the repository's downloaded package lists start. There is one prefix
+    /// for each apt suite.
     pub lists: Vec<String>,
 }
 

@@ -18,8 +18,8 @@ pub struct World<'w> {
     pub(crate) lacking_roles: BTreeSet<usize>,
     /// The hosts that may lack endpoints because of an error.
     pub(crate) lacking_endpoints: BTreeSet<usize>,
-    /// One flag per host. A flag is set if a role on that host looked up other hosts, but may have received an
-    /// incomplete result because of an earlier error.
+    /// One flag per host, set if a role on the host looked up other hosts and the result may be incomplete. That
+    /// happens if an earlier error left those hosts without some roles or endpoints.
     incomplete_lookups: Vec<AtomicBool>,
 }
 
@@ -36,8 +36,8 @@ impl<'w> World<'w> {
         }
     }
 
-    /// Returns whether a role on `host` looked up other hosts, but may have received an incomplete result because of an
-    /// earlier error.
+    /// Returns whether a role on `host` looked up other hosts and the result may be incomplete. That happens if an
+    /// earlier error left those hosts without some roles or endpoints.
     pub(crate) fn has_incomplete_lookup(&self, host: usize) -> bool {
         self.incomplete_lookups[host].load(Ordering::Relaxed)
     }
@@ -124,11 +124,10 @@ impl<'w> Cx<'w> {
         endpoints
     }
 
-    /// Returns the error to report when no endpoint of the role `R` is found. `error` is hidden if it is merely the
-    /// consequence of an earlier error.
+    /// Returns the error to report when no endpoint of the role `R` is found.
     ///
-    /// `is_meant` selects the instances of `R` that could have exposed the endpoint. If `expose` failed for one of
-    /// these instances, only that failure is reported. Otherwise, `error` is reported.
+    /// The endpoint may be missing because the `expose` method of `R` failed. That failure is already reported, so
+    /// `error` is hidden in that case. Only the failures of instances of `R` for which `is_meant` returns `true` count.
     ///
     /// ```
     /// # use mesos_iac::prelude::*;
@@ -159,7 +158,8 @@ impl<'w> Cx<'w> {
     /// Returns the endpoint of type `E` on this host. If several roles expose one, returns the endpoint of the first
     /// role.
     ///
-    /// Use this method for optional features, such as a monitor for a daemon that may run on the same host:
+    /// Use this method for optional features. For example, configure monitoring for a daemon only if the daemon runs on
+    /// this host:
     ///
     /// ```
     /// # use mesos_iac::prelude::*;

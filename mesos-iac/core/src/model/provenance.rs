@@ -27,7 +27,8 @@ pub struct Declaration {
     pub role: String,
     /// The conditions of the `when` blocks around the declaration, outermost first.
     pub conditions: Vec<String>,
-    /// The other, identical declarations of the resource, each with its source location and role.
+    /// Further declarations of the same resource that are identical to this one, each with its source location and
+    /// role.
     pub also: Vec<(Location, String)>,
 }
 
@@ -53,8 +54,8 @@ pub struct DroppedEdge {
     pub of: ResourceId,
     /// The dropped dependency and its reason.
     pub edge: Edge,
-    /// The existing chain of dependencies that would have formed a cycle with the dropped one. The list includes the
-    /// resources at both ends of the chain.
+    /// The chain of dependencies that leads from `edge.on` back to `of`, including both. The dropped dependency would
+    /// have turned this chain into a cycle.
     pub way: Vec<ResourceId>,
 }
 

@@ -1,5 +1,5 @@
-//! Parses the host's proxy settings from `/etc/environment`. Child processes start with a minimal environment, so these
-//! settings must be passed to them explicitly.
+//! Parses the host's proxy settings from `/etc/environment`. Child processes inherit almost no environment variables,
+//! so these settings must be passed to them explicitly.
 
 pub(crate) const PROXY_FILE: &str = "/etc/environment";
 

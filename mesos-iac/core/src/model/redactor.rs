@@ -9,15 +9,15 @@ use std::ops::Range;
 
 /// Removes the values of secrets from all text that a host sends.
 ///
-/// Resources never print their secrets. But a secret may appear in a replaced file or in the output of a tool, so every
-/// text is searched before it is sent.
+/// Resources never print their secrets. But a secret may appear in the old content of a file or in the output of a
+/// tool, so every text is searched before it is sent.
 ///
-/// The search finds the whole value, with or without surrounding white space. It also finds each of the value's lines
-/// of at least four bytes, and every fragment of at least eight bytes. A value that was escaped with one or two
-/// [`SecretForm`](super::SecretForm)s is found too. Shorter fragments and other encodings, such as base64, are not
+/// The search finds the whole value, with or without surrounding white space. It also finds any line of the value that
+/// has at least four bytes, and any other fragment that has at least eight. Values that were escaped once or twice with
+/// a [`SecretForm`](super::SecretForm) are found too. Shorter fragments and other encodings, such as base64, are not
 /// found.
 ///
-/// In a private key, only the fragments that encode its secret numbers are redacted. The other parts of the key also
+/// In a private key, only the secret numbers are redacted. The other parts of the key are public, because they also
 /// occur in its certificate.
 ///
 /// Creating a redactor processes every byte of all values, so create it once and reuse it.
@@ -43,10 +43,12 @@ impl Redactor {
     }
 }
 
-/// The minimum length in bytes of a secret's fragment that is still redacted. Fragments occur when output is truncated.
+/// The minimum length in bytes that a fragment of a secret must have to be redacted. Fragments occur when output is
+/// truncated.
 const MIN_FRAGMENT_BYTES: usize = 8;
 
-/// The minimum length in bytes for redacting a single line of a secret. Shorter lines often contain only brackets.
+/// The minimum length in bytes that one line of a multi-line secret must have to be redacted on its own. Shorter lines
+/// often contain only brackets.
 const MIN_LINE_BYTES: usize = 4;
 
 /// The length in bytes above which a value counts as long. To limit memory use, only some fragments of a long value are

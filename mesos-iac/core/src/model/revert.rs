@@ -1,7 +1,7 @@
 use super::{ReadSystem, Resource, Result};
 use crate::words::AbsPath;
 
-/// The host-specific steps for reverting the change of a resource; see [`Converge::revert`](super::Converge::revert).
+/// Extra steps for reverting the change of a resource; see [`Converge::revert`](super::Converge::revert).
 /// `apply --confirm` calls both methods before it makes the change.
 pub trait Revert {
     /// Returns the paths to save, in order of modification and with links resolved.

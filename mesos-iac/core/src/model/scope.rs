@@ -42,8 +42,8 @@ impl fmt::Display for Scope {
 
 /// The order in which scopes override each other. If several scopes set an attribute, the last one in the order wins.
 ///
-/// Each variant reproduces an order of the provisioning tool Stacki, whose releases and documentation disagree. Values
-/// from `--set` and `--inputs` always come last, so that the user can override the definition.
+/// The provisioning tool Stacki has different orders in different releases and in its wiki. Each variant reproduces one
+/// of them. Values from `--set` and `--inputs` always come last, so that the user can override the definition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -125,7 +125,8 @@ impl Assignments {
         self.0.iter()
     }
 
-    /// Inserts imported values so that they override earlier imports, but not the values that the definition sets.
+    /// Inserts imported assignments after those of earlier imports and before those of the definition. Later
+    /// assignments override earlier ones, so the definition overrides all imports.
     #[cfg(feature = "controller")]
     pub(super) fn insert_imported(&mut self, imported: Vec<Assignment>) {
         let position = self

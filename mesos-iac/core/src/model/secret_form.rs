@@ -2,8 +2,8 @@ use crate::words::{Secret, SecretSource, SecretText};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The name of the JSON field that lists the formats of a serialized [`FormedSecret`]. A JSON object with this field is
-/// treated as such a secret.
+/// The name of the JSON field in which a serialized [`FormedSecret`] lists its formats. Any JSON object with this field
+/// is treated as a `FormedSecret`.
 pub(crate) const FORMS_FIELD: &str = "mesos_iac.secret_forms";
 
 /// Defines the enum `SecretForm`, and the constant `SecretForm::ALL` that lists its variants.

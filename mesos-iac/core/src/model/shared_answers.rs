@@ -75,17 +75,17 @@ impl Layer for CachingSystem<'_> {
 }
 
 impl dyn ReadSystem + '_ {
-    /// Calls `ask` and caches its result, even an error. `ask` should run read-only commands. Checks that pass the same
-    /// key and type share the cached result until the run changes something or waits. Outside of checks, nothing is
-    /// cached.
+    /// Calls `ask`, which should run only read-only commands, and caches its result, even an error. Other resource
+    /// checks with the same `key` and `T` reuse the result. The cache is cleared when the run changes the host or
+    /// waits. Calls from outside a check are not cached.
     ///
     /// The key must contain everything that the result depends on, except for the state of the host.
     pub(crate) fn ask_once<T: Any + Send + Sync>(&self, key: &str, ask: impl FnOnce() -> Result<T>) -> Result<Arc<T>> {
         get_or_compute(self.shared_answers(true), key, ask)
     }
 
-    /// Like `ask_once`, but `read` only reads files. A plan can trust the result even if earlier resources have planned
-    /// changes. That is not true for the output of a command.
+    /// Like `ask_once`, but `read` must only read files. The difference matters in a plan: any earlier planned change
+    /// may affect the output of a command, so `ask_once` makes the check's result uncertain. This method does not.
     pub(crate) fn read_once<T: Any + Send + Sync>(
         &self,
         key: &str,

@@ -5,8 +5,8 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
-    /// The run repeats `check` until it finds no difference, and never calls `apply`. While there is a difference, the
-    /// first change in the diff holds the actual and the expected result.
+    /// The run repeats `check` until it finds no difference, and never calls `apply`. On a timeout, the error quotes
+    /// the first change of the last diff: `from` as the actual result, and `to` as the expected one.
     Wait {
         /// The longest time to wait before the resource fails.
         timeout: Duration,

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 
-/// The maximum size of a file's content in bytes. It applies to declared content and to [`ReadSystem::read`].
-/// Configuration files are far smaller.
+/// The maximum size in bytes of a file's content, whether declared in a definition or returned by [`ReadSystem::read`].
+/// The limit is far above the size of a configuration file.
 pub const MOST_BYTES: u64 = 64 * 1024 * 1024;
 
 /// A placeholder script that simulated systems install instead of the agent.
@@ -192,7 +192,7 @@ pub trait ReadSystem: Send + Sync {
     /// Resolves all symbolic links in a path, including the last component. Missing components are kept as they are.
     ///
     /// # Errors
-    /// Links form a cycle, or a link belongs to an untrusted user. Root must not follow such a link.
+    /// Links form a cycle, or a link is unsafe to follow because it belongs to an untrusted user.
     fn resolve(&self, path: &AbsPath) -> Result<AbsPath>;
 
     /// Returns the content of a regular file, or `None` if the file doesn't exist. Links are followed as in
@@ -209,8 +209,8 @@ pub trait ReadSystem: Send + Sync {
     /// The path can't be read or is not a regular file.
     fn digest(&self, path: &AbsPath) -> Result<Option<Sha256Digest>>;
 
-    /// Checks that `change` can be made to `path`, without attempting it. Only known obstacles are detected. Links are
-    /// not followed.
+    /// Checks that `change` can be made to `path`, without attempting it. The change may still fail for a reason that
+    /// is not listed below. Links are not followed.
     ///
     /// # Errors
     /// The path or its directory is immutable, read-only, a mount point or unsafe to change.
@@ -293,8 +293,8 @@ pub trait ReadSystem: Send + Sync {
         Ok(false)
     }
 
-    /// Returns the installed provider of a virtual package. Returns `None` if there is no provider, or if a real
-    /// package has this name.
+    /// Returns the installed package that provides the virtual package `package`. Returns `None` if no provider is
+    /// installed, or if `package` names a real package.
     ///
     /// # Errors
     /// The package database can't be read.
@@ -303,8 +303,8 @@ pub trait ReadSystem: Send + Sync {
         Ok(None)
     }
 
-    /// Simulates installing and removing packages, and returns the exact versions and dependencies involved. One call
-    /// covers all packages of a transaction. The host is not changed.
+    /// Simulates one transaction that installs and removes the given packages, without changing the host. Returns the
+    /// packages that would change, including dependencies, with their exact versions.
     ///
     /// # Errors
     /// The system can't simulate transactions ([`SystemError::Unknowable`]), or the package manager fails.
@@ -442,7 +442,7 @@ pub trait ReadSystem: Send + Sync {
     }
 
     /// Connects to a TCP port or Unix socket from the host, sends a message, and reads the reply until the service
-    /// closes the connection. Checks must send only messages that change nothing.
+    /// closes the connection. The message must change nothing if it is sent from a resource's `check`.
     ///
     /// # Errors
     /// Nothing listens ([`SystemError::NotListening`]), or the reply is late or larger than 16 MiB
@@ -467,9 +467,9 @@ pub trait ReadSystem: Send + Sync {
         })
     }
 
-    /// Returns the cache of answers that resource checks share, or `None` if each check must query the host itself.
-    /// Pass `true` for `runs_commands` if the answer comes from a command. A plan then records that the check depends
-    /// on a command.
+    /// Returns the cache of answers that resource checks share, or `None` if each check must query the host itself. Set
+    /// `runs_commands` if the wanted answer comes from a command. A plan needs to know this, because any earlier change
+    /// may affect a command's output.
     #[doc(hidden)]
     fn shared_answers(&self, runs_commands: bool) -> Option<&super::SharedAnswers> {
         let _ = runs_commands;
@@ -643,8 +643,8 @@ pub trait System: ReadSystem {
         drop(uploads);
     }
 
-    /// Requests a mirrored package file from the cluster program, verifies the digest, and moves the file into place
-    /// atomically.
+    /// Asks the cluster program to upload the file with the digest `sha256`, such as a package for a mirror. Verifies
+    /// the digest, and moves the file to `path` atomically.
     ///
     /// # Errors
     /// The upload fails, the digest differs, or one of the errors of [`System::write_file`] occurs.
@@ -656,7 +656,7 @@ pub trait System: ReadSystem {
         })
     }
 
-    /// Unpacks an archive into a new directory, which then atomically replaces the old directory and all of its
+    /// Unpacks an archive into a temporary directory, which then atomically replaces `directory` and all of its
     /// content.
     ///
     /// # Errors
@@ -917,7 +917,8 @@ pub trait System: ReadSystem {
         let _ = run;
     }
 
-    /// Moves this process into the cgroup of the run, unless it is already there. Called before the first change.
+    /// Moves this process into the cgroup that `announce_run` named, unless it is already there. A run calls this
+    /// method before its first change.
     fn enclose(&self) {}
 
     /// Returns the name and ID of each process that the run has left running, such as `sleep (4711)`.
@@ -925,8 +926,8 @@ pub trait System: ReadSystem {
         Vec::new()
     }
 
-    /// Starts a separate process that reverts the run unless the run is confirmed in time. If the host reboots first,
-    /// the run is reverted before the network starts.
+    /// Starts a separate process that reverts the run's changes unless the run is confirmed in time. If the host
+    /// reboots before the confirmation, the changes are reverted during boot, before the network starts.
     ///
     /// # Errors
     /// The process can't be started, or this system doesn't support automatic reverts.

@@ -96,8 +96,7 @@ pub enum SystemError {
         /// The cause of the failure.
         why: String,
     },
-    /// A plan needs to run a guard command, but the command is not declared read-only. For example, `.unless(…)`
-    /// declares a guard.
+    /// A plan needs to run a guard command, such as that of `.unless(…)`, but the command is not declared read-only.
     #[error(
         "cannot run the guard `{command}` in a plan: if the guard changes nothing, declare it with \
          `probe(…).read_only()`"

@@ -67,7 +67,7 @@ fn build_invocation<W: Into<String>>(command: impl IntoIterator<Item = W>) -> Re
 }
 
 impl Observation {
-    /// Makes the host parse the value as `T`. Surrounding white space is ignored, except for `String`.
+    /// Makes the host parse the value as `T`. Surrounding white space is ignored, unless `T` is `String`.
     pub fn parse<T: ObservedType>(mut self) -> Observation<T> {
         self.options.parse = Some(T::TYPE);
         Observation {
@@ -112,7 +112,8 @@ impl<T> Observation<T> {
         self
     }
 
-    /// Sets the value to use if the file, program, account or package is missing, or if the exit status is not 0.
+    /// Sets a fallback value. It is used if the observed file, program, account or package is missing, or if the
+    /// command of [`output_of`] exits with a nonzero status.
     pub fn or(mut self, fallback: impl ToString) -> Self
     where
         T: ObservedType,
@@ -121,15 +122,15 @@ impl<T> Observation<T> {
         self
     }
 
-    /// Reads the value after `dependencies` are applied and their pending restarts are done. `dependencies` replace the
-    /// observation's default dependencies.
+    /// Reads the value only after `dependencies` are applied and their pending restarts are done. The observation then
+    /// no longer waits for its default dependencies.
     pub fn after(mut self, dependencies: impl Dependencies) -> Self {
         dependencies.add_to(self.options.after.get_or_insert_default());
         self
     }
 
-    /// Reads the value without waiting for the resources of the declaring role. The observation still waits for the
-    /// resource that provides the observed file or program.
+    /// Reads the value without waiting for the resources of the role that declares the observation. If a resource
+    /// provides the observed file or program, the observation still waits for that resource.
     pub fn early(self) -> Self {
         self.after(None::<Dependency>)
     }

@@ -1,5 +1,5 @@
-//! The catalog entries for `when_observed` conditions and for values that other hosts observe. This module also has the
-//! methods that find observed values in a catalog.
+//! Catalog entries that represent `when_observed` conditions and values from other hosts, and methods that find
+//! observed values in a catalog.
 
 use super::{Expression, ValueReader, placeholders_in_json};
 use crate::model::exchange::ValueId;
@@ -23,14 +23,14 @@ pub(crate) struct RemoteValue {
     pub(crate) value: ValueRef,
 }
 
-/// A catalog entry that holds `when_observed` conditions. The conditional resources depend directly on this entry. The
-/// entry itself changes nothing on the host.
+/// A catalog entry that holds `when_observed` conditions and changes nothing on the host. A resource that is declared
+/// under these conditions has a direct dependency on this entry.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.condition", key = name)]
 pub(crate) struct Branches {
     pub(crate) name: String,
-    /// The alternative declarations of the conditional resource. Their conditions are mutually exclusive.
+    /// The declarations of the conditional resource, one for each condition. The conditions are mutually exclusive.
     pub(crate) branches: Vec<Branch>,
 }
 
@@ -39,8 +39,8 @@ pub(crate) struct Branches {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Branch {
     pub(crate) condition: Expression,
-    /// Desired state to apply if the condition holds. If `None`, the state in the resource's own catalog entry is
-    /// applied.
+    /// Desired state to apply if the condition holds. `None` for the first branch, whose desired state is stored in the
+    /// conditional resource's own catalog entry.
     pub(crate) alternative: Option<Box<dyn Resource>>,
 }
 

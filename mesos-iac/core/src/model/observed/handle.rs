@@ -12,9 +12,9 @@ use std::str::FromStr;
 /// A reference to a value that a host reads during a run. Created by [`Cx::observe`](crate::Cx::observe) and
 /// [`ExposeCx::observe`](crate::ExposeCx::observe).
 ///
-/// Use the reference as file content, as a field of a template, in a condition or as a dependency. `Display` prints a
-/// placeholder that can be embedded in the string options of resources. During the run, the host replaces the
-/// placeholder with the value. A value used this way must be a single word.
+/// Use the reference as file content, as a field of a template, in a condition or as a dependency. You can also format
+/// it into a string option of a resource. The string then contains a placeholder, which the host replaces with the
+/// value during the run. In that case, the value must be a single word.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -50,8 +50,8 @@ impl<T: ObservedType> Observed<T> {
         form.of(&Secret::<T>::from_source(self.secret_source()))
     }
 
-    /// Reads the observed value on the host. A custom resource kind with an `Observed` field calls this method in
-    /// `check` and `apply`.
+    /// Returns the value that the current run has observed. If a custom resource kind has an `Observed` field, call
+    /// this method in the kind's `check` and `apply`.
     ///
     /// # Errors
     /// The run has not observed the value.

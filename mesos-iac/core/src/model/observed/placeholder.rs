@@ -11,8 +11,8 @@ const PLACEHOLDER_PREFIX: &str = "«value.";
 const ALLOWED_PUNCTUATION: &str = "._-+:/=,@~";
 
 impl ValueRef {
-    /// Returns the placeholder, such as `«value.web-1.nproc.5d41402a»`. It contains no characters that resource
-    /// builders would escape.
+    /// Returns the text that represents this value until it is known, such as `«value.web-1.nproc.5d41402a»`. The text
+    /// has no characters that a resource builder would escape.
     pub(crate) fn placeholder(&self) -> String {
         let words = self.name.split(|c: char| !c.is_ascii_alphanumeric());
         let name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
@@ -64,9 +64,9 @@ pub(super) fn replace_in_json(json: Json, placeholder: &str, word: &str) -> Json
     }
 }
 
-/// Checks that an observed value is safe to insert into a string without escaping. Resource builders quote their
-/// options before the value is known, so special characters in the value could inject an argument, a command or a line.
-/// On failure, returns a description of the valid values.
+/// Checks that an observed value is safe to insert into a string. A resource builder escapes its options before the
+/// value is known, so the value itself is never escaped. Special characters in it could inject an argument, a command
+/// or a line. The error describes the valid values.
 pub(super) fn check_plain_word(text: &str) -> Result<(), String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || ALLOWED_PUNCTUATION.contains(c);
     let is_number = |digits: &str| digits.starts_with(|c: char| c.is_ascii_digit()) && digits.parse::<f64>().is_ok();

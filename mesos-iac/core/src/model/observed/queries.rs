@@ -1,5 +1,5 @@
-//! Observations of accounts, units, packages and directories. These observations use the same lookups as the resource
-//! kinds, so they need no commands and work on all distribution families.
+//! Observations of accounts, units, packages and directories. They query the host in the same way as the built-in
+//! resources, so the definition needs no distribution-specific commands.
 
 use super::Observation;
 use super::reader::Source;

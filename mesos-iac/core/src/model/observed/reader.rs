@@ -32,8 +32,9 @@ pub(super) enum Source {
     Existence(AbsPath),
     Success(Invocation),
     Query(Query),
-    /// A `completed` observation, which has no value and signals that its dependencies are done. Holds the dependencies
-    /// that this run does not apply. The run checks that those are already in their desired state.
+    /// A `completed` observation, which has no value and signals that its dependencies are done. If the run does not
+    /// apply those dependencies, they are listed here, and the host checks that they are already in their desired
+    /// state.
     Completion(Vec<Box<dyn Resource>>),
 }
 
@@ -69,8 +70,8 @@ impl ValueReader {
         }
     }
 
-    /// Returns a copy of the observation for a run that does not apply `dependencies`. A `completed` observation then
-    /// verifies that the dependencies are already in their desired state.
+    /// Returns a copy of the observation for a run that does not apply its `dependencies`. If this is a `completed`
+    /// observation, the copy checks that they are already in their desired state, instead of waiting for them.
     #[cfg(any(feature = "controller", feature = "testing"))]
     pub(super) fn with_dependencies_to_verify(&self, dependencies: &[&crate::model::Entry]) -> Self {
         let mut reader = self.clone();
@@ -198,8 +199,8 @@ pub(super) fn excerpt(text: &str) -> String {
     format!("{start:?}{}", if start.len() < text.len() { "…" } else { "" })
 }
 
-/// Checks that a resource is already in its desired state. If that check needs a guard command that may change the
-/// host, the resource passes unchecked.
+/// Checks that a resource is already in its desired state. Guard commands that are not read-only must not run here, so
+/// a resource that needs one is assumed to be in its desired state.
 fn verify_already_applied(resource: &dyn Resource, system: &dyn ReadSystem) -> Result<()> {
     match resource.behavior().check(&ReadOnlyGuardLayer(system)) {
         Ok(Check::NoChange) | Err(Error::System(SystemError::GuardNotRun { .. })) => Ok(()),

@@ -12,14 +12,14 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 /// hundred filters and tests takes longer than rendering most templates.
 static IDLE_ENVIRONMENTS: LazyLock<Mutex<HashMap<SourceKey, Vec<GuardedEnvironment>>>> = LazyLock::new(Mutex::default);
 
-/// A minijinja environment, and the slot from which its filters get the [`Guard`] of the current rendering.
+/// A reusable minijinja environment. Its filters get the [`Guard`] of the current rendering from `guard_slot`.
 struct GuardedEnvironment {
     environment: Environment<'static>,
     guard_slot: GuardSlot,
 }
 
-/// A shared slot that holds the [`Guard`] of the current rendering. The guard is replaced each time an environment is
-/// reused.
+/// A shared slot that holds the [`Guard`] of the current rendering. A minijinja environment is reused for many
+/// renderings, and each rendering puts its own guard into the slot.
 #[derive(Clone)]
 pub(super) struct GuardSlot(Arc<Mutex<Arc<Guard>>>);
 
@@ -38,8 +38,8 @@ fn lock_idle_environments() -> MutexGuard<'static, HashMap<SourceKey, Vec<Guarde
     IDLE_ENVIRONMENTS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Calls `work` with the minijinja environment of a template. `guard` enforces the limits and protects secrets during
-/// the call.
+/// Calls `work` with the minijinja environment of a template. During the call, `guard` stops the rendering if the
+/// template exceeds a size limit or inspects a secret.
 ///
 /// # Errors
 /// An included template is invalid, or `work` fails.
@@ -69,8 +69,8 @@ pub(super) fn with_environment<T>(
     result
 }
 
-/// Creates the minijinja environment of a template. The proc macros that check templates at compile time use the same
-/// syntax options.
+/// Creates the minijinja environment of a template. Its syntax options match those of the proc macros that check
+/// templates at compile time.
 pub(super) fn create_environment(
     source: &TemplateSource,
     guard_slot: &GuardSlot,
