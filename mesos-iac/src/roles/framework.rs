@@ -9,8 +9,8 @@ use super::{Source, Version};
 use crate::kinds::{PackageBuilder, Service, directory, file, package, service, unit_file};
 use crate::model::{Content, Cx, Declare as _, Endpoint, Error, Result, by_family, resource};
 
-/// Endpoint that marks a host as having Java, either installed by a role or declared as already present. The lint
-/// `missing-jre` skips such hosts.
+/// Marker that the Marathon and Chronos roles publish for their host. These roles either install Java or declare that
+/// the host already has it, so the lint `missing-jre` skips hosts with this marker.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::roles) struct HasJava;
 
@@ -60,8 +60,8 @@ impl InstallSettings {
 macro_rules! placement_methods {
     ($layout:ident) => {
         impl $layout {
-            /// Sets the source of the software. This replaces any version that was pinned before, so call
-            /// [`pinned`](Self::pinned) after this method.
+            /// Sets the source of the software. The new source discards any earlier version pin, so call this method
+            /// before [`pinned`](Self::pinned).
             pub fn source(mut self, source: Source) -> Self {
                 self.placement.source = source;
                 self
@@ -102,8 +102,8 @@ macro_rules! placement_methods {
 
             /// Sets the init system. Defaults to systemd.
             ///
-            /// With Upstart, the role writes the job file and so needs the correct path of the executable. Early
-            /// packages install the executable in `/usr/local/bin`, and later ones in `/usr/bin` (Marathon since
+            /// With Upstart, the role writes the job file, which contains the path of the executable. That path depends
+            /// on the version: early packages use `/usr/local/bin`, and later ones use `/usr/bin` (Marathon since
             /// 0.8.0).
             pub const fn init(mut self, init: Init) -> Self {
                 self.placement.init = init;
@@ -161,9 +161,9 @@ impl Framework<'_> {
         check_plain_path(&format!("path of {title}"), &self.program)
     }
 
-    /// Declares the framework's package or archive, Java and the configuration directory. The package is marked as
-    /// providing the systemd unit and the environment file. The `provides` callback can add further paths and users
-    /// that the package creates.
+    /// Declares the framework's package or archive, Java and the configuration directory. For a package, also records
+    /// that the package creates the systemd unit and the environment file. The callback `provides` can record further
+    /// paths and users that the package creates.
     pub(super) fn declare_software(
         &self,
         cx: &mut Cx<'_>,

@@ -1,10 +1,10 @@
 //! Roles for ZooKeeper, Mesos, Marathon, Chronos, HAProxy and Docker.
 //!
-//! A [`mesos::Mesos`] value holds the settings that masters and agents share, and creates their roles. A layout type,
-//! such as [`mesos::MesosLayout`], describes the paths that a package uses. A [`Source`] installs the software from
-//! packages or an archive. Roles add no package repository by default. The typed [`flags`] are validated against the
-//! version of the program. `apply` updates running daemons in a [`RollingUpdate`](crate::RollingUpdate). The module
-//! [`lints`] finds common mistakes in Mesos clusters.
+//! A [`mesos::Mesos`] value holds the settings that masters and agents share, and creates their roles. To set up a
+//! role, choose a layout such as [`mesos::MesosLayout`], which describes the paths that a package uses. A [`Source`]
+//! selects the packages or the archive to install; by default, no package repository is added. The [`flags`] of each
+//! program are typed, and are validated against its version. `apply` updates running daemons in a
+//! [`RollingUpdate`](crate::RollingUpdate). The module [`lints`] finds common mistakes in Mesos clusters.
 
 pub mod chronos;
 mod common;

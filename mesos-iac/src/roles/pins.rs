@@ -5,7 +5,8 @@ use super::version::{Version, leading_numbers};
 use crate::lint_rule;
 use crate::model::{Finding, Level, Lint};
 
-/// `unpinned-version`: a role has a version, but its packages are not pinned, so hosts may install another version.
+/// `unpinned-version`: a role expects a certain software version, but its packages are not pinned, so hosts may install
+/// another version.
 pub static UNPINNED_VERSION: Lint = Lint {
     name: "unpinned-version",
     level: Level::Warning,
@@ -31,8 +32,8 @@ pub static PIN_WITHOUT_PACKAGES: Lint = Lint {
 
 lint_rule!([&UNPINNED_VERSION, &PIN_WITHOUT_PACKAGES, &VERSION_DIFFERS]);
 
-/// Returns a lint finding if the packages in `names` are not pinned to `version`. A pin without any packages also
-/// produces a finding.
+/// Returns a lint finding if the packages in `names` are not pinned to `version`. Also returns a finding if `pin` is
+/// set but `names` is empty.
 pub(super) fn check_pin(names: &[String], pin: Option<&str>, software: &str, version: Version) -> Option<Finding> {
     if names.is_empty() {
         let message = format!(

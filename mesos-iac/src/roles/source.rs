@@ -157,8 +157,8 @@ impl Source {
                 .is_ok_and(|source| !source.package_names().is_empty())
     }
 
-    /// Adds a package repository to the host before the packages are installed. A [`Mirror`] also pins the packages to
-    /// their locked versions.
+    /// Adds a package repository to the host before the packages are installed. If the repository is a [`Mirror`], the
+    /// packages are also pinned to the versions in the mirror's lock file.
     pub fn repository(mut self, repository: impl Into<Repository>) -> Self {
         self.repository = Some(repository.into());
         self
@@ -238,8 +238,9 @@ impl Source {
     }
 }
 
-/// Handles of the packages or the archive that a [`Source`] declared. mesos-iac prevents package scripts from
-/// restarting services. To restart a service after an upgrade, pass these handles to `restart_on`.
+/// Handles of the packages or the archive that a [`Source`] declared. Upgrading a package does not restart its service,
+/// because mesos-iac blocks restarts by package scripts. To get that restart, pass these handles to the service's
+/// `restart_on`.
 #[derive(Debug, Clone)]
 pub struct Installed(Vec<Dependency>);
 

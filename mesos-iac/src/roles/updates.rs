@@ -48,8 +48,8 @@ impl DaemonChecks {
         }
     }
 
-    /// Keeps the API-based checks if `is_readable` is true. Otherwise replaces them with a check that the daemon's port
-    /// is open.
+    /// Keeps the checks if the daemon's API can be read (`is_readable`). Otherwise drops the leader check, and reduces
+    /// the health check to testing that the daemon's port is open.
     pub(super) fn use_api_if(mut self, is_readable: bool) -> Self {
         if !is_readable {
             (self.health, self.leader) = (PassCondition::OpenPort, None);
@@ -123,8 +123,8 @@ impl<P: Program> FrameworkUpdate<'_, P> {
     }
 }
 
-/// Converts a `Rollout` with a ZooKeeper or Mesos gate to a rolling update. Returns `None` for other gates. The checks
-/// use default settings, because a `Rollout` does not describe the daemon's peers or flags.
+/// Converts a `Rollout` to a rolling update if its `gate` (health check) is for ZooKeeper or Mesos. Returns `None` for
+/// other gates. The checks use default settings, because a `Rollout` does not describe the daemon's peers or flags.
 fn convert_rollout(rollout: &Rollout, cx: &Cx<'_>) -> Option<RollingUpdate> {
     let (mut checks, port) = match rollout.gate {
         Gate::ZooKeeper { port } => (DaemonChecks::zookeeper(true), port),

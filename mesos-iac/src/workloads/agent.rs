@@ -10,9 +10,9 @@ use std::ops::RangeInclusive;
 /// Attribute values use the syntax of Mesos, as in `--attributes=rack:r1;level:10`. The values are normalized in the
 /// same way as in Marathon and Chronos: numbers are rounded to three decimals, and ranges are sorted and merged.
 ///
-/// The role [`MesosAgent`](crate::roles::mesos::MesosAgent) provides this information automatically. A custom role that
-/// runs Mesos agents should expose an `AgentView` as an endpoint. `check` uses these views to report workloads that
-/// cannot run on any declared agent.
+/// The `check` command uses these views to report workloads that cannot run on any declared agent. Agents with the role
+/// [`MesosAgent`](crate::roles::mesos::MesosAgent) get a view automatically. A custom role that runs Mesos agents
+/// should expose an `AgentView` as an endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentView {
     /// Name of the agent's host in the definition. Used in messages.

@@ -18,8 +18,8 @@ pub(super) struct DependencyNode<'a> {
 /// Returns, for each item, the indices of the items that it depends on. Reports duplicate item names and undeclared
 /// dependencies.
 ///
-/// `matches(item, name)` returns whether a dependency with this name refers to the item. One name can refer to a whole
-/// group of apps.
+/// `matches(item, name)` returns whether the dependency `name` refers to `item`. Several items can match, because a
+/// dependency can name a whole group of apps.
 pub(super) fn resolve_dependencies(
     label: &str,
     items: &[DependencyNode<'_>],

@@ -18,8 +18,8 @@ pub(super) struct Marathons {
 }
 
 impl Marathons {
-    /// Selects the Marathons at `addresses`, or all Marathons of the cluster if the list is empty. The `credentials`
-    /// argument is the fallback for Marathons that have no login of their own.
+    /// Selects the Marathon instances at `addresses`, or all instances of the cluster if the list is empty. Each
+    /// instance uses the credentials from its role, or `credentials` if there are none.
     pub(super) fn select(cx: &Cx<'_>, addresses: &[String], credentials: Option<&Secret<String>>) -> Result<Self> {
         let endpoints = cx.endpoints::<MarathonApi>();
         let mut addresses = match addresses.is_empty() {

@@ -37,8 +37,8 @@ pub(super) fn declare_packages(cx: &mut Cx<'_>, source: Option<&Source>) -> Resu
     }
 }
 
-/// Declares prerequisites that the distribution's package lacks. On Photon OS, these are HAProxy's account and
-/// `/var/lib/haproxy`. On Red Hat and SUSE systems, HAProxy needs an `SELinux` boolean.
+/// Declares what HAProxy needs but the distribution's package does not set up. Photon OS needs the user `haproxy` and
+/// `/var/lib/haproxy`. Red Hat and SUSE systems need an `SELinux` setting that lets HAProxy use any port.
 pub(super) fn declare_prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> Result<Vec<Dependency>> {
     let mut handles = Vec::new();
     match cx.family() {

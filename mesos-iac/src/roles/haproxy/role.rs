@@ -46,9 +46,9 @@ const INTERVAL_RANGE: (Duration, Duration) = (Duration::from_secs(5), Duration::
 /// Role that runs HAProxy as the load balancer for Marathon's apps. A systemd timer runs the bridge
 /// ([`crate::bridge`]), which generates HAProxy's configuration from the current apps.
 ///
-/// By default, HAProxy listens on each app's service ports, except for ports below 1024. The bridge finds the cluster's
-/// Marathon instances through their [`MarathonApi`](crate::roles::marathon::MarathonApi) endpoints, and queries them in
-/// host order. Give this role to the hosts that clients connect to, such as the masters or all hosts. The health check
+/// Give this role to the hosts that clients connect to, such as the masters or all hosts. By default, HAProxy listens
+/// on each app's service ports, except for ports below 1024. The bridge tries the cluster's Marathon instances
+/// ([`MarathonApi`](crate::roles::marathon::MarathonApi)) in the order of their hosts. The health check
 /// `http://127.0.0.1:9089/` returns 200 while HAProxy is running.
 ///
 /// The role does not configure a firewall or DNS. [`by_host_name`](Self::by_host_name) requires a wildcard DNS record
@@ -113,8 +113,8 @@ impl HaProxy {
         self
     }
 
-    /// Sets the lowest service port that HAProxy serves. Defaults to 1024. Any user who may deploy apps can make
-    /// HAProxy listen on this port or any higher port.
+    /// Sets the lowest service port that HAProxy serves. Defaults to 1024. An app chooses its own service ports, so
+    /// anyone who may deploy apps can make HAProxy listen on ports from this number upward.
     #[must_use]
     pub const fn lowest_port(mut self, port: u16) -> Self {
         self.lowest_port = port;
@@ -144,8 +144,9 @@ impl HaProxy {
         self
     }
 
-    /// Sets fallback credentials, as `name:password`. The bridge uses them for each Marathon instance that has no
-    /// credentials from its own role. Use this method for external instances listed in [`marathons`](Self::marathons).
+    /// Sets fallback credentials, as `name:password`. The bridge uses them if no role in the definition provides
+    /// credentials for a Marathon instance. A typical case is an external instance listed in
+    /// [`marathons`](Self::marathons).
     #[must_use]
     pub fn credentials(mut self, credentials: Secret<String>) -> Self {
         self.credentials = Some(credentials);
@@ -167,8 +168,8 @@ impl HaProxy {
         self
     }
 
-    /// Sets the version of the installed HAProxy, which must be 1.8 or later. The bridge generates the configuration
-    /// for this version. Defaults to 2.6.
+    /// Declares which HAProxy version the hosts have, so that the bridge can generate a matching configuration. The
+    /// version must be 1.8 or later, and defaults to 2.6.
     #[must_use]
     pub const fn version(mut self, version: HaProxyVersion) -> Self {
         self.version = version;

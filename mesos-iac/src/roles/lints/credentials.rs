@@ -62,8 +62,8 @@ enum AcceptedAgents<'c> {
     Principals(Vec<String>, Setting<'c>),
 }
 
-/// Reports each agent that a master would reject, either because the agent has no credential or because the master does
-/// not know it.
+/// Reports each Mesos agent that a master would reject. Either the agent lacks a required credential, or the master
+/// does not know the agent's principal.
 pub(super) fn check_agent_credentials(cx: &LintCx<'_>, group: &ClusterDaemons<'_, '_>) {
     for (host, agent) in &group.agents {
         let credential = agent.get("credential");

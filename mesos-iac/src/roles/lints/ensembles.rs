@@ -171,8 +171,8 @@ fn check_myid_file(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>
     }
 }
 
-/// Checks that `zoo.cfg` has a `server.ID` line for this server's ID, and that the line does not name another member's
-/// address.
+/// Checks that `zoo.cfg` has a `server.ID` line for this host's `id`. Also checks that the address in that line does
+/// not belong to another host of the ensemble.
 fn check_own_server_entry(
     cx: &LintCx<'_>,
     host: &LintHost<'_>,

@@ -56,8 +56,8 @@ fn check_firewalls(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns whether the host declares an nftables table or enables ufw. Both resources set up a firewall without a
-/// service resource.
+/// Returns whether the host declares an nftables table or enables ufw. In both cases the host has a firewall, even if
+/// it declares no firewall service.
 fn has_firewall_resource(host: &LintHost<'_>) -> bool {
     host.catalog().resources().any(|entry| {
         let resource: &dyn Any = &*entry.resource;

@@ -224,8 +224,8 @@ fn attribute_or_resource_name(path: &str) -> Option<&str> {
     })
 }
 
-/// Reports directories inside `attributes` and `resources`, because they prevent the Mesos agent from starting. A file
-/// that is declared inside such a directory is also reported.
+/// Reports subdirectories of the Mesos agent's `attributes` and `resources` directories, and files in such
+/// subdirectories. The agent does not start if such a subdirectory exists.
 fn check_subdirectories(cx: &LintCx<'_>, host: &LintHost<'_>) {
     for entry in host.catalog().resources() {
         let resource: &dyn Any = &*entry.resource;

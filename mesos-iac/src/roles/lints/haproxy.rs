@@ -192,8 +192,8 @@ impl ConfigChecker<'_, '_> {
         }
     }
 
-    /// Reports only the first section that lacks a required timeout. Findings for later sections would usually have the
-    /// same cause: the timeout is missing from `defaults`.
+    /// Reports the first section that lacks a required timeout. Later sections are not reported, because they usually
+    /// have the same problem: the timeout is missing from the `defaults` section.
     fn check_timeouts(&self) {
         let mut defaults: Vec<&str> = Vec::new();
         let timeouts_in = |section: &Section| -> Vec<&str> {

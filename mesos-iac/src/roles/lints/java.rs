@@ -71,9 +71,9 @@ fn check_missing_java(cx: &LintCx<'_>) {
     }
 }
 
-/// Reports hosts that install an unsuitable version of Java for Marathon or Chronos. The final releases of both
-/// programs were built for Java 8. Marathon 0.11 and later requires exactly that version. For Chronos and earlier
-/// Marathon releases, older Java versions also pass.
+/// Reports hosts that install an unsuitable version of Java for Marathon or Chronos. Even the last releases of both
+/// programs were built for Java 8, so the check rejects any newer Java. It also rejects an older Java for Marathon 0.11
+/// and later.
 fn check_java_versions(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let installed = host

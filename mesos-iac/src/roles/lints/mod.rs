@@ -2,8 +2,8 @@
 //!
 //! The lints check the files and resources of each host, no matter which role declares them. They ignore values that
 //! are only known on the host, such as variables and command output. They collect a daemon's flags from its flag files,
-//! `/etc/default`, its unit and its package defaults. Some lints depend on the daemon's release. These use the pinned
-//! package version (`package("mesos").version("1.11.0-…")`), or the role's version for an unpinned package.
+//! `/etc/default`, its unit and its package defaults. If a lint needs a daemon's release, it uses the pinned package
+//! version (`package("mesos").version("1.11.0-…")`). Without a pin, it uses the version that was passed to the role.
 //!
 //! If a finding is acceptable, suppress its lint with `allow` and give a reason:
 //!

@@ -43,10 +43,10 @@ fn check_ports(cx: &LintCx<'_>) {
 
 /// Reports daemons on a host that listen on the same port.
 ///
-/// To avoid comparing all pairs, the function visits the listeners in the order of their first port. For each address,
-/// it remembers only the listener whose port range ends highest so far. A listener on a specific address can conflict
-/// with one on the same address or on the wildcard address. A listener on the wildcard address can conflict with any
-/// other.
+/// The function avoids comparing all pairs by sorting the listeners by their first port. If a listener then overlaps
+/// any earlier one, it also overlaps the earlier one whose port range ends highest. It is therefore enough to remember
+/// that one listener for each address. Two listeners conflict only if they have the same address, or if one listens on
+/// all addresses.
 fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
     let mut listeners: Vec<&Listener<'_>> = listeners.iter().collect();
     listeners.sort_by_key(|listener| *listener.ports.start());

@@ -41,7 +41,8 @@ fn check_unquoted_variables(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns whether a systemd unit in the definition reads the file. systemd does not require quotes around values.
+/// Returns whether a systemd unit in the definition loads the file with `EnvironmentFile`. Unquoted values are harmless
+/// in that case, because systemd does not run the file as shell code.
 fn is_read_by_systemd(host: &LintHost<'_>, file: &RenderedFile<'_>) -> bool {
     let reads = |value: &str| value.trim_start_matches('-') == file.path;
     units(host).iter().any(|unit| {

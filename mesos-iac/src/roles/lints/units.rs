@@ -63,8 +63,8 @@ fn check_init_system(cx: &LintCx<'_>, host: &LintHost<'_>) {
 
 const MESOS_AGENT_DISPLAY_NAME: &str = "the Mesos agent";
 
-/// If a unit starts Mesos, Marathon, Chronos or ZooKeeper, returns the display name of that daemon. Returns `None` for
-/// any other program. These four daemons sometimes exit on purpose and rely on systemd to restart them.
+/// Returns the display name of the daemon that a unit starts, if it is Mesos, Marathon, Chronos or ZooKeeper. The lint
+/// checks only these daemons, because they sometimes exit on purpose and rely on systemd to restart them.
 fn find_daemon(unit: &Unit<'_, '_>) -> Option<&'static str> {
     unit.start_commands().iter().find_map(|words| {
         let words = shell::skip_wrappers(words);

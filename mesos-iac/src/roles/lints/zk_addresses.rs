@@ -170,8 +170,9 @@ fn check_chronos_passwords(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-/// Reports agents and Marathon instances that look for Mesos under a ZooKeeper path that no master uses. Two masters
-/// may use different paths, because several Mesos clusters can share one ZooKeeper ensemble.
+/// Reports agents and Marathon instances that look for Mesos under a ZooKeeper path that no master uses. Masters may
+/// belong to different clusters, so a master is reported only if its path is another master's path plus a trailing
+/// slash.
 fn check_zookeeper_paths(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_, '_>]) {
     let mut master_paths: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for master in clients

@@ -90,8 +90,8 @@ fn check_session_timeouts(cx: &LintCx<'_>, host: &LintHost<'_>, limits: &LimitsB
     }
 }
 
-/// Reports a session timeout that ZooKeeper does not allow. `setting` is the flag that sets the timeout, or `None` if
-/// the daemon uses the default.
+/// Reports a daemon whose session `timeout` is outside the range that its ZooKeeper allows. `setting` is the flag that
+/// sets the timeout, or `None` if the daemon uses the default.
 fn check_session_timeout(
     cx: &LintCx<'_>,
     host: &LintHost<'_>,

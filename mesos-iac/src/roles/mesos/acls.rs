@@ -43,8 +43,8 @@ pub enum AclAction {
     /// Tear down frameworks that belong to the given principals. Before Mesos 0.23, the action was called
     /// `shutdown_frameworks`.
     TeardownFrameworks,
-    /// Any other action, identified by its name and by the field that lists its objects. For example,
-    /// `reserve_resources` uses the field `roles`. **Neither name is validated.**
+    /// Any other action. Set the action's name, such as `reserve_resources`, and the JSON field that lists its objects,
+    /// such as `roles`. **Neither name is validated.**
     Other {
         /// Name of the action.
         action: String,

@@ -53,10 +53,10 @@ const MAX_GRACE_PERIOD: HumanDuration = HumanDuration(Duration::from_secs(24 * 3
 ///
 /// # Changes of attributes and resources
 ///
-/// An agent refuses to start after certain changes to its attributes, resources, host name or port. Removing
-/// `meta/slaves/latest` lets the agent start, but kills its tasks. The role therefore compares the new values with
-/// those that it last approved on the host. If the agent would reject a change, the run fails before any file is
-/// modified, unless [`tasks_may_be_lost`](Self::tasks_may_be_lost) allows the change.
+/// An agent refuses to start after certain changes to its attributes, resources, host name or port. It starts again
+/// only after its saved state (`meta/slaves/latest`) is removed, which kills its tasks. The role therefore records
+/// these values on the host, and compares them with the definition on each run. If the agent would reject a change, the
+/// run fails before any file is modified, unless [`tasks_may_be_lost`](Self::tasks_may_be_lost) allows the change.
 ///
 /// # Rolling updates
 ///
@@ -194,8 +194,9 @@ impl MesosAgent {
     }
 
     /// Confirms that an existing agent already uses the attributes, resources, host name and port in this definition.
-    /// Call this method when mesos-iac takes over an agent that was set up by other means. The call is not needed for
-    /// layouts with flag files, because the role reads the agent's current values from those files.
+    /// Call this method when mesos-iac takes over an agent that another tool set up. Otherwise the run fails, because
+    /// the agent's current values are unknown. Layouts with flag files don't need the call, because the role reads the
+    /// values from those files.
     pub const fn told_before(mut self) -> Self {
         self.told_before = true;
         self

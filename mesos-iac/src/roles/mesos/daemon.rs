@@ -137,7 +137,8 @@ impl DaemonSetup<'_> {
         self.mesos.layout.config_name(self.daemon, self.mesos.version)
     }
 
-    /// Returns the name of the flag that contains the ZooKeeper URL. Mesos packages read this URL from `/etc/mesos/zk`.
+    /// Returns the name of the flag that passes the ZooKeeper URL to this daemon. With the Mesos packages, the flag's
+    /// value comes from `/etc/mesos/zk`.
     const fn zk_flag_name(&self) -> &'static str {
         match self.daemon {
             Daemon::Master => "zk",
@@ -334,8 +335,8 @@ impl DaemonSetup<'_> {
         self.add_unit_settings(unit).wanted_by("multi-user.target")
     }
 
-    /// Declares the drop-in directory of the package's systemd unit, and returns a drop-in with the user's unit
-    /// settings. Returns `None` if there are no settings or the layout does not use systemd.
+    /// Returns a drop-in that adds the user's settings to the package's systemd unit, and declares the drop-in's
+    /// directory. Returns `None` if there are no settings or the layout does not use systemd.
     fn prepare_drop_in(&self, cx: &mut Cx<'_>, service: &str) -> Option<UnitFileBuilder> {
         let (_, key, _) = self.unit.first()?;
         if self.mesos.layout.init != Init::Systemd {

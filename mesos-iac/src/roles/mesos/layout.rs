@@ -66,7 +66,7 @@ impl MesosLayout {
     }
 
     /// Uses Mesosphere's packages, or packages built from their recipes. Each daemon has a directory with one file per
-    /// flag. The role removes all other files from that directory.
+    /// flag. The role removes any file in that directory that the definition does not declare.
     pub fn mesosphere() -> Self {
         Self::new(FlagStorage::Wrapper, Source::packages(["mesos"]))
     }
@@ -96,8 +96,8 @@ impl MesosLayout {
         Self::new(FlagStorage::CommandLine, Source::present())
     }
 
-    /// Sets the source of the software. This replaces any version that was pinned before, so call
-    /// [`pinned`](Self::pinned) after this method.
+    /// Sets the source of the software. The new source discards any earlier version pin, so call this method before
+    /// [`pinned`](Self::pinned).
     pub fn source(mut self, source: Source) -> Self {
         self.source = source;
         self

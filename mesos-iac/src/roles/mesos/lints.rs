@@ -1,10 +1,11 @@
-//! Lints for Mesos agent settings that cannot take effect. The agent role reports these lints itself. Ordinary lints
-//! inspect only a host's resources, and these settings appear in no resource.
+//! Lints for Mesos agent settings that cannot take effect. Such a setting ends up in none of the host's resources, and
+//! ordinary lints see only resources. The agent role therefore reports these lints itself.
 
 use crate::lint_rule;
 use crate::model::{Finding, Level, Lint};
 
-/// `undrained-agent`: rolling updates restart a Mesos agent without a drain, because they cannot use the HTTP API.
+/// `undrained-agent`: rolling updates cannot use the Mesos HTTP API, so they restart an agent without draining it
+/// first.
 pub static UNDRAINED_AGENT: Lint = Lint {
     name: "undrained-agent",
     level: Level::Warning,

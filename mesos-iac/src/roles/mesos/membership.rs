@@ -17,10 +17,10 @@ pub(super) struct MasterCountChange {
 
 /// Rejects a change during which the masters could form two separate majorities, or no majority at all.
 ///
-/// When a cluster grows, the old masters restart one by one with the new quorum. The new masters start afterwards.
-/// Until they have copied the replicated log, the old masters must reach the new quorum on their own. When a cluster
-/// shrinks, the surplus masters stop first. The remaining masters must reach the old quorum on their own until they
-/// restart with the smaller quorum.
+/// When a cluster grows, the old masters restart with the larger quorum before the new masters start. A new master
+/// counts only after it has copied the replicated log, so the old masters alone must reach the larger quorum. When a
+/// cluster shrinks, the surplus masters stop first. The remaining masters still use the old quorum until they restart,
+/// so they alone must reach that quorum.
 pub(super) fn reject_unsafe_change(change: &MasterCountChange, masters: usize) -> Result<(), Problems> {
     let (from, to) = (change.from, masters);
     let reject = |message: String, hint: String| {

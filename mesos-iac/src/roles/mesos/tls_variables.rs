@@ -8,7 +8,7 @@ use crate::roles::Version;
 pub(in crate::roles) enum TlsVariableSupport {
     /// The release reads the variable.
     Reads,
-    /// The release still reads the variable, but under a deprecated name. Contains the name to use instead.
+    /// The release still reads the variable, but its name is deprecated. Contains the name to use instead.
     Deprecated(String),
     /// The release ignores the variable. Contains the name to use instead, if any.
     Ignored(Option<String>),

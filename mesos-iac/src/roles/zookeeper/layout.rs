@@ -36,9 +36,9 @@ pub enum HeapIn {
 impl ZooKeeperLayout {
     /// Returns the layout of the `zookeeperd` package of Debian and Ubuntu.
     ///
-    /// The package starts ZooKeeper with a System V script. systemd therefore reports the service as active, even if
-    /// Java exits immediately. The file with the server's ID is in the configuration directory, and the data directory
-    /// contains a link to this file.
+    /// The package starts ZooKeeper with a System V script. systemd sees only that the script succeeded, so it reports
+    /// the service as active even if Java exits immediately. The server's ID file, `myid`, is in the configuration
+    /// directory, and the data directory contains a link to it.
     #[must_use]
     pub fn debian() -> Self {
         Self {

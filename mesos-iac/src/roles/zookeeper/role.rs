@@ -259,10 +259,10 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the login of the superuser, who bypasses all ACLs. The format is `super:` followed by the digest of the
-    /// password, as created by `DigestAuthenticationProvider.generateDigest`. The role writes the login to `zoo.cfg`
-    /// and makes that file unreadable for other users. The login is not passed as a Java option, because every user of
-    /// the host could see the option.
+    /// Sets the login of ZooKeeper's superuser, who bypasses all ACLs. The format is `super:` followed by the digest of
+    /// the password, as created by `DigestAuthenticationProvider.generateDigest`. A Java option would be visible to
+    /// every user of the host, so the role writes the login to `zoo.cfg` instead and restricts read access to that
+    /// file.
     pub fn super_digest(mut self, digest: Secret<String>) -> Self {
         self.super_digest = Some(digest);
         self

@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 
 /// A Chronos job: a command that runs on a schedule or after other jobs.
 ///
-/// Deploying an existing job completely replaces its schedule, time zone, dependencies, command, container,
-/// environment, constraints and files to fetch. For these settings, values that are missing from the definition are
-/// removed. All other settings keep their values unless the definition sets them.
+/// When the job already exists in Chronos, deploying it completely replaces these settings: schedule, time zone,
+/// dependencies, command, container, environment, constraints and files to fetch. For example, an environment variable
+/// that is not in the definition is removed. All other settings keep their current values unless the definition sets
+/// them.
 #[derive(Debug, Clone)]
 #[must_use = "a job has no effect until it is added to a cluster with `.workload(…)`"]
 pub struct Job {

@@ -10,11 +10,11 @@ use std::time::Duration;
 
 /// A Marathon app: a program of which Marathon keeps a number of instances running.
 ///
-/// Deploying an existing app completely replaces its command, arguments, container, network, environment, labels,
-/// constraints, checks, dependencies and files to fetch. For these settings, values that are missing from the
-/// definition are removed. If [`port`](App::port) is used, the ports are also replaced, including their names and
-/// labels. All other settings keep their values unless the definition sets them. Examples are service ports, the
-/// timings and limits of checks, and the options of files to fetch.
+/// When the app already exists in Marathon, deploying it replaces these settings: command, arguments, container,
+/// network, environment, labels, constraints, checks, dependencies and files to fetch. For example, a label that is not
+/// in the definition is removed. If [`port`](App::port) is used, the ports are also replaced, including their names and
+/// labels. All other settings keep their current values unless the definition sets them. So do some details of the
+/// replaced settings: service ports, the timings and limits of checks, and the options of files to fetch.
 ///
 /// Marathon replaces the running tasks of an app after every change, unless only the number of instances changes. The
 /// plan shows when tasks will be replaced.
@@ -331,8 +331,9 @@ impl App {
         self
     }
 
-    /// Takes over a running app without adding the [cluster label](super::CLUSTER_LABEL). Adding a label would make
-    /// Marathon replace the app's tasks. `deploy --prune` never removes an app without this label.
+    /// Takes over a running app without adding the [cluster label](super::CLUSTER_LABEL), because a new label would
+    /// make Marathon replace the app's tasks. `deploy --prune` removes only apps that have this label, so it never
+    /// removes this app.
     pub const fn adopted(mut self) -> Self {
         self.is_adopted = true;
         self

@@ -28,8 +28,9 @@ pub struct Constraint {
     value: Option<String>,
 }
 
-/// Agent property that a constraint tests. The property is either `hostname` or an agent attribute. An attribute is
-/// identified by its name or key. Marathon 1.6 added `@hostname`, `@region` and `@zone`.
+/// Agent property that a constraint tests: `hostname` or an agent attribute. Specify an attribute by its name, or by
+/// the `Key` of a host attribute with the same name. Marathon 1.6 and later also accept `@hostname`, `@region` and
+/// `@zone`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Field(String);
 
@@ -266,8 +267,8 @@ impl Constraint {
         }
     }
 
-    /// Describes the constraint's operator or field if this Marathon version does not support it. Also returns the
-    /// missing Marathon feature. Returns `None` if both parts are supported.
+    /// Checks whether this Marathon version supports the constraint's operator and field. If one is unsupported,
+    /// returns its description, such as "the operator IS", and the feature that it requires.
     pub(super) fn unsupported_part(&self, version: Version) -> Option<(String, Feature)> {
         let operator = self.operator.required_feature();
         let operator = operator.map(|feature| (format!("the operator {}", self.operator), feature));

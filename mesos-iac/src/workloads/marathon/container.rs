@@ -122,7 +122,8 @@ impl Container {
         self
     }
 
-    /// Adds a port mapping. The instance receives the mapped ports in order, as `$PORT0`, `$PORT1`, and so on.
+    /// Adds a port mapping. The instance finds the port of the first mapping in the variable `$PORT0`, the second one
+    /// in `$PORT1`, and so on.
     #[must_use]
     pub fn map(mut self, mapping: impl Into<PortMapping>) -> Self {
         self.mappings.push(mapping.into());

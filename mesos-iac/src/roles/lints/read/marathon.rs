@@ -20,10 +20,10 @@ const START_SCRIPTS: [&str; 2] = ["/usr/bin/marathon", "/usr/local/bin/marathon"
 
 /// Returns the configuration of Marathon. Returns `None` if the host doesn't run Marathon.
 ///
-/// Packages up to 1.4 read flag files from `/etc/marathon/conf`, and take the defaults of `--master` and `--zk` from
-/// `/etc/mesos/zk`. Up to 1.3, the start script passes these values as arguments. In 1.4, the script passes them as
-/// environment variables. Packages since 1.5 read only environment variables. If the release is unknown, this function
-/// reads both the files and the variables.
+/// The source of the flags depends on the release. Up to 1.4, the package's start script reads flag files from
+/// `/etc/marathon/conf`, and takes the defaults of `--master` and `--zk` from `/etc/mesos/zk`. The script passes these
+/// values to Marathon as arguments (up to 1.3) or as environment variables (1.4). Since 1.5, the files are ignored and
+/// only environment variables count. If the release is unknown, this function reads both the files and the variables.
 pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
     let release = release::marathon_release(host);
     let mut settings = Vec::new();
@@ -115,14 +115,14 @@ impl<'c> Marathon<'c> {
             .or_else(|| find(FlagChannel::Environment))
     }
 
-    /// Returns whether the start script falls back to `/etc/mesos/zk`. The script derives both `--master` and `--zk`
-    /// from that file.
+    /// Returns whether the start script derives `--master` and `--zk` from `/etc/mesos/zk` when these flags are not
+    /// set.
     pub(crate) fn reads_mesos_zk_file(&self) -> bool {
         start_script_reads_files(self.release)
     }
 
-    /// Returns a flag's setting if the flag is on the command line, where other users can see it. `--master` and `--zk`
-    /// also count if the start script copies them from `/etc/mesos/zk` to the command line.
+    /// Returns a flag's setting if the flag is on Marathon's command line, which every user of the host can see. This
+    /// includes `--master` and `--zk` if the start script copies them there from `/etc/mesos/zk`.
     pub(crate) fn get_from_command_line(&self, host: &LintHost<'c>, name: &str) -> Option<Setting<'c>> {
         if let Some(setting) = self.get(name) {
             return (setting.channel == FlagChannel::CommandLine).then(|| setting.clone());

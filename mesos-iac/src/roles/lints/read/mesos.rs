@@ -30,8 +30,8 @@ pub(crate) struct Mesos<'c> {
 /// A flag or variable with its value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Setting<'c> {
-    /// Name of the variable, or lowercase name of the flag. If the flag was renamed, this is whichever name the
-    /// configuration uses.
+    /// Name of the variable, or lowercase name of the flag. For a flag that Mesos has renamed, this is the old or the
+    /// new name, as written in the configuration.
     pub(crate) name: String,
     pub(crate) value: String,
     /// Origin of the value, for lint messages. Examples are `/etc/mesos-master/quorum` and `` `IP` in
