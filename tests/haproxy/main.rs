@@ -83,7 +83,8 @@ fn render_with_all_ports_free(config: &BridgeConfig, tasks: &Tasks, names: &Host
     render(config, tasks, names, &BTreeSet::new())
 }
 
-/// Returns the HAProxy configuration that the role writes. Each secret is shown as its source, not as its value.
+/// Returns the HAProxy configuration that the role writes. In place of each secret's value, the text names where the
+/// secret comes from.
 fn configuration_text(role: HaProxy) -> String {
     configuration_file(role).text().unwrap()
 }
@@ -164,7 +165,8 @@ fn haproxy_accepts_generated_configurations() {
     );
 }
 
-/// Checks that special characters in a password cannot end the quoted string in HAProxy's configuration.
+/// HAProxy's configuration contains the password as a quoted string. A special character in the password, such as `'`,
+/// must not end that string early.
 #[test]
 fn haproxy_accepts_special_password_characters() {
     let directory = tempfile::tempdir().unwrap();

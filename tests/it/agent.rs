@@ -15,7 +15,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// In-memory machine for the agent to run on. Each call of [`Machinery::system`] returns a new, empty system.
+/// In-memory machine for the agent to run on. The field `system` only supplies the facts: [`Machinery::system`] returns
+/// a new, empty system on each call.
 struct FakeMachine {
     user_id: u32,
     system: Arc<FakeSystem>,

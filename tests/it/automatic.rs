@@ -1,5 +1,5 @@
-//! Tests automatic dependencies. Covers each rule in the table in `compile/edges.md`, the exceptions to those rules,
-//! and the reporting of dropped dependencies.
+//! Tests the dependencies that compilation adds automatically. Covers each rule in `compile/edges.md` and its
+//! exceptions. Also tests how a dependency is reported if it is dropped to avoid a cycle.
 
 use crate::compile::{compile, edges, order};
 use crate::support::{assert_snapshot, repository};

@@ -1,5 +1,6 @@
-//! Tests `apply --confirm` during a rolling update. A turn is one host's step of the update, and each turn must be
-//! confirmed over a new connection. The agents run on fake machines behind a fake `ssh` program.
+//! Tests `apply --confirm` during a rolling update. Hosts are updated in turns. After a host's turn, the program must
+//! confirm the changes by opening a new connection to that host. The agents run on fake machines behind a fake `ssh`
+//! program.
 
 use crate::progress::parse_json_lines;
 use crate::support::{Lab, ProgramOutput, write_program};
@@ -15,10 +16,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 
-/// Script that replaces `ssh`. It forwards an agent's connection to a local port, and treats any other call as a
-/// connection test. Each connection test appends a line to the file `armed`, listing the hosts that have a pending
-/// revert. A host's first connection test also copies the state directories of all app hosts to the directory
-/// `at-HOST`. Connection tests to the host `$LOCKED_OUT` fail until the role `cache` has changed that host.
+/// Script that replaces `ssh`. A call that starts an agent is forwarded to a local port. Any other call is a test of
+/// whether the host is still reachable. For such a test, the script appends a line to the file `armed` that lists all
+/// hosts with a pending revert. On the first test of each host, it also copies the state directories of all app hosts
+/// to `at-HOST`. The host `$LOCKED_OUT` fails the test until the run has changed its `/etc/cache`.
 const FAKE_SSH: &str = r#"#!/bin/bash -e
 [[ $* =~ -p\ ([0-9]+) ]]
 port=${BASH_REMATCH[1]}
@@ -81,8 +82,8 @@ impl Drop for ListenerGuard<'_> {
     }
 }
 
-/// Runs `apply --confirm`. If `locked_out` names a host, connection tests to that host fail until the role `cache` has
-/// changed the host.
+/// Runs `apply --confirm`. The host `locked_out`, if any, refuses the connections that would confirm its changes until
+/// the run has changed its `/etc/cache`.
 fn apply(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> ProgramOutput {
     let listeners = HOSTS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
     let ports = listeners.iter().map(|listener| listener.local_addr().unwrap().port());
@@ -126,8 +127,9 @@ fn pending_revert(lab: &Lab, host: &str) -> Option<String> {
     Some(Vec::from_iter(objects).join(" "))
 }
 
-/// Summarizes the JSON output for a host, with one word per event: `armed` when the host prepares a revert,
-/// `turn:IS_COMPLETE` when a turn is confirmed, and `host` when the whole run is confirmed.
+/// Summarizes the JSON output for a host, with one word per event. `armed` means that the host prepared a revert.
+/// `turn:true` is a confirmed turn, or `turn:false` if some changes can still be reverted. `host` means that the host's
+/// whole run was confirmed.
 fn confirmation_events(ran: &ProgramOutput, host: &str) -> String {
     let of_host = parse_json_lines(ran)
         .into_iter()

@@ -18,7 +18,8 @@ fn declare_services(cx: &mut Cx<'_>) {
     cx.add(service("cron").running());
 }
 
-/// Declares the resources of [`declare_services`] and one more file, which becomes an orphan in the next run.
+/// Declares the resources of [`declare_services`] and one more file. A later run with only [`declare_services`] makes
+/// that file an orphan.
 fn declare_services_and_orphan(cx: &mut Cx<'_>) {
     declare_services(cx);
     cx.add(file("/etc/orphan").content("orphan\n"));

@@ -338,7 +338,8 @@ fn inputs_override_all_scopes() {
     assert_eq!(values, ["host", "input"]);
 }
 
-/// The hint must be a single line, even if the description of the attribute has several lines.
+/// A type error has a hint that quotes the attribute's description. The hint must be a single line, even if the
+/// description has several.
 #[test]
 fn type_error_explains_which_values_are_valid() {
     let hint = |key: &str, value: RawValue| {

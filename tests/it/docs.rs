@@ -308,8 +308,8 @@ fn describe_method(item: &ImplItem) -> Option<(String, String)> {
     ))
 }
 
-/// Parses a macro call that generates a one-argument method. The call contains a doc comment, the method name and
-/// further comma-separated arguments.
+/// Parses a macro call that generates a one-argument method, and returns the method's call syntax and summary. The
+/// macro's input is a doc comment, the method name, and further arguments that are ignored.
 fn parse_method_macro(input: ParseStream<'_>) -> syn::Result<(String, String)> {
     let attributes = input.call(Attribute::parse_outer)?;
     let name: Ident = input.parse()?;
@@ -332,7 +332,7 @@ fn argument_name(argument: &FnArg) -> Option<String> {
     }
 }
 
-/// Returns the builder methods that each shared macro generates, keyed by the macro's name. The macros are defined in
+/// Returns the methods that macros add to several builders, keyed by macro name. The macros are defined in
 /// `builder.rs`, `sql.rs` and `tool.rs`.
 fn shared_methods(directory: &Path) -> BTreeMap<String, Vec<ImplItem>> {
     let mut macros = BTreeMap::new();
@@ -468,8 +468,8 @@ If a finding is intended, [allow the lint](definitions.md#allow-a-lint) with a r
 errors. You can also [write your own lint](custom-kinds.md#write-your-own-lint).
 ";
 
-/// Groups of lints, each with the names of the source files that define its lints. A lint from an unlisted file belongs
-/// to "Mesos" if the file is in the role library, and to "General" otherwise.
+/// Title of each group of lints, and the source files that define the group's lints. A lint from an unlisted file
+/// belongs to "Mesos" if the file is in the role library, and to "General" otherwise.
 const LINT_GROUPS: [(&str, &[&str]); 6] = [
     ("General", &[]),
     ("ZooKeeper", &["ensembles", "zk_addresses", "zookeeper"]),
@@ -594,8 +594,8 @@ fn anchors(page: &str) -> BTreeSet<String> {
     headings.map(anchor).collect()
 }
 
-/// Runs each `my-cluster` command that the pages quote, using the example `stacki_mesos`, and compares the real output
-/// with the quoted output. `INSTA_UPDATE=always` updates the pages instead.
+/// The pages quote `my-cluster` commands with their output. Runs each command with the example `stacki_mesos` as the
+/// program, and compares the real output with the quote. `INSTA_UPDATE=always` updates the pages instead.
 #[test]
 fn quoted_output_is_current() {
     const QUOTE_START: &str = "```text\n$ my-cluster ";
@@ -623,8 +623,8 @@ fn quoted_output_is_current() {
     }
 }
 
-/// Each `rust,ignore` example must be a copy of compiled code in `tests/third-party`. `resources.md` is exempt, because
-/// its examples come from doc comments.
+/// Rustdoc does not compile `rust,ignore` examples, so each one must be a copy of code that is compiled in
+/// `tests/third-party`. `resources.md` is exempt, because its examples come from doc comments.
 #[test]
 fn ignored_examples_are_compiled_elsewhere() {
     let mut sources = Vec::new();

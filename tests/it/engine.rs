@@ -69,7 +69,7 @@ fn run(catalog: &Catalog, system: &FakeSystem, store: &mut Store) -> Vec<Event> 
     events
 }
 
-/// Returns a host on which the old version of the role `Server` has been applied. The service is running.
+/// Returns a host to which `OLD_SERVER` has been applied. The service is running.
 fn converged_host() -> (FakeSystem, Store) {
     let (system, mut store) = (FakeSystem::new(), Store::in_memory());
     system.control_unit("server.service", UnitAction::Start).unwrap();

@@ -40,8 +40,8 @@ examples! {
     web_shop "../../examples/web_shop.rs",
 }
 
-/// Name, definition and expected lint findings of an example. Some examples reproduce a published setup. A finding is
-/// acceptable only if that setup has the same problem.
+/// Name, definition and expected lint findings of an example. A finding may be listed only if the example reproduces a
+/// published setup that has the same problem.
 pub(crate) type Example = (&'static str, fn() -> Result<Cluster>, &'static [&'static str]);
 
 pub(crate) const EXAMPLES: [Example; 17] = [
@@ -151,8 +151,9 @@ fn examples_are_short_and_documented() {
     }
 }
 
-/// The example `storage_profiles` is based on a published setup, and this test reproduces that setup's upgrade. The new
-/// release installs its programs in another directory. Changing just the release setting must update the program paths.
+/// Reproduces the upgrade in the published setup on which the example `storage_profiles` is based. Mesos 0.22 installs
+/// its programs in a different directory than 0.21. Changing only the release setting must also update the program
+/// paths.
 #[test]
 fn storage_profiles_upgrade_needs_one_setting() {
     let changes = |init, host: &str| {

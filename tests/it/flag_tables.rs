@@ -64,8 +64,8 @@ fn parse_facts() -> Facts {
     facts
 }
 
-/// Returns the type that a flag has in a release. For example, `string@0.19.0,path@0.22.0` means `string` before 0.22.0
-/// and `path` from then on.
+/// Returns the type of a flag in the release `version`. `declared` lists the flag's types: for example,
+/// `string@0.19.0,path@0.22.0` means `string` before 0.22.0 and `path` from then on.
 fn type_in_release(declared: &str, version: Version) -> String {
     let parts = declared
         .split(',')
@@ -78,8 +78,8 @@ fn type_in_release(declared: &str, version: Version) -> String {
         .to_owned()
 }
 
-/// Returns the value formats that the flag tables may give to a flag whose type in the Mesos sources is `declared`. The
-/// type `string` allows several formats.
+/// Returns the value formats that are compatible with `declared`, a flag's type in the Mesos sources. For example, a
+/// `string` flag may hold a path, an IP address or a list.
 fn allowed_forms(declared: &str) -> Vec<Form> {
     use Form::*;
     let texts = vec![

@@ -110,8 +110,8 @@ struct StepProperties {
     fails: bool,
     /// True if the step depends on the previous stage. Ignored in graphs without stages.
     is_after_previous_stage: bool,
-    /// True if this step's stage depends on the stage two positions earlier. Ignored unless this step is the first of
-    /// its stage.
+    /// True if this step's stage depends on the stage before the previous one. Only the value in the first step of each
+    /// stage is used.
     has_stage_dependency: bool,
 }
 
@@ -226,7 +226,7 @@ impl Declares for Steps {
     }
 }
 
-/// Returns the dependencies of step `number`, both direct ones and those that result from stages.
+/// Returns the steps that step `number` depends on, either directly or through a dependency on their whole stage.
 fn dependencies_of(graph: &[StepProperties], number: usize) -> BTreeSet<usize> {
     let mut needs: BTreeSet<usize> =
         StepProperties::earlier_steps(graph[number].needs | graph[number].rerun_on, number).collect();

@@ -17,7 +17,8 @@ use std::os::unix::fs::symlink as link;
 use std::path::PathBuf;
 use tempfile::TempDir;
 
-/// Resource that imitates a Debian package by creating a symbolic link. The compiler does not know about the link.
+/// Resource that imitates a Debian package whose installation creates a symbolic link. The resource does not declare
+/// the link, so compiling the definition cannot detect it.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.conf-package", key = path)]
 struct LinkCreatingPackage {

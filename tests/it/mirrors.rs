@@ -1,5 +1,5 @@
-//! Tests the `mirror` command. Also tests that a definition needs only a mirror's lock file, not the package files.
-//! `tests/testbed/families/mirror.rs` tests mirrors on real hosts.
+//! Tests the `mirror` command. Also tests that a definition that uses a mirror needs only the mirror's lock file, not
+//! its packages. `tests/testbed/families/mirror.rs` tests mirrors on real hosts.
 
 #[path = "../testbed/deb.rs"]
 mod deb;

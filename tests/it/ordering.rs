@@ -362,8 +362,8 @@ fn stage_of_another_host_is_rejected() {
     assert!(text.contains("[foreign-handle] a1: file[/b]"), "{text}");
 }
 
-/// Compiles a definition in which one stage fails because the directory of a file is missing. A second stage depends on
-/// the failing stage.
+/// Compiles a definition with two stages. The first fails when applied, because it writes a file into a missing
+/// directory. The second depends on the first.
 fn compile_with_failing_stage() -> Compiled {
     compile(|cx| {
         let base = cx.stage("base", |cx| {

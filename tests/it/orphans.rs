@@ -94,7 +94,8 @@ fn forget_rejects_unknown_resources() {
     );
 }
 
-/// Role that declares only the file `/etc/stays` if `is_removed` is set. Its other resources then become orphans.
+/// Role with several resources. If `is_removed` is set, the role declares only `/etc/stays`, which turns the other
+/// resources into orphans.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "tenant")]
 struct RemovableRole {
@@ -297,10 +298,10 @@ fn owner_of_remaining_directory_is_kept() {
 }
 
 /// Applies a catalog with a service and its unit file, and then prunes both. `before` lists actions to perform on the
-/// unit beforehand, such as starting it. If `creates_unit_file` is set, the first run creates the unit file. Otherwise
-/// the file already exists.
+/// unit before the catalog is applied, such as starting it. Unless `creates_unit_file` is set, the unit file also
+/// exists beforehand.
 ///
-/// Returns the outcome of the service, the state of the unit, and whether the unit file still exists.
+/// Returns the outcome of pruning the service, the final state of the unit, and whether the unit file still exists.
 fn apply_and_prune_service(before: &[UnitAction], creates_unit_file: bool) -> (OrphanOutcome, UnitState, bool) {
     let unit = "tenant.service";
     let system = FakeSystem::new();

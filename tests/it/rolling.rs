@@ -907,8 +907,9 @@ impl TurnChecker {
     }
 }
 
-/// Faults to inject into one run. The fields are, in order: true if the release is broken, the index of an unreachable
-/// host, the index of the only host to select, and the number of events after which the run is interrupted.
+/// Faults to inject into one run: `(is_broken, down, selected, events)`. `is_broken` deploys a broken release. `down`
+/// is the index of an unreachable host. `selected` is the index of the only host to update. The run is interrupted
+/// after `events` events.
 type RunFaults = (bool, Option<usize>, Option<usize>, Option<usize>);
 
 fn assert_update_survives_faults(size: usize, front: usize, store: Option<usize>, runs: &[RunFaults]) {

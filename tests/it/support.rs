@@ -97,8 +97,9 @@ impl Lab {
 
 /// Writes an executable file that can be started immediately.
 ///
-/// Linux refuses to execute a file that is open for writing. If this process opened the file, a program started by a
-/// parallel test could inherit the descriptor and keep it open. A separate process therefore writes the file.
+/// Linux refuses to execute a file that any process has open for writing. If this process wrote the file itself, a
+/// child that another test starts at that moment could inherit the open descriptor. The function therefore lets
+/// `install` write the file.
 pub(crate) fn write_program(path: &Path, content: &[u8]) {
     let mut install = Command::new("install")
         .args(["-m", "755", "/dev/stdin"])

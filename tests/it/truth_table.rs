@@ -106,8 +106,8 @@ struct RefreshKind {
     is_immediate: bool,
 }
 
-/// Role in which a change of the resource `cause` refreshes the resource `target`. The role also declares `root`
-/// (needed by `cause`), `other` (needed by `target`) and the unrelated `apart`.
+/// Role in which a change of the resource `cause` refreshes the resource `target`. Of the three other resources, `root`
+/// is a dependency of `cause`, `other` is a dependency of `target`, and `apart` is unrelated.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "refreshes")]
 struct RefreshRole {
@@ -236,9 +236,9 @@ impl TestHost {
         self.run(|event, _| is_change_of_cause(event))
     }
 
-    /// Simulates a run that is killed after it refreshes the target but before it records the refresh. Copies the
-    /// journal when an event matches `refreshes`. Kills the run at the first event that matches `ends`, and then
-    /// restores the copied journal.
+    /// Simulates a run that is killed after it refreshes the target but before it records the refresh in the journal.
+    /// Copies the journal at the event `refreshes`, when that record is still missing. Kills the run at the later event
+    /// `ends`, and then restores the copy to erase the record.
     fn run_killed_after_refresh(&self, refreshes: impl Fn(&Event) -> bool, ends: impl Fn(&Event) -> bool) -> String {
         let journal = self.state.path().join("journal");
         let mut content = None;

@@ -8,9 +8,9 @@ use std::fmt;
 /// must match the whole value.
 ///
 /// This type evaluates only the syntax that Java and the Rust crate `regex` have in common: literals, `.`, classes
-/// without set operations, groups, `|`, `*`, `+`, `?`, `{n,m}`, `^`, `$`, `\d`, `\w`, `\s` and their negations, and
-/// escaped punctuation. A pattern is not checked if it uses a Java-only feature, such as lookaround, back references or
-/// possessive quantifiers.
+/// without set operations, groups, `|`, `*`, `+`, `?`, `{n,m}`, `^`, `$`, `\d`, `\w`, `\s`, `\D`, `\W`, `\S` and
+/// escaped punctuation. If a pattern uses a Java-only feature, such as lookaround, back references or possessive
+/// quantifiers, every match returns [`Match::NotChecked`].
 #[derive(Clone)]
 pub struct Pattern {
     text: String,
@@ -45,8 +45,8 @@ impl Pattern {
     /// Parses a pattern.
     ///
     /// # Errors
-    /// The pattern is malformed, for example because a group is not closed. This is detected only if the pattern uses
-    /// syntax that Java and the crate `regex` share.
+    /// The pattern is malformed, for example because a group is not closed. A pattern with Java-only syntax is not
+    /// validated, so it never causes an error.
     pub fn new(text: impl Into<String>) -> Result<Self, PatternError> {
         let text = text.into();
         if text.len() > MAX_LENGTH || !is_portable_regex(&text) {

@@ -132,8 +132,8 @@ fn code_resources_run_on_simulated_hosts() {
     });
 }
 
-/// Script that creates the repository `origin` and its clone `checkout`. The branch `z/refs/heads/main` is a decoy that
-/// a lookup of `main` must not match.
+/// Script that creates the repository `origin` and its clone `checkout`. The branch `z/refs/heads/main` is a decoy: its
+/// name ends in `refs/heads/main`, but a lookup of `main` must not find it.
 const CREATE_REPOSITORIES_SCRIPT: &str = "\
     git() { command git -c user.name=a -c user.email=a@example.org \"$@\"; }
     commit() { git commit -q --allow-empty -m $1; git rev-parse HEAD >../$1; }

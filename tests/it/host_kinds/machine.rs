@@ -20,8 +20,7 @@ fn path(path: &str) -> AbsPath {
     AbsPath::new(path).unwrap()
 }
 
-/// Returns a fake system with these files and commands, so that resource kinds can read kernel tables and run their
-/// tools.
+/// Returns a fake system that has `files`, such as the kernel's tables in `/proc`, and on which `commands` succeed.
 fn fake_kernel(files: &[(&str, &str)], commands: &[&str]) -> FakeSystem {
     let system = FakeSystem::new().with_file(&path("/proc/sys/kernel/osrelease"), "6.1\n");
     let system = files

@@ -1,5 +1,5 @@
-//! Tests the cache of program output. Resource checks share cached output, and the cache is cleared when the run makes
-//! a change or waits.
+//! Tests the cache that lets the checks of several resources share the output of one program call. A run must clear the
+//! cache after it changes something or waits.
 
 use crate::compile::compile;
 use mesos_iac::Ledger;
@@ -108,7 +108,8 @@ fn program_calls_do_not_grow_with_resource_count() {
     }
 }
 
-/// Returns how often a run starts Python when `resource` is ordered between two pip packages.
+/// Applies a pip package, then `resource`, then another pip package. Returns how often Python was started: once if the
+/// packages shared its cached output, or twice if `resource` cleared the cache.
 fn count_python_queries(resource: impl Declare + Clone + Send + Sync + 'static) -> usize {
     let system = fake_host().with_file(&AbsPath::new("/same").unwrap(), "text");
     apply(&system, move |cx| {

@@ -43,8 +43,8 @@ struct ExpectedProgram {
 }
 
 impl ExpectedProgram {
-    /// Asserts that the conversion generated exactly this program and contains no passwords. Also asserts that the
-    /// program passes the `check` command. Returns the compiled cluster.
+    /// Asserts that the conversion generated exactly this program, that the conversion contains no passwords, and that
+    /// the program passes the `check` command. Returns the compiled cluster.
     fn check(&self, conversion: &Conversion) -> Compiled {
         if std::env::var("INSTA_UPDATE").as_deref() == Ok("always") && conversion.program != read_fixture(self.path) {
             fs::write(repository().join("tests/imported").join(self.path), &conversion.program).unwrap();
@@ -97,8 +97,8 @@ fn unconverted_items(conversion: &Conversion) -> Vec<&str> {
         .collect()
 }
 
-/// Asserts that the conversion reports exactly one item for each leaf value of the JSON file `name`, whose content is
-/// `text`.
+/// Asserts that the conversion's report has exactly one item for each leaf value in a JSON input file. `name` and
+/// `text` are the file's name and content.
 fn assert_every_value_is_reported(conversion: &Conversion, name: &str, text: &str) {
     fn leaf_pointers(json: &Json, pointer: &str) -> Vec<String> {
         let below = |name: &str, value| leaf_pointers(value, &format!("{pointer}/{}", name.replace('/', "~1")));

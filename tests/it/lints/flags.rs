@@ -334,8 +334,8 @@ fn port_file_conflicts_with_package_default() {
     ));
 }
 
-/// Mesos durations have a unit, as in `5mins`, but Marathon expects a plain number of milliseconds. If a Marathon flag
-/// has a unit, the hint must show the value in milliseconds.
+/// Mesos durations have a unit, as in `5mins`, but Marathon expects a plain number of milliseconds. If the value of a
+/// Marathon flag has a unit, the lint's hint must show that value in milliseconds.
 #[test]
 fn marathon_hint_shows_duration_in_milliseconds() {
     for (value, milliseconds) in [

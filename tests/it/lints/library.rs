@@ -122,8 +122,8 @@ fn unpinned_and_mismatched_versions_are_reported() {
     );
 }
 
-/// `.pinned(…)` has an effect only if the software is installed from packages. A lint must report a pin for any other
-/// source, unless a later `.source(…)` call has discarded the pin.
+/// `.pinned(…)` sets a package version, so a lint must report it if the software is not installed from packages. A
+/// later `.source(…)` call discards the pin, which leaves nothing to report.
 #[test]
 fn pins_without_packages_are_reported() {
     let mesos = Mesos::new(

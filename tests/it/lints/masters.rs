@@ -29,7 +29,7 @@ fn agent(zk: &str) -> ByHand {
 
 const ZOOKEEPER_URL: &str = "zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos";
 
-/// Returns a cluster with a Mesos master and a Mesos agent. Each host also gets the given files.
+/// Returns a cluster with a Mesos master that has `master_files`, and a Mesos agent that has `agent_files`.
 fn master_and_agent(
     master_files: impl IntoIterator<Item = (&'static str, &'static str)>,
     agent_files: impl IntoIterator<Item = (&'static str, &'static str)>,

@@ -130,8 +130,8 @@ fn changed_attribute_is_rejected_in_all_layouts() {
     }
 }
 
-/// The default role is part of the agent's identity, because it changes the agent's resources. The work directory is
-/// also part of the identity, because the agent loses its ID if that directory changes.
+/// Two more settings belong to the agent's identity. `--default_role` assigns the agent's resources to a Mesos role, so
+/// changing it changes those resources. Changing the work directory gives the agent a new ID.
 #[test]
 fn identity_includes_default_role_and_work_dir() {
     let version = Version::new(1, 11, 0);
@@ -162,8 +162,9 @@ fn identity_includes_default_role_and_work_dir() {
     assert_eq!(apply(&system, moved()), [""; 0]);
 }
 
-/// The role normally writes one flag file per agent resource. A disk that has a source can only be written as JSON, so
-/// the role then puts all resources in a single file. The identity check must be able to read that file.
+/// The role normally writes one flag file for each resource that the Mesos agent offers. An additional disk, such as a
+/// mount point, can only be described in JSON, so the role then writes all resources to one JSON file. The identity
+/// check must be able to read that file too.
 #[test]
 fn agent_with_disks_stays_unchanged() {
     let version = Version::new(1, 11, 0);
@@ -183,8 +184,8 @@ fn agent_with_disks_stays_unchanged() {
     assert_eq!(apply(&system, agent()), [format!("{IDENTITY_RESOURCE}: changed")]);
 }
 
-/// On a host that was set up without mesos-iac, the agent's current identity is read from the flag files. If there are
-/// no flag files, the user has to confirm the identity with `.told_before()`.
+/// If the agent was set up without mesos-iac, its current identity is read from the flag files. Without flag files, the
+/// user has to confirm with `.told_before()` that the identity matches the definition.
 #[test]
 fn unknown_identity_is_not_assumed_unchanged() {
     let version = Version::new(1, 11, 0);

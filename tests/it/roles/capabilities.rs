@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// Expected size of the table in `capabilities.md`. Each pair holds the number of a published cluster and its row
-/// count.
+/// Expected size of the table in `capabilities.md`, which lists the features of five published clusters. Each pair is
+/// `(cluster number, row count)`.
 const ROW_COUNTS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 
 /// Numbers of the table rows whose features are not supported.

@@ -138,8 +138,8 @@ fn frameworks_use_tls_if_mesos_does() {
     assert!(errors.contains("unsupported TLS in Mesos 0.22.1"), "{errors}");
 }
 
-/// The roles must reject TLS if the service starts through a System V init script. TLS is configured in a file of
-/// environment variables, and the packaged scripts might not read that file.
+/// TLS is configured in a file of environment variables. If a service's System V init script might not read that file,
+/// the role must reject TLS.
 #[test]
 fn tls_is_rejected_if_scripts_ignore_variables() {
     let (with_tls, plain) = (mesos().tls(tls()), mesos());

@@ -20,8 +20,8 @@ fn marathon_host(address: &str, secret: &str) -> Hosts {
         .role(marathon.credentials(Secret::from_env(secret)))
 }
 
-/// Returns the HAProxy bridge's configuration and credential files on the host `proxy`. Each file is shown as
-/// `path mode owner content`.
+/// Returns the configuration of the HAProxy bridge on the host `proxy`, and the bridge's credential files. Each file is
+/// shown as `path mode owner content`.
 fn bridge_files(cluster: ClusterBuilder) -> (BridgeConfig, Vec<String>) {
     let compiled = cluster.build().unwrap().compile().unwrap();
     let catalog = &compiled.host("proxy").unwrap().catalog;

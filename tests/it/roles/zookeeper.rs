@@ -83,8 +83,8 @@ fn values_that_would_break_zoo_cfg_are_rejected() {
     }
 }
 
-/// The role's files belong to a user that the ZooKeeper package creates. Fake hosts must simulate that user, or the run
-/// would fail.
+/// The role's files belong to a user that the ZooKeeper package creates. A fake host installs no real package, so it
+/// must simulate that user, or the run would fail.
 #[test]
 fn files_owned_by_package_user_are_idempotent() {
     let role = ZooKeeper::new().super_digest(Secret::from_env("ZK_SUPER"));
@@ -256,7 +256,8 @@ fn missing_ids_hide_errors_that_follow_from_them() {
     assert!(compile_errors(&without_zookeeper).contains("no host has the role ZooKeeper"));
 }
 
-/// The misspelled ensemble name is unrelated to the missing host address, so both errors must be reported.
+/// The definition has two unrelated mistakes: a misspelled ensemble name, and a host without an address. Both must be
+/// reported.
 #[test]
 fn other_errors_do_not_hide_misspelled_ensemble() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());

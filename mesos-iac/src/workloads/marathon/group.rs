@@ -31,7 +31,8 @@ pub struct AppGroup {
 /// ID of the root group, which contains all other groups.
 const ROOT: &str = "/";
 
-/// Creates a group. The ID is an absolute path such as `/shop`, or a name within another group. `/` is the root group.
+/// Creates a group of apps. `id` is an absolute path such as `/shop`, or a name relative to the parent group. The root
+/// group has the ID `/`.
 #[track_caller]
 pub fn app_group(id: impl Into<String>) -> AppGroup {
     AppGroup {
@@ -56,7 +57,8 @@ impl AppGroup {
         self
     }
 
-    /// Deploys this group after the app or group with the absolute ID `id`. Both must belong to the same cluster.
+    /// Deploys this group after the app or group with the absolute ID `id`. That app or group must be declared in the
+    /// same cluster.
     pub fn depends_on(mut self, id: impl Into<String>) -> Self {
         self.dependencies.push(id.into());
         self

@@ -92,7 +92,8 @@ impl HealthCheck {
         Self::new(HealthProtocol::Tcp)
     }
 
-    /// Creates a check in which Mesos runs a command on the agent of the instance. Exit status 0 means healthy.
+    /// Creates a check in which Mesos runs `command` on the agent that hosts the app instance. Exit status 0 means
+    /// healthy.
     #[must_use]
     pub fn command(command: impl Into<String>) -> Self {
         Self {

@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-/// A value to write into an app's JSON, and its location as a JSON pointer such as `/fetch/0/cache`.
+/// A value to write into an app's JSON. `pointer` is the place to write it, as a JSON pointer such as `/fetch/0/cache`.
 #[derive(Debug, Clone)]
 pub(super) struct Patch {
     pointer: String,

@@ -3,17 +3,18 @@ use crate::workloads::agent::{AgentView, parse_scalar};
 use crate::workloads::pattern::{Match, Pattern};
 use std::collections::BTreeSet;
 
-/// Result of checking an app's constraints: the agents that qualify, and the maximum number of instances.
+/// Result of checking an app's constraints: which Mesos agents satisfy them, and how many instances they allow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Placement {
     /// Hosts whose agents satisfy all constraints.
     pub fits: Vec<String>,
     /// Hosts that could not be checked, because a constraint uses regular expression features that only Java supports.
     pub not_checked: Vec<String>,
-    /// Agent that violates the fewest constraints, for error messages. `None` if any agent satisfies, or might satisfy,
-    /// all constraints.
+    /// Agent that violates the fewest constraints, for use in error messages. `None` unless every agent is known to
+    /// violate a constraint.
     pub nearest: Option<Near>,
-    /// Maximum number of instances that `UNIQUE`, `MAX_PER` and `GROUP_BY` allow. `None` if they set no limit.
+    /// Maximum number of instances that the app's `UNIQUE`, `MAX_PER` and `GROUP_BY` constraints allow. `None` if the
+    /// number is unlimited.
     pub room: Option<u64>,
     /// Constraint that sets the limit in [`room`](Self::room).
     pub bound_by: Option<Constraint>,
@@ -30,9 +31,9 @@ pub struct Near {
 
 /// Finds the agents that satisfy the constraints.
 ///
-/// For `UNIQUE`, `GROUP_BY` and `MAX_PER`, an agent only needs to have the constraint's field. The same applies to
-/// `CLUSTER` without a value. The first three operators also limit the number of instances. The limit is calculated
-/// from the agents that satisfy all constraints.
+/// An agent satisfies `UNIQUE`, `GROUP_BY`, `MAX_PER` or a `CLUSTER` without a value if it has the constrained field,
+/// such as `rack`. The first three also limit the number of instances. For example, `UNIQUE` on `rack` allows two
+/// instances if the suitable agents are in two racks.
 ///
 /// ```
 /// use mesos_iac::workloads::AgentView;

@@ -27,8 +27,8 @@ impl Protocol {
 /// Port that an app on the host network requests from a Mesos agent.
 ///
 /// The port number is the service port, on which load balancers expose the app. If the number is 0, Marathon chooses
-/// one. An instance may get a different port on its agent, unless [`App::require_ports`] is set. The environment
-/// variable `$PORT0` tells the instance its actual port.
+/// one. The port on which an instance listens may differ from the service port, unless [`App::require_ports`] is set.
+/// The instance finds its own port in the environment variable `$PORT0`.
 ///
 /// [`App::require_ports`]: super::App::require_ports
 #[derive(Debug, Clone, Default, PartialEq)]

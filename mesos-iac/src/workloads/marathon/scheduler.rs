@@ -237,8 +237,8 @@ pub(super) fn offers_port(agent: &AgentView, port: u16) -> bool {
         .is_none_or(|ranges| ranges.iter().any(|range| range.contains(&port)))
 }
 
-/// Returns a problem for each fixed host port that is requested by too many app instances. Only one instance per Mesos
-/// agent can use a given port, so each instance needs its own agent.
+/// Returns a problem for each fixed host port that has more instances requesting it than Mesos agents to run them. Two
+/// instances on the same agent cannot share a port.
 fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
     let mut users = BTreeMap::<u16, Vec<(&App, BTreeSet<&str>)>>::new();
     for app in apps {

@@ -23,8 +23,8 @@ pub(crate) struct StuckApp {
     pub(crate) working_capacity: f64,
 }
 
-/// Returns the apps whose updates would never finish. Marathon keeps old instances until their replacements are
-/// healthy, but the replacements need the same ports.
+/// Returns the apps whose updates would never finish. Marathon keeps such an app's old instances until the new ones are
+/// healthy, but the new ones cannot start while the old ones occupy the host port.
 pub(crate) fn find_stuck_apps(cluster: &Cluster, agents: &[AgentView]) -> Vec<StuckApp> {
     let mut apps = Vec::new();
     for workload in cluster.workloads() {
