@@ -55,8 +55,8 @@ impl Store {
         }
     }
 
-    /// Creates an in-memory store for a supporting host (an unselected host that the selected hosts need). The store
-    /// has the managed resources of `ledger`, but no pending refreshes.
+    /// Creates an in-memory store for a host that the user did not select, but that assists in a rolling update. The
+    /// store copies the managed resources from `ledger`, but not the pending refreshes.
     pub(crate) fn for_supporting_host(ledger: Ledger, unfinished_roles: UnfinishedRoles) -> Self {
         Self {
             ledger: Ledger {
@@ -70,13 +70,13 @@ impl Store {
 
     /// Locks a host and reads its state from `directory`, which is created if necessary.
     ///
-    /// A damaged file is not an error: [`Ledger::damage`] describes the damage, and a copy of the file is kept next to
-    /// it.
+    /// A damaged state file is not an error. A copy of the file is saved in the same directory, and [`Ledger::damage`]
+    /// describes the damage.
     ///
     /// # Errors
-    /// The host is locked by another run, a newer release wrote the state, or a file operation fails. It is also an
-    /// error if the state belongs to another cluster, host or machine, unless `takeover` allows its use. In all these
-    /// cases, the host was not changed.
+    /// The host is locked by another run, a newer release wrote the state, or a file operation fails. State that
+    /// belongs to another cluster, host or machine is also rejected, unless `takeover` allows its use. After any error,
+    /// the host is unchanged.
     pub fn open(directory: &Path, identity: &HostIdentity, takeover: &Takeover, who: &str) -> Result<Self, StateError> {
         std::fs::DirBuilder::new()
             .recursive(true)
@@ -175,8 +175,8 @@ impl Store {
         self.broke_off
     }
 
-    /// Returns an earlier unconfirmed run that the current run must revert. This is necessary if the guard process,
-    /// which normally does the revert, is gone.
+    /// Returns an earlier run that was never confirmed, and that the current run must revert. The guard process
+    /// normally reverts such a run, so this happens only if the guard is gone.
     #[must_use]
     pub const fn unconfirmed(&self) -> Option<&Armed> {
         self.unconfirmed.as_ref()
@@ -188,8 +188,8 @@ impl Store {
         self.disk.as_ref().map(|disk| UndoLog::of(&disk.directory))
     }
 
-    /// Returns the IDs of interrupted runs that may have left processes behind, and the ID of this run. Returns `None`
-    /// for a host in memory.
+    /// Returns a pair: the IDs of interrupted runs that may have left processes behind, and the ID of this run. Returns
+    /// `None` for a host in memory.
     #[must_use]
     pub fn runs(&self) -> Option<(&[String], &str)> {
         self.disk.as_ref().map(|disk| disk.lock.run_ids())
@@ -203,7 +203,7 @@ impl Store {
     }
 
     /// Writes records to the journal and flushes them to disk. Call this before making the changes that the records
-    /// describe. Records that the state already contains are skipped.
+    /// describe. Skips records that are already in the ledger.
     ///
     /// # Errors
     /// The records can't be written. In that case, don't make the changes.
@@ -234,15 +234,16 @@ impl Store {
         Ok(())
     }
 
-    /// Writes the current step of the run to the lock file. Other users see this step when they find the host locked.
+    /// Writes the current phase of the run to the lock file. Anyone who finds the host locked by this run sees the
+    /// phase.
     pub fn say(&mut self, phase: &str) {
         if let Some(disk) = &mut self.disk {
             disk.lock.set_phase(phase);
         }
     }
 
-    /// Restores the list of managed resources when a run is reverted. The argument `before` is the ledger as it was
-    /// when that run started. Pending refreshes are kept.
+    /// Resets the list of managed resources to the one in `before`, the ledger from the start of a run that is being
+    /// reverted. Pending refreshes are kept.
     ///
     /// # Errors
     /// The ledger can't be written.
@@ -255,7 +256,7 @@ impl Store {
     /// Ends the run. `catalog` is the digest of the applied catalog, or `None` if the run was incomplete.
     ///
     /// # Errors
-    /// The ledger can't be written. Nothing is lost, because the journal contains the same records.
+    /// The ledger can't be written. The journal is then kept, so the next run still finds the journal's records.
     pub fn finish(&mut self, catalog: Option<String>) -> Result<(), StateError> {
         if catalog.is_some() {
             self.ledger.catalog = catalog;
@@ -263,7 +264,8 @@ impl Store {
         self.merge_journal()
     }
 
-    /// Merges the journal into the ledger and starts a new journal. Does nothing if nothing changed.
+    /// Writes the ledger, which includes the journal's records, to disk and starts an empty journal. Does nothing if
+    /// the files on disk are intact and up to date.
     fn merge_journal(&mut self) -> Result<(), StateError> {
         let Some(disk) = &mut self.disk else { return Ok(()) };
         if self.is_intact && self.ledger == self.written && disk.journal.is_empty() {

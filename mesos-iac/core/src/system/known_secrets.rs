@@ -10,7 +10,8 @@ pub(super) struct KnownSecrets(Mutex<SecretsState>);
 #[derive(Debug, Default)]
 struct SecretsState {
     values: BTreeMap<SecretSource, SecretText>,
-    /// Redactor for the values. Created on first use, because a run without failures may not need it.
+    /// Redactor that hides the secrets in `values`. Created on first use, because a run without error messages may have
+    /// nothing to redact.
     redactor: Option<Redactor>,
 }
 

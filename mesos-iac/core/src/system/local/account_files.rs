@@ -128,8 +128,8 @@ pub(super) struct NsswitchSources {
 }
 
 impl NsswitchSources {
-    /// Sources that add no permanent accounts beyond those in the local files. The source `systemd` provides only the
-    /// dynamic users of running units.
+    /// Sources in `nsswitch.conf` that count as local. `systemd` is among them, because it adds only temporary
+    /// accounts: the dynamic users of running units.
     const LOCAL_SOURCES: [&'static str; 3] = ["files", "compat", "systemd"];
 
     pub(super) fn parse(content: &[u8]) -> Self {

@@ -15,7 +15,8 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// changing a user ID changes the owner of every file in the home directory.
 const TOOL_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Serializes account changes, because the tools wait only briefly for each other's file locks.
+/// Lock that lets only one account tool run at a time. A tool such as `useradd` locks the account files, and a second
+/// tool would give up after a short wait.
 static CHANGE_LOCK: Mutex<()> = Mutex::new(());
 
 /// Creates a user. If `change` sets no primary group, the user gets a group that is named after the user.

@@ -17,8 +17,8 @@ const GETENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The users and groups of a file system.
 ///
-/// A name that is not in the local files is looked up once with `getent`. This requires a running host whose
-/// `/etc/nsswitch.conf` lists an external source, such as SSSD or LDAP.
+/// If a name is not in the local files, it is looked up with `getent`, and the answer is cached. This happens only on a
+/// running host whose `/etc/nsswitch.conf` lists an external source, such as SSSD or LDAP.
 #[derive(Debug)]
 pub(super) struct Accounts {
     root: Arc<Root>,
@@ -153,7 +153,7 @@ impl Accounts {
     }
 
     /// Looks up an entry with `getent`, and caches the result. Returns `None` without a lookup if the host uses only
-    /// local files or is not running.
+    /// local account files, or if the target is only a root directory and not a running host.
     fn look_up_externally(&self, database: Database, key: &str) -> Result<Option<String>> {
         if self.root.place().is_some() || !self.sources.get(&self.root)?.is_external(database.name()) {
             return Ok(None);

@@ -24,8 +24,8 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// installed.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 
-/// Maximum time to keep retrying while the package lists or archives are locked. The dpkg lock needs no retries:
-/// apt-get itself waits for it, with the same time limit.
+/// Maximum time to keep retrying apt-get while another program has locked the package lists or archives. apt-get fails
+/// at once on these two locks. It waits by itself only for the dpkg lock, with the same time limit.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -388,8 +388,8 @@ pub(super) fn is_offered(name: &str) -> bool {
     candidates.any(|candidate| candidate != "(none)")
 }
 
-/// Checks that apt accepts all configured sources together. Updating a single repository cannot detect a conflict
-/// between sources, because apt then reads only that repository's source file.
+/// Checks that `source` does not conflict with apt's other sources. Downloading the package lists of `source` cannot
+/// reveal a conflict, because apt then reads only that one source file.
 fn check_sources(source: &PackageSource) -> Result<()> {
     let command = command(["apt-get", "indextargets", "--format", "$(SITE)"])?;
     let output = Call::new(&command, QUERY_TIMEOUT).run()?;
@@ -414,8 +414,8 @@ fn finish_interrupted_transaction(denied: &ServicePolicyGuard<'_>, dpkg: &Dpkg) 
     run_with_lock_retries(&command, denied).map(drop)
 }
 
-/// Downloads the package lists and returns any download errors. These errors may be harmless if another repository has
-/// the required packages.
+/// Downloads the package lists and returns any download errors. Such an error need not be fatal, because the required
+/// packages may come from a repository that did not fail.
 fn download_lists(denied: &ServicePolicyGuard<'_>, arguments: &[&str]) -> Result<Vec<String>> {
     let command = command(apt_get_words(arguments))?;
     Ok(download_errors(&run_with_lock_retries(&command, denied)?))
@@ -430,8 +430,8 @@ pub(super) fn install_operands(packages: &[PackageRequest], options: &PackageOpt
     operands.collect()
 }
 
-/// Returns the option that lets apt-get change held packages. Returns `None` if no package in `names` is held, or if
-/// any of these packages has a hold that the definition does not manage.
+/// Returns the option that lets apt-get change held packages, if a package in `names` is held. The option overrides all
+/// holds at once, so the result is `None` if one of the packages has a hold that the definition does not manage.
 pub(super) fn hold_override_option(
     dpkg: &Dpkg,
     names: &[&str],

@@ -11,9 +11,9 @@ use crate::words::AbsPath;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Simulates one transaction for all removals and one for all installations. If apt-get rejects a transaction, this
-/// function simulates parts of it to find the packages at fault. A real run splits a rejected transaction in the same
-/// way, so its errors match the forecast.
+/// Predicts package changes by simulating one transaction for all removals and one for all installations. If apt-get
+/// rejects a transaction, simulates smaller groups of its packages to find those at fault. A real run splits a rejected
+/// transaction in the same way, so the forecast reports the same errors as the run.
 pub(super) fn forecast(
     root: &Root,
     dpkg: &Dpkg,

@@ -24,8 +24,8 @@ impl AutomaticPackages {
         Self(packages.collect())
     }
 
-    /// Returns whether a package is marked as automatically installed. apt lists `Architecture: all` packages under the
-    /// native architecture.
+    /// Returns whether a package is marked as automatically installed. For a package with `Architecture: all`, pass the
+    /// host's native architecture, because apt stores the mark under that architecture.
     pub(super) fn contains(&self, name: &str, architecture: &str) -> bool {
         self.0.contains(&(name.to_owned(), architecture.to_owned()))
     }

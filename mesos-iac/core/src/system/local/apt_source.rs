@@ -12,8 +12,8 @@ const LISTS_DIRECTORY: &str = "/var/lib/apt/lists";
 /// The variable `$(ARCH)` as written in the names of package lists.
 const ENCODED_ARCH_VARIABLE: &str = "%24(ARCH)";
 
-/// File name suffixes of package lists. After an update, each repository has a file with at least one of these
-/// suffixes. An unsigned repository may have only a `Packages` file.
+/// File name suffixes of downloaded package lists. After `apt-get update`, each repository has a file with one of these
+/// suffixes. `Packages` is included, because an unsigned repository may have no release file.
 const LIST_SUFFIXES: [&str; 3] = ["InRelease", "Release", "Packages"];
 
 /// Returns whether apt has downloaded the package lists for every suite of the repository `source`.

@@ -5,7 +5,7 @@ use crate::words::{check_package_name, check_package_version};
 
 /// Returns the apt-get argument that names a package and its requested version, if any.
 ///
-/// If a version that ends in `+` isn't available, apt-get drops the `+` and installs the resulting version instead.
+/// If a version such as `1.0+` isn't available, apt-get drops the trailing `+` and installs `1.0` instead.
 /// [`super::apt::Apt::install`] detects the wrong version afterwards.
 pub(super) fn package_operand(package: &PackageRequest) -> Result<String, SystemError> {
     let name = name_operand(&package.name)?;
@@ -61,7 +61,8 @@ fn parse_simulation_line(line: &str) -> Option<PackageChange> {
     })
 }
 
-/// Returns whether the package lists may be outdated: a package or version is missing, or a file can't be downloaded.
+/// Returns whether apt-get failed with an error that outdated package lists can cause: a missing package or version, or
+/// a failed download.
 pub(super) fn lists_may_be_stale(output: &Output) -> bool {
     const STALE_LIST_MESSAGES: [&str; 6] = [
         "Unable to locate package",
@@ -83,8 +84,8 @@ pub(super) fn is_lock_failure(output: &Output) -> bool {
     String::from_utf8_lossy(&output.stderr).contains("Could not get lock")
 }
 
-/// Extracts the download errors from the output of `apt-get update`. The exit status does not reveal them: the command
-/// succeeds if at least one package list was downloaded, even by an earlier update.
+/// Extracts the download errors from the output of `apt-get update`. The exit status is not enough: despite failed
+/// downloads, the command succeeds as long as apt has at least one package list, even an old one.
 pub(super) fn download_errors(output: &Output) -> Vec<String> {
     let stderr = String::from_utf8_lossy(&output.stderr);
     let failures = stderr.lines().filter_map(|line| {

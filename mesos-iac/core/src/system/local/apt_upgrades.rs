@@ -11,8 +11,9 @@ use std::collections::HashMap;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Paths that determine which upgrades are available. The files in a listed directory need no entries of their own,
-/// because replacing a file also changes the directory's modification time.
+/// Files and directories that determine which upgrades are available. A change to one of them invalidates the cached
+/// list of upgrades. Files inside these directories need not be listed, because replacing a file also changes its
+/// directory's modification time.
 const UPGRADE_INPUT_PATHS: [&str; 8] = [
     "/var/lib/dpkg/status",
     "/var/lib/apt/lists",

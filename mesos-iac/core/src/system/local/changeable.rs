@@ -61,8 +61,8 @@ impl Obstacles {
 }
 
 impl Files {
-    /// Checks that no known obstacle prevents `change` to `path`. A missing parent directory is not an error, because
-    /// an earlier resource may create it.
+    /// Checks that no known obstacle prevents applying `change` to `path`. A missing parent directory is not an error,
+    /// because the run may still create it before it applies `change`.
     ///
     /// # Errors
     /// The path or its directory is immutable, read-only, a mount point or unsafe to change.

@@ -18,8 +18,8 @@ pub(super) struct Dpkg {
     cached: Mutex<Option<(DatabaseFingerprint, Arc<Packages>)>>,
 }
 
-/// Fingerprints of dpkg's status file and journal directory. Each new journal entry changes the directory, because dpkg
-/// renames entries into place.
+/// Fingerprints of dpkg's status file and journal directory. The journal files need no fingerprints: dpkg renames each
+/// new file into place, which changes the directory's fingerprint.
 type DatabaseFingerprint = (FileFingerprint, FileFingerprint);
 
 impl Dpkg {

@@ -96,8 +96,8 @@ impl Packages {
         }
     }
 
-    /// Returns the record of a package. `name` may end in `:architecture`. Without that suffix, an installed package is
-    /// preferred, and then the native architecture.
+    /// Returns the record of a package. `name` may end in `:architecture`. Without that suffix, several records may
+    /// match. Installed packages then take precedence, and the native architecture breaks a tie.
     pub(super) fn find(&self, name: &str) -> Option<&PackageRecord> {
         let (name, requested) = name
             .split_once(':')

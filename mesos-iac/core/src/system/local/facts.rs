@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Reads the facts of a host. If the host isn't running, reads the facts from its files, and uses the architecture of
-/// the local machine.
+/// Reads the facts of a host. If `root` is only a directory and not a running host, the facts come from the files in
+/// that directory, but the architecture is that of the local machine.
 pub(super) fn read_facts(root: &Root) -> Result<Facts> {
     let uname = rustix::system::uname();
     let text = |path: &str| -> Result<Option<String>> {

@@ -90,7 +90,7 @@ pub(super) fn start(files: &Files) -> Result<()> {
     wait_until_locked()
 }
 
-/// Waits until the guard process holds its lock. Other runs detect the guard only by this lock.
+/// Waits until the guard process has locked `LOCK_FILE`. Until then, other runs cannot detect the guard.
 fn wait_until_locked() -> Result<()> {
     const TIMEOUT: Duration = Duration::from_secs(10);
     const POLL_INTERVAL: Duration = Duration::from_millis(10);

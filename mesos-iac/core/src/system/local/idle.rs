@@ -1,7 +1,7 @@
 //! Detects when a server is idle: it has finished starting and is waiting for clients.
 //!
-//! A program that rejects its configuration exits before it becomes idle. The checks in this module are strict: if in
-//! doubt, they report a service as not idle.
+//! An idle server has accepted its configuration, because it would otherwise have exited during startup. If in doubt,
+//! the checks in this module report a service as not idle.
 
 use super::scope::HIERARCHIES;
 use std::fs;
@@ -10,12 +10,13 @@ use std::path::{Path, PathBuf};
 /// State of a listening socket in `/proc/net/tcp`.
 const LISTEN_STATE: &str = "0A";
 
-/// The scheduler's counters of a sleeping process. If two snapshots are equal, the process did not run between them.
+/// The context switch counts of a sleeping process. If two snapshots are equal, the process did not run between them.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Snapshot(Vec<String>);
 
 impl Snapshot {
-    /// Takes a snapshot of the only process in a cgroup. Returns `None` if the service may still be starting.
+    /// Takes a snapshot of the process in a service's cgroup. Returns `None` if the service may still be starting, for
+    /// example because the process is not sleeping or the cgroup has several processes.
     pub(super) fn of_cgroup(cgroup: &str) -> Option<Self> {
         let read = |root: &&str| fs::read_to_string(format!("{root}{cgroup}/cgroup.procs")).ok();
         // The cgroup may list several processes, such as a script and its command. The list then fails to parse as one
@@ -42,9 +43,9 @@ impl Snapshot {
     }
 }
 
-/// Returns whether a process has at least one socket, and all its sockets are TCP listeners. Ignores the standard
-/// streams. A process without a listener may merely be pausing during startup. A process with an open connection may
-/// still exit, for example if the peer rejects its login.
+/// Returns whether a process has at least one socket, and all its sockets are TCP listeners. Standard streams don't
+/// count. A listener is required, because a process without one may still be starting. Other sockets are not allowed,
+/// because a process that is connecting to another server may still exit, for example if its login is rejected.
 fn has_only_listening_sockets(process: &Path) -> Option<bool> {
     let mut inodes = Vec::new();
     for descriptor in fs::read_dir(process.join("fd")).ok()? {

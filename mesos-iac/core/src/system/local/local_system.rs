@@ -39,16 +39,16 @@ use std::time::Duration;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Access to the host that the program runs on. Alternatively, access to a host that isn't running, whose root file
-/// system is in a local directory.
+/// Access to a real host. This is either the host that the program runs on, or a host that isn't running and whose root
+/// file system is in a local directory.
 ///
 /// Files, package databases, users, groups and systemd units are read without external tools. Tools are only started
 /// for changes.
 #[derive(Debug)]
 pub struct LocalSystem {
     files: Files,
-    /// Accessor for files that are written individually. Each new file is flushed to disk before it replaces the old
-    /// file.
+    /// Accessor for files that are written one at a time instead of in a batch. On a running host, each new file is by
+    /// default flushed to disk before it replaces the old file.
     single_files: Files,
     apt: AptManager,
     /// Package manager of an rpm host. `None` on hosts that use apt.
@@ -101,8 +101,8 @@ impl LocalSystem {
         self
     }
 
-    /// Sets when individually written files are flushed to disk. Drafts are not affected, because they are flushed to
-    /// disk in batches.
+    /// Sets the policy for flushing files that are written one at a time. The policy does not apply to drafts
+    /// (temporary files that are moved into place later), which are always flushed to disk in batches.
     #[must_use]
     pub fn with_durability(mut self, durability: Durability) -> Self {
         self.single_files = self.single_files.with_durability(durability);
@@ -138,8 +138,8 @@ impl LocalSystem {
         }
     }
 
-    /// Enters the cgroup of the run and returns the package manager. Use this for queries that start an external tool.
-    /// Fails if the host isn't running.
+    /// Returns the package manager for a query that starts an external tool. First moves this process into the run's
+    /// cgroup, so that the tool starts there too. Fails if the host isn't running.
     fn prepare_package_manager(&self) -> Result<&dyn PackageManager> {
         if self.root().place().is_some() {
             return Err(SystemError::Unknowable {

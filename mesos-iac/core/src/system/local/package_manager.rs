@@ -33,8 +33,8 @@ pub(super) trait PackageManager {
     fn maintain(&self, maintenance: PackageMaintenance<'_>) -> Result<()>;
     fn update_lists(&self) -> Result<()>;
 
-    /// Splits the packages with [`PackageOptions::group_by_recommends`], and installs each group in its own
-    /// transaction. Then marks the packages as manually installed, and sets their holds.
+    /// Installs the packages in one transaction for each value of their `recommends` option (see
+    /// [`PackageOptions::group_by_recommends`]). Then marks the packages as manually installed, and sets their holds.
     fn install_groups(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
         let groups = options.group_by_recommends(packages);
         let installed = groups.iter().try_for_each(|group| self.install(group, options));
@@ -102,8 +102,8 @@ pub(super) fn parse_package_info(file: &AbsPath, output: &str) -> Result<Package
 
 impl PackageForecast {
     /// Simulates a transaction for `packages`, and adds its changes to the forecast. If the package manager rejects the
-    /// transaction, this method accepts as many packages as possible, in order. It records an error for each remaining
-    /// package.
+    /// transaction, goes through the packages in order, and keeps each one that works together with those already kept.
+    /// Records an error for each of the others.
     pub(super) fn add_simulated_changes<T: Clone>(
         &mut self,
         packages: &[T],

@@ -23,9 +23,9 @@ const KILL_DELAY_MICROS: u64 = 5_000_000;
 /// Time limit for ending the processes of a run.
 const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 
-/// Mount points of cgroup hierarchies: cgroup v2 alone, v2 on a hybrid host, and systemd's v1 hierarchy. The v2 paths
-/// come first, because the v1 cgroup can be incomplete. On a hybrid host, systemd moves a process to its v2 cgroup
-/// before its v1 cgroup, and a child that starts in between is missing from the v1 cgroup.
+/// Mount points of the cgroup hierarchies: v2 on a host that has only v2, then v2 and v1 on a hybrid host, which has
+/// both. v1 comes last, because its list of processes can be incomplete. systemd moves a process to its v2 cgroup first
+/// and to its v1 cgroup afterward. A child that starts in between is missing from the v1 cgroup.
 pub(super) const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 
 /// Moves this process to a new scope. Returns `false` if systemd isn't running.

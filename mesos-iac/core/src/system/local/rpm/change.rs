@@ -15,8 +15,8 @@ pub(super) struct Change {
     pub(super) from: Option<String>,
     pub(super) to: Option<String>,
     pub(super) repository: String,
-    /// The name under which the definition requests this package. `None` if the package is a dependency, or only
-    /// provides a requested capability.
+    /// The name under which the definition requests this package. `None` if the definition does not name the package,
+    /// which is then a dependency or the provider of a requested capability (a virtual package name).
     pub(super) requested_as: Option<String>,
 }
 
@@ -128,7 +128,8 @@ pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) 
     )))
 }
 
-/// Rejects an installation after which a requested package would still differ from the definition.
+/// Fails if the `changes` of a dry run would not satisfy `request`, for example because they install a different
+/// version.
 pub(super) fn reject_mismatch(request: &PackageRequest, changes: &[Change]) -> Result<()> {
     let name = &request.name;
     let mut additions = changes

@@ -17,7 +17,8 @@ const DATABASE_DIRECTORIES: [&str; 3] = ["/usr/lib/sysimage/rpm", "/var/lib/rpm"
 const DATABASE_FILES: [&str; 3] = [SQLITE_FILE, "Packages.db", "Packages"];
 const SQLITE_FILE: &str = "rpmdb.sqlite";
 
-/// Number of bytes to read from a package header. This nearly always covers the name, version and architecture.
+/// Number of bytes to read from the start of a package header. These bytes nearly always contain the name, version and
+/// architecture.
 const HEADER_START_BYTES: usize = 4096;
 
 /// Timeout for rpm. It is long, because rpm waits for other programs' transactions.
@@ -38,7 +39,8 @@ pub(super) struct Database {
     root: Arc<Root>,
     file: String,
     packages: DerivedCache<Vec<Package>>,
-    /// Cached rpm output. Each line has a capability, its version, and the package that provides the capability.
+    /// Cached rpm output that lists the capabilities (names that packages provide). Each line has a capability, its
+    /// version, and the package that provides it.
     capabilities: DerivedCache<String>,
 }
 
@@ -79,8 +81,8 @@ impl Database {
             .any(|actual| version::satisfies(actual, requested)))
     }
 
-    /// Returns the name of an installed package that provides the requested capability or file. Ignores a package whose
-    /// own name is the requested name.
+    /// Returns the name of an installed package that provides the capability or file in `request`. A package does not
+    /// count as the provider of its own name.
     pub(super) fn provider(&self, request: &PackageRequest) -> Result<Option<String>> {
         let requested = request.version.as_deref();
         if request.name.starts_with('/') {
@@ -113,7 +115,8 @@ impl Database {
             .any(|line| line.rsplit('\t').next() == Some(name)))
     }
 
-    /// Fails if the database lists two versions of a package. The installed files could then belong to either version.
+    /// Fails if an unfinished upgrade left two versions of a package in the database, because the installed files could
+    /// belong to either version. Packages that allow several versions, such as kernels, are exempt.
     pub(super) fn reject_duplicates(&self, name: &str) -> Result<()> {
         for package in self
             .packages()?
@@ -232,7 +235,8 @@ pub(super) fn open_sqlite(root: &Root, file: &str) -> Option<Sqlite> {
     Sqlite::new(root.open_file(&path(file).ok()?).ok()??, log)
 }
 
-/// Parses a package header, which consists of two 4-byte counts, an index with 16 bytes per tag, and the tags' values.
+/// Parses a package header. A header consists of two 4-byte counts, an index with 16 bytes per field, and the values of
+/// the fields. A numeric tag identifies each field.
 fn parse_header(row: &Row) -> Option<Package> {
     const NAME_TAG: usize = 1000;
     const VERSION_TAG: usize = 1001;

@@ -8,7 +8,8 @@ const MAX_LINES: usize = 8;
 /// zypper's message for a file whose digest does not match the repository's index.
 const WRONG_DIGEST: &str = "digest verification failed";
 
-/// Lower-case phrases that identify each cause, across all package managers. The first match wins.
+/// Causes of failure, each with the lower-case phrases that identify it in the output of any package manager. The first
+/// matching cause wins.
 const PHRASES: [(PackageFailure, &[&str]); 10] = [
     (
         PackageFailure::Locked,

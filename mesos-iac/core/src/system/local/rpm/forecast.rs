@@ -72,8 +72,8 @@ impl Rpm {
         Ok(changes.iter().map(Change::to_planned_change).collect())
     }
 
-    /// Returns the changes that an operation would make, except removals of the packages in `removed`. Fails if the
-    /// definition does not allow one of the changes.
+    /// Returns the changes that an operation would make. The packages in `removed` count as already gone, so their
+    /// removals are left out. Fails if the definition does not allow one of the remaining changes.
     pub(super) fn simulate(&self, operation: Operation<'_>, mode: Mode, removed: &[String]) -> Result<Vec<Change>> {
         let mut changes = self.dry_run(operation, mode)?;
         changes.retain(|change| change.to.is_some() || !removed.iter().any(|name| change.is_named(name)));
@@ -117,8 +117,8 @@ impl Rpm {
         }
     }
 
-    /// Returns the requests that are not satisfied yet. Given a satisfied request, the package manager would upgrade
-    /// the package.
+    /// Returns the requests that the installed packages do not satisfy yet. Only these may be passed to the package
+    /// manager, because its `install` command upgrades a package that is already installed.
     pub(super) fn filter_missing(&self, requests: &[PackageRequest]) -> Result<Vec<PackageRequest>> {
         let mut missing = Vec::new();
         for request in requests {

@@ -70,8 +70,8 @@ impl Rpm {
     }
 }
 
-/// Returns the packages that dnf 4's history marks as dependencies. For each package, the last successful transaction
-/// decides.
+/// Returns the packages that dnf 4's history marks as dependencies. If a package appears in several transactions, its
+/// mark comes from the last successful one.
 fn read_dnf4_dependencies(history: &Sqlite) -> Option<Dependencies> {
     const STATE_SUCCEEDED: usize = 1;
     const ACTION_REMOVED: usize = 8;

@@ -43,7 +43,8 @@ pub(super) struct Rpm {
     database: Database,
     tool: Option<Tool>,
     dependencies: DerivedCache<marks::Dependencies>,
-    /// Output of the metadata download for all repositories. A run downloads this metadata at most once.
+    /// Messages that the package manager printed when it refreshed the metadata of all repositories. Unset until that
+    /// refresh, which happens at most once per run.
     refresh_messages: OnceLock<Vec<String>>,
     notes: Mutex<Vec<String>>,
 }

@@ -33,7 +33,8 @@ pub(super) fn parse_dry_run(tool: Tool, stdout: &str) -> Option<Vec<DryRunItem>>
     }
 }
 
-/// Returns whether a dry run stopped at the confirmation prompt. Most tools then exit with an error status.
+/// Returns whether a dry run stopped at the confirmation prompt. This is the normal end of a dry run, although most
+/// tools then exit with an error status.
 pub(super) fn was_declined(messages: &[String]) -> bool {
     messages
         .iter()

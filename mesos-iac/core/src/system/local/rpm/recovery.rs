@@ -1,8 +1,9 @@
 //! Finishes an interrupted transaction.
 //!
 //! Recovery removes half-installed packages from rpm's database without deleting their files, and then installs the
-//! packages again. A plain `reinstall` would not work: package scripts could not distinguish a first installation from
-//! an upgrade, and the old version of an upgraded package would remain.
+//! packages again. A plain `reinstall` would not work for two reasons. The package's scripts could not tell whether
+//! they are finishing a first installation or an upgrade. Also, after an interrupted upgrade, the old version would
+//! stay installed.
 
 use super::change::Change;
 use super::journal::{self, Journal};

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 /// installed.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 
-/// Time limit for package manager calls other than transactions. It includes the time that tdnf and dnf 5 spend waiting
-/// for their own locks.
+/// Time limit for package manager calls other than transactions. tdnf and dnf 5 wait if another program holds their
+/// lock, and that wait counts toward this limit.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Maximum time to wait for another package manager to release its lock.
@@ -59,8 +59,8 @@ impl Rpm {
         Ok(output)
     }
 
-    /// Runs a command that changes no packages, and fails if the command fails. The error message quotes only
-    /// `arguments`, not the full command.
+    /// Runs the command `words`, which must not change packages, and returns an error if it fails. The error message
+    /// quotes only `arguments`, the relevant part of the command.
     pub(super) fn run_checked(&self, words: Vec<String>, arguments: &[String]) -> Result<()> {
         let tool = self.tool()?;
         retry_while_locked(|| {
@@ -90,8 +90,8 @@ impl Rpm {
         ))
     }
 
-    /// Rewrites a request for zypper: replaces a file path with the package that contains the file, or adds the epoch
-    /// to a version. The other package managers accept file paths and versions without an epoch.
+    /// Rewrites a request into a form that zypper accepts. A file path becomes the name of the package that contains
+    /// the file, and a version without an epoch gets its epoch. The other package managers need neither rewrite.
     fn resolve_for_zypper(&self, package: &mut PackageRequest) -> Result<()> {
         let search = || -> Result<String> {
             let output = self.run(Tool::Zypper.list_command(&package.name), None)?;
@@ -113,7 +113,8 @@ impl Rpm {
         Ok(())
     }
 
-    /// Retries while the package database is locked. Also retries once with fresh metadata if that may fix the error.
+    /// Calls `attempt`, and retries while the package database is locked. If outdated repository metadata may have
+    /// caused an error, refreshes the metadata and retries once more.
     pub(super) fn retry<T>(&self, attempt: impl Fn() -> Result<T>) -> Result<T> {
         let result = retry_while_locked(&attempt);
         let may_be_stale = matches!(
@@ -166,8 +167,8 @@ impl Rpm {
         error
     }
 
-    /// Creates the error for a failed command, with the cause, the relevant output and a hint. The error quotes
-    /// `arguments`, so leave out the options that every call has.
+    /// Creates the error for a failed command, with the cause, the relevant output and a hint. `arguments` appears in
+    /// the message, so the caller should omit the options that are common to all commands.
     pub(super) fn command_error(&self, tool: Tool, arguments: &[String], output: &Output) -> SystemError {
         let mut messages = output::extract_messages(tool, output);
         // dnf 5 may print only "Rpm transaction failed" and write the cause, such as a lock held by `rpm`, to its log.
@@ -243,7 +244,8 @@ pub(super) fn retry_while_locked<T>(attempt: impl Fn() -> Result<T>) -> Result<T
     }
 }
 
-/// Returns whether a signal ended a command. A shell reports a signal as 128 plus its number.
+/// Returns whether a signal killed a command. If the command ran in a shell, the shell reports this as an exit status
+/// of 128 plus the signal's number.
 pub(super) const fn was_killed(ended: Ended) -> bool {
     matches!(ended, Ended::Signal(_) | Ended::Exit(129..=143))
 }

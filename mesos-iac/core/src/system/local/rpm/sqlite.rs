@@ -21,7 +21,8 @@ pub(super) struct Sqlite {
     /// Page size, minus the reserved space at the end of each page.
     usable_bytes: usize,
     log: Vec<u8>,
-    /// Offsets of the pages in the log, by page number. A page in the log overrides the same page in the database file.
+    /// Offsets of the pages in the write-ahead log (`log`), by page number. A page in the log overrides the same page
+    /// in the database file.
     logged_pages: HashMap<usize, usize>,
 }
 
@@ -224,7 +225,8 @@ mod tests {
     use std::io::Write as _;
 
     /// A database written by `SQLite` with 512-byte pages. Row N of the table `numbers` contains N and a string of
-    /// `7 * N` bytes. Rows 1 to 80 are in this file. Two transactions in the write-ahead log add rows 81 and 82.
+    /// `7 * N` bytes. The database file has rows 1 to 80. Two transactions in the write-ahead log (`LOG`) add rows 81
+    /// and 82.
     const FILE: &[u8] = include_bytes!("samples/numbers.sqlite");
     const LOG: &[u8] = include_bytes!("samples/numbers.wal");
 

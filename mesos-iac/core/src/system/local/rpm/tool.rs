@@ -35,8 +35,8 @@ pub(super) enum Verb {
     Remove,
     /// Upgrades the given packages.
     Upgrade,
-    /// Upgrades all packages except the given ones. With zypper, which cannot exclude packages, the given packages are
-    /// left off the command line.
+    /// Upgrades all packages except the given ones. zypper cannot exclude packages, so it upgrades the given ones too
+    /// unless they are held.
     UpgradeAll,
     /// Lists the unused dependencies in a dry run. Not used for zypper.
     Autoremove,
@@ -119,8 +119,8 @@ impl Tool {
         }
     }
 
-    /// Returns a command with the options that every call needs. The options override host settings that would hide
-    /// output, skip or remove packages, or wait for a lock without a time limit.
+    /// Builds a command from `arguments` and the options that every call needs. These options override host settings
+    /// that would make the tool hide output, skip or remove packages, or wait forever for a lock.
     pub(super) fn command(self, arguments: &str) -> Vec<String> {
         let options = match self {
             Self::Dnf4 => {

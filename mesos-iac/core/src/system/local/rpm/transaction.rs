@@ -13,15 +13,16 @@ use crate::system::local::root::TrailingLink;
 use std::collections::BTreeMap;
 use std::os::fd::AsFd as _;
 
-/// Command prefix that makes `systemctl` ignore requests to start, stop or restart a service. systemd presets still
-/// apply. `DISABLE_RESTART_ON_UPDATE` keeps SUSE's package scripts from restarting services.
+/// Command prefix that keeps package scripts from starting, stopping or restarting services. `SYSTEMD_OFFLINE` makes
+/// `systemctl` ignore such requests, but units are still enabled according to systemd's presets. SUSE's scripts also
+/// need `DISABLE_RESTART_ON_UPDATE`.
 const OFFLINE_PREFIX: [&str; 3] = ["env", "SYSTEMD_OFFLINE=1", "DISABLE_RESTART_ON_UPDATE=yes"];
 
 /// Oldest systemd version in any supported distribution that honors `SYSTEMD_OFFLINE`.
 const MIN_SYSTEMD_FOR_OFFLINE: &str = "239";
 
-/// Command prefix for systemd versions without `SYSTEMD_OFFLINE`. It runs the command in a mount namespace that hides
-/// systemd but keeps the DNS settings.
+/// Command prefix that keeps package scripts from reaching systemd, for versions without `SYSTEMD_OFFLINE`. The command
+/// runs in a mount namespace that hides `/run/systemd`, except for the DNS settings in `/run/systemd/resolve`.
 const HIDE_SYSTEMD_PREFIX: [&str; 6] = [
     "unshare",
     "--mount",
@@ -33,8 +34,8 @@ const HIDE_SYSTEMD_PREFIX: [&str; 6] = [
     "sh",
 ];
 
-/// Command prefix that writes `succeeded` to the lock file if the command succeeds. This works even if mesos-iac is
-/// killed first.
+/// Command prefix that runs the command in a shell, which writes `succeeded` to the lock file on success. The shell
+/// records the result even if mesos-iac is killed while the command runs.
 const RECORD_SUCCESS_PREFIX: [&str; 4] = ["sh", "-c", r#""$@" && echo succeeded >"$0""#, journal::LOCK_FILE];
 
 impl Rpm {
@@ -132,7 +133,8 @@ impl Rpm {
         Journal::remove(&self.files)
     }
 
-    /// Restores a configuration file that rpm renamed to `FILE.SUFFIX`. The packaged version gets the suffix `.rpmnew`.
+    /// Restores a configuration file that rpm renamed to `FILE.SUFFIX`. If rpm installed the package's version as
+    /// `FILE`, that version is first renamed to `FILE.rpmnew`.
     fn restore(&self, file: &str, suffix: &str) -> Result<()> {
         let file = path(file)?;
         let entry = self
