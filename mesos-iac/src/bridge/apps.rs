@@ -121,7 +121,8 @@ impl Apps {
         Some(tasks)
     }
 
-    /// Removes a service port from `tasks` if HAProxy cannot serve the port, or if the app's labels exclude it.
+    /// Removes from `tasks` the service ports that the app's labels exclude. Also removes the ports that HAProxy cannot
+    /// serve: UDP ports, and ports that are not published on the Mesos agent.
     pub(super) fn remove_unserved_ports(&self, tasks: &mut Tasks, options: &Options) {
         let apps: BTreeMap<String, &App> = self.apps.iter().map(|app| (app.name(), app)).collect();
         let skipped = &mut tasks.skipped;
@@ -208,7 +209,8 @@ impl App {
         options.groups.is_empty() || groups.split(',').any(|group| options.groups.contains(group.trim()))
     }
 
-    /// Returns the service ports. The position in the list is the `<n>` of labels such as `HAPROXY_<n>_VHOST`.
+    /// Returns the app's service ports. Labels such as `HAPROXY_<n>_VHOST` refer to a port by its index `<n>` in this
+    /// list.
     fn service_ports(&self) -> Vec<AppServicePort<'_>> {
         let container = self.container.as_ref();
         let mappings = container

@@ -6,9 +6,9 @@ use std::process::ExitCode;
 
 mesos_iac_core::agent_command!("haproxy-bridge" => run_bridge_command);
 
-/// Runs the bridge once. This implements `mesos-iac-agent haproxy-bridge --config FILE`, and prints any changes,
-/// skipped services and errors. A run without changes prints nothing, because a timer starts the command every few
-/// seconds.
+/// Runs the bridge once, as the command `mesos-iac-agent haproxy-bridge --config FILE`. Prints a summary and the
+/// skipped services, or an error. A successful run without changes prints nothing, because a timer starts the command
+/// every few seconds.
 fn run_bridge_command(arguments: &[OsString]) -> ExitCode {
     let (output, exit_code) = match arguments {
         [option, file] if option == "--config" => match run(Path::new(file)) {

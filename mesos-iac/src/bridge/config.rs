@@ -19,8 +19,8 @@ pub const BRIDGE_FORMAT: u32 = 1;
 pub struct BridgeConfig {
     /// Version of the file format. Must equal [`BRIDGE_FORMAT`].
     pub format: u32,
-    /// Addresses of the Marathon servers, in the order in which the bridge tries them. Host names are not supported,
-    /// because the mesos-iac agent does not resolve them.
+    /// IP addresses and ports of the Marathon servers, in the order in which the bridge tries them. The bridge does not
+    /// resolve host names.
     pub marathons: Vec<SocketAddr>,
     /// Credentials file for each Marathon server that requires a login. A file contains `name:password`. The bridge
     /// never sends the credentials of one server to another server.

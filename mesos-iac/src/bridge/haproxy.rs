@@ -27,10 +27,10 @@ pub struct Rendered {
 }
 
 /// Renders HAProxy's configuration. The result does not depend on the order in which Marathon lists the tasks.
+/// `foreign_ports` are the ports on which programs other than HAProxy listen.
 ///
-/// `foreign_ports` are the ports on which programs other than HAProxy listen. Marathon users cannot inject settings,
-/// because only numbers and validated names are copied from Marathon's response. [`super::parse_tasks`] and
-/// [`super::parse_labels`] validate the names.
+/// Marathon users cannot inject HAProxy settings through their apps. The only values that are copied from Marathon's
+/// response are numbers, and names that [`super::parse_tasks`] or [`super::parse_labels`] has validated.
 #[must_use]
 pub fn render(config: &BridgeConfig, tasks: &Tasks, names: &HostNames, foreign_ports: &BTreeSet<u16>) -> Rendered {
     render_with_options(config, &Options::default(), tasks, names, foreign_ports)
@@ -84,9 +84,9 @@ impl ConfigWriter<'_> {
         self.rendered.skipped.add(name, reason);
     }
 
-    /// Writes a `defaults` section, so that the generated file does not depend on the defaults in `haproxy.cfg`. Uses
-    /// the `timeout` keyword, which every HAProxy since 1.4 supports. The older keywords `contimeout`, `clitimeout` and
-    /// `srvtimeout` were removed in 2.1.
+    /// Writes a `defaults` section, so that the generated file does not depend on the defaults in `haproxy.cfg`.
+    /// Timeouts use the form `timeout connect …`, which works in every HAProxy since 1.4. HAProxy 2.1 removed the older
+    /// forms, such as `contimeout`.
     fn write_defaults(&mut self, mode: &str) {
         self.write_line(format_args!(
             "# Generated from Marathon's tasks by the mesos-iac bridge. Do not edit."
@@ -133,8 +133,8 @@ impl ConfigWriter<'_> {
         }
     }
 
-    /// Writes one shared `frontend` section. Also writes a `backend` section for each service port that has a host
-    /// name.
+    /// Writes one `frontend` section that accepts the requests for all apps, and a `backend` section for each service
+    /// port that has a host name.
     fn write_frontend_and_backends(&mut self, tasks: &Tasks, names: &HostNames, domain: &str, port: u16) {
         let bind = format_bind_address(self.config.bind, port);
         self.write_line(format_args!(
@@ -229,7 +229,8 @@ impl ConfigWriter<'_> {
         }
     }
 
-    /// Writes a `server` line for each task of the service port. The servers are numbered in descending order.
+    /// Writes a `server` line for each task of the service port. The server names count down: three tasks become
+    /// `APP-3`, `APP-2` and `APP-1`.
     fn write_servers(&mut self, service: &ServicePort) {
         self.write_line(format_args!("    balance leastconn"));
         for (server, number) in service.servers.iter().zip((1..=service.servers.len()).rev()) {
@@ -265,8 +266,9 @@ fn effective_host_names(service: &ServicePort, names: &HostNames, domain: &str) 
     default.into_iter().collect()
 }
 
-/// Returns the default host name of an app's first service port. For example, the app `shop_web` gets
-/// `web.shop.example.com`. Returns `None` if the name would be invalid or ambiguous.
+/// Returns the default host name of an app's first service port. For example, the app `/shop/web` (passed as
+/// `shop_web`) gets `web.shop.<domain>`. Returns `None` if the name would be invalid, or could collide with the name of
+/// another app.
 #[must_use]
 pub fn own_host_name(app: &str, domain: &str) -> Option<String> {
     // The host name is the app's path in reverse, joined with dots, so `/a/z` gets `z.a.<domain>`. An app named `/z.a`

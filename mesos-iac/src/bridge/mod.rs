@@ -28,8 +28,9 @@
 //! # Apps that are not served
 //!
 //! The bridge skips apps with invalid names. It also skips service ports that use UDP, are below the configured
-//! minimum, are reserved on the host or are used by another program. The bridge reports everything that it skips. It
-//! also reports a conflict if several apps request the same service port or host name. All other apps are served.
+//! minimum, are reserved on the host or are used by another program. The bridge reports what it skips, and reports a
+//! conflict if several apps request the same service port or host name. None of these problems affects the remaining
+//! apps.
 //!
 //! # Passwords
 //!
@@ -39,9 +40,9 @@
 //!
 //! # Empty responses
 //!
-//! A Marathon server that does not know of a leader responds with status 503, and the bridge tries the next server. An
-//! empty list of apps is valid only if Marathon also reports a leader. A non-empty list is rejected if all of its apps
-//! are invalid.
+//! A Marathon server that knows no leader responds with status 503, and the bridge tries the next server. If a server
+//! lists no apps, the bridge accepts that response only if the server also reports a leader. Without a leader, Marathon
+//! may not have loaded its apps yet. The bridge also rejects a response in which every listed app is invalid.
 
 mod apps;
 mod command;

@@ -4,8 +4,8 @@ use std::fmt;
 /// Maximum length of an app name. Longer names in a [`NotServed`] report are truncated.
 pub(super) const MAX_NAME_CHARS: usize = 200;
 
-/// Maximum number of entries that a report lists individually. Without a limit, a Marathon user could create enough
-/// invalid apps to fill the host's memory or its systemd journal.
+/// Maximum number of entries that a [`NotServed`] report stores and prints. Without a limit, a Marathon user could
+/// create so many invalid apps that the report fills the host's memory or systemd journal.
 const MAX_ENTRIES: usize = 50;
 
 /// An app, port, task or label that the bridge left out of HAProxy's configuration.

@@ -1,5 +1,6 @@
-//! Optional settings of the bridge. The configuration file stores them under the separate key `options`, because adding
-//! fields to the public type [`BridgeConfig`](super::BridgeConfig) would break existing programs.
+//! Optional settings of the bridge. They are stored under the key `options` of the configuration file. They are not
+//! fields of [`BridgeConfig`](super::BridgeConfig), because a new field would break programs that construct that public
+//! struct.
 
 use crate::words::HumanDuration;
 use serde::{Deserialize, Serialize};
@@ -46,8 +47,8 @@ pub(crate) struct Options {
     pub(crate) timeouts: BTreeMap<Timeout, HumanDuration>,
 }
 
-/// Shortest and longest allowed timeout. The upper limit exists because HAProxy stores timeouts in milliseconds as
-/// signed 32-bit integers.
+/// Shortest and longest allowed timeout. HAProxy stores a timeout as a signed 32-bit number of milliseconds, which
+/// overflows at just under 25 days.
 const TIMEOUT_RANGE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_secs(24 * 24 * 3600));
 
 impl Options {

@@ -48,9 +48,9 @@ impl fmt::Display for Done {
     }
 }
 
-/// Runs the bridge once. `config` is the path of the bridge's own configuration file. The run queries Marathon,
-/// generates and validates a configuration for HAProxy, installs it and reloads HAProxy. If HAProxy's configuration is
-/// unchanged, nothing is written or reloaded.
+/// Runs the bridge once: queries Marathon, generates and validates a configuration for HAProxy, installs it and reloads
+/// HAProxy. If HAProxy has already loaded the same configuration, nothing is written or reloaded. `config` is the path
+/// of the bridge's own configuration file.
 ///
 /// An interrupted run leaves either the old or the new configuration in place. The next run completes the remaining
 /// steps.

@@ -23,8 +23,8 @@ pub(super) struct State {
     pub(super) file: String,
     /// `true` if HAProxy was reloaded after the configuration was installed.
     pub(super) is_loaded: bool,
-    /// Ports on which HAProxy may be listening. Includes the ports of the previous configuration until HAProxy is
-    /// reloaded.
+    /// Ports on which HAProxy may be listening. Between installing a new configuration and reloading HAProxy, this set
+    /// holds the ports of both the old and the new configuration.
     pub(super) ports: BTreeSet<u16>,
 }
 
@@ -38,8 +38,8 @@ impl State {
         }
     }
 
-    /// Reads the state that the last run saved. Returns `None` if the file is missing or invalid, in which case the
-    /// caller reloads HAProxy to be safe.
+    /// Reads the state that the last run saved. Returns `None` if the file is missing or invalid. In that case, HAProxy
+    /// may still be running an old configuration, so the caller reloads it.
     pub(super) fn read(directory: &AbsPath) -> Option<Self> {
         let text = std::fs::read_to_string(directory.as_path().join("state.json")).ok()?;
         let state: Self = serde_json::from_str(&text).ok()?;
@@ -84,16 +84,15 @@ impl Lock {
     }
 }
 
-/// Returns the temporary path for the new content of `path`: `.NAME.new` in the same directory. HAProxy never reads the
-/// temporary file. When HAProxy loads a whole directory, it reads only `.cfg` files whose names do not start with a
-/// dot.
+/// Returns the temporary path for the new content of `path`: `.NAME.new` in the same directory. HAProxy ignores this
+/// file even if it loads the whole directory, because it reads only `.cfg` files whose names do not start with a dot.
 pub(super) fn temporary_path(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.new"))
 }
 
-/// Creates a file and syncs it to disk. The caller must hold the lock, because this function first removes any existing
-/// file at `path`.
+/// Creates a file and syncs it to disk, after removing any existing file at `path`. The caller must hold the bridge's
+/// `Lock`. Otherwise, this function could remove a file that another run is still writing.
 pub(super) fn write_new_file(path: &Path, content: &[u8], mode: u32) -> Result<(), BridgeError> {
     // Remove any file that an interrupted run left behind.
     std::fs::remove_file(path).ok();

@@ -62,9 +62,9 @@ impl fmt::Display for Server {
 /// Parses the plain-text task list that Marathon 0.7 and later returns for `GET /v2/tasks`. Each line describes one
 /// service port. Its tab-separated fields are the app name, the port number and the addresses of the tasks.
 ///
-/// If an app has no ports, its line has a space in place of the port number. The parser ignores such lines and blank
-/// lines. An invalid app name or port causes the whole line to be skipped. An invalid task address causes only that
-/// task to be skipped. [`Tasks::skipped`] reports the skipped lines and tasks.
+/// The parser ignores blank lines, and the lines of apps without ports, which have a space in place of the port number.
+/// It skips a whole line if the app name or port is invalid, and a single task if the task's address is invalid.
+/// [`Tasks::skipped`] reports these invalid lines and tasks.
 ///
 /// ```
 /// use mesos_iac::bridge::parse_tasks;

@@ -12,8 +12,8 @@ use crate::model::{Cluster, Hosts, appliance, host};
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Names of Ansible's connection variables. Each pair contains two names for one setting. If both are set, the first
-/// name takes precedence.
+/// Names of Ansible's connection variables, as pairs of synonyms. If a host sets both names of a pair, the first
+/// overrides the second. `ansible_connection` has no synonym, so it appears twice.
 const CONNECTION_VARIABLES: [[&str; 2]; 4] = [
     ["ansible_ssh_host", "ansible_host"],
     ["ansible_ssh_user", "ansible_user"],
@@ -23,8 +23,8 @@ const CONNECTION_VARIABLES: [[&str; 2]; 4] = [
 
 /// Converts an Ansible inventory to a Rust program that defines the same hosts.
 ///
-/// The most specific group of a host becomes its appliance. Other groups become boolean attributes, such as
-/// `group.web`. Each host gets the same variable values as in Ansible.
+/// The most specific group of a host becomes the host's appliance (its host type). Membership in any other group
+/// becomes a boolean attribute, such as `group.web`. Each host gets the same variable values as in Ansible.
 #[must_use]
 pub fn convert(inventory: &Inventory) -> Conversion {
     let mut importer = Importer {
@@ -78,8 +78,8 @@ struct Setting<'a> {
     variable: &'a Variable,
 }
 
-/// Unique key that identifies a setting. Consists of the setting's location, its `NAME = VALUE` text, and a pointer to
-/// its variable. The pointer distinguishes identical settings on the same line.
+/// Unique key of a setting: its file and line, its `NAME = VALUE` text, and a pointer to its variable. The pointer is
+/// needed because one line can contain two settings with the same text.
 type SettingId = (Location, String, *const Variable);
 
 impl<'a> Setting<'a> {
@@ -159,7 +159,8 @@ struct Importer<'a> {
     program: Program,
     site: Site,
     outcomes: BTreeMap<SettingId, Outcome>,
-    /// Generated code for each secret, cached so that hosts with the same secret share one environment variable.
+    /// Rust code that reads each secret from an environment variable. The code is generated once per setting, so that
+    /// all hosts with that setting use the same variable.
     secrets: BTreeMap<SettingId, String>,
 }
 
@@ -207,7 +208,8 @@ impl<'a> Importer<'a> {
         })
     }
 
-    /// Declares each attribute with a type that fits its values on all hosts. Removes the settings that fit no type.
+    /// Declares an attribute for each setting name, with a type that fits the values on all hosts. If a host's value
+    /// fits no such type, removes the setting from that host and reports it as not converted.
     fn declare_attributes(&mut self, members: &mut [ImportedHost<'a>]) {
         let mut types = BTreeMap::<String, Type>::new();
         for member in members {
@@ -233,8 +235,8 @@ impl<'a> Importer<'a> {
             .for_each(|(name, of_type)| self.site.declare(name, *of_type));
     }
 
-    /// Declares a boolean attribute for each group, and sets it on the group's hosts. Skips a non-empty group that is
-    /// already the appliance of all its hosts.
+    /// Declares a boolean attribute `group.NAME` for each group, and sets it on the group's hosts. Skips a group if it
+    /// has hosts and all of them use it as their appliance, because the appliance already identifies these hosts.
     fn add_group_attributes(&mut self, members: &mut [ImportedHost<'a>]) {
         for group in self
             .inventory
@@ -265,8 +267,8 @@ impl<'a> Importer<'a> {
         }
     }
 
-    /// Removes the settings that all `members` share. For each removed setting, returns the key and value code for a
-    /// generated `.set(…)` call.
+    /// Removes the settings that all `members` share, so that the generated program can set them once for all these
+    /// hosts. Returns the Rust code for the arguments of `.set(KEY, VALUE)`, one pair per setting.
     fn take_common_settings(&mut self, members: &mut [&mut ImportedHost<'a>]) -> Vec<[String; 2]> {
         let mut common = members
             .first()

@@ -1,8 +1,8 @@
 //! Pairs a value with the Rust source code that creates the value.
 //!
-//! The macros `built!` and `call!` execute a call and also record its source text. Because the call really runs, the
-//! compiler checks every call that a generated program can contain. The importers can also validate the resulting
-//! values.
+//! The macros `built!` and `call!` execute a call and record its source text for the generated program. Every generated
+//! call is thus also real code in this crate, where the compiler checks it. The importers also get the value that the
+//! call returns, and can validate it.
 
 use crate::roles::Version;
 use std::fmt;

@@ -115,8 +115,8 @@ impl Node {
         }
     }
 
-    /// Returns whether any part of the value has been converted, or has been marked as status information from the
-    /// server.
+    /// Returns whether the importer has already handled any part of the value: either converted that part, or marked it
+    /// as status information, such as Marathon's `tasksRunning`.
     pub(super) fn is_partly_handled(&self) -> bool {
         self.leaves()
             .iter()
@@ -137,8 +137,8 @@ impl Node {
         self.mark_with_outcome(&Outcome::LeftOver(reason.into()));
     }
 
-    /// Records in `program` whether each nested value was converted. A value that the importer has not marked is
-    /// reported as not converted, so that no value is dropped silently.
+    /// Records in `program` whether each nested value was converted. A value for which the importer has set no outcome
+    /// is reported as not converted, so that no value is dropped silently.
     pub(super) fn record_outcomes(&self, file: &SourceFile, program: &mut Program) {
         for leaf in self.leaves() {
             let outcome = leaf
@@ -234,8 +234,8 @@ impl Parser<'_> {
         Some(value)
     }
 
-    /// Parses the next JSON value, and replaces it with a placeholder if it looks like a secret. The check considers
-    /// the value's text and `label`, which is usually the name of the field.
+    /// Parses the next JSON value, and replaces it with a placeholder if its text or its `label` suggests a secret.
+    /// `label` is usually the name of the field, such as `password`.
     fn parse_value(&mut self, name: String, pointer: String, label: &str) -> Result<Node, ConvertError> {
         if pointer.matches('/').count() > MAX_DEPTH {
             return Err(self.error(&format!("expected at most {MAX_DEPTH} nested values")));

@@ -1,8 +1,8 @@
 //! Imports cluster definitions from the files of other tools.
 //!
-//! For a one-time migration, each submodule has a function `convert` that generates a Rust program from a tool's files.
-//! The command `import` calls these functions; see `docs/import.md`. Alternatively, [`ansible`] and [`stacki`] can read
-//! hosts and attributes from the original files on every run; see `docs/inventories.md`.
+//! There are two ways to import. To migrate once, generate a Rust program with the command `import`, which calls a
+//! submodule's function `convert`; see `docs/import.md`. To keep using the original files, let [`ansible`] or
+//! [`stacki`] read hosts and attributes from them on every run; see `docs/inventories.md`.
 
 pub mod ansible;
 pub mod bde;

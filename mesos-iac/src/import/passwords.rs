@@ -52,8 +52,8 @@ const HARMLESS_ENDINGS: [&str; 12] = [
     "proxypass",
 ];
 
-/// Configuration keywords that are not treated as passwords. Some follow `passwd` or `password` in `nsswitch.conf` and
-/// PAM files.
+/// Configuration keywords that are never treated as passwords. For example, `files` is not a password in the line
+/// `passwd: files` of `nsswitch.conf`, nor is `required` in PAM's `password required …`.
 const HARMLESS_VALUES: [&str; 13] = [
     "yes",
     "no",
@@ -73,8 +73,8 @@ const HARMLESS_VALUES: [&str; 13] = [
 /// Regular expressions that find passwords. The capture group `value` is the password. If a pattern also has a capture
 /// group called `name`, the match counts only if the captured name indicates a secret.
 ///
-/// The placeholder `VALUE` expands to a word, which may be quoted. `ARGUMENTS` expands to command arguments, which may
-/// continue on the next line.
+/// Two placeholders are replaced before a pattern is compiled. `VALUE` becomes the capture group `value`, which matches
+/// one word or a quoted string. `ARGUMENTS` matches a command's arguments, including lines continued with `\`.
 const PASSWORD_PATTERNS: [&str; 24] = [
     r"(?s)(?<value>-----BEGIN [A-Z ]*PRIVATE KEY.*?(-----END [A-Z ]*-----|\z))",
     r"(?<value>\$([1256y]|2[aby]|apr1)\$[\w./$=]{8,})",

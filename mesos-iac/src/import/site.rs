@@ -71,8 +71,8 @@ pub(super) fn append_set_calls(code: Chain, values: Vec<[String; 2]>) -> Chain {
     values.iter().fold(code, |code, arguments| code.call("set", arguments))
 }
 
-/// Attributes of the generated struct `Site`. Each key is an attribute name from the imported files. The value holds
-/// the name and type of the Rust field.
+/// Fields of the struct `Site`, which declares the attributes in the generated program. Maps each attribute name from
+/// the imported files to the name and type of its Rust field.
 #[derive(Debug, Default)]
 pub(super) struct Site(BTreeMap<String, (String, Type)>);
 

@@ -4,14 +4,14 @@
 const SECONDS_PER_HOUR: i64 = 3600;
 const SECONDS_PER_DAY: i64 = 24 * SECONDS_PER_HOUR;
 
-/// Returns whether `current` equals the `desired` schedule, or results from it after some runs of the job.
+/// Returns whether `current` is the `desired` schedule, either unchanged or advanced by some runs of the job.
 ///
-/// Start times are compared as local times if the job has a time zone (`has_time_zone`), or if the desired start has no
-/// UTC offset. For a job with a time zone, Chronos replaces the desired start's UTC offset with the offset of that
-/// zone.
+/// If the job has a time zone (`has_time_zone`), Chronos replaces the UTC offset of the start time with the offset of
+/// that zone. This function then ignores the offsets and compares local times. It does the same if the desired start
+/// time has no offset.
 ///
-/// If the job's period is in hours or minutes, a switch to or from daylight saving time shifts the local start time by
-/// an hour. For jobs with such a period, local times that differ by exactly one hour therefore count as equal.
+/// For a job whose period includes hours, minutes or seconds, daylight saving time shifts the local times of later runs
+/// by an hour. A local start time therefore also matches if it is exactly one hour before or after an expected run.
 pub(super) fn is_same_schedule(desired: &str, current: &str, has_time_zone: bool) -> bool {
     if desired == current {
         return true;
@@ -86,8 +86,7 @@ impl<'a> Schedule<'a> {
 
 /// A point in time.
 struct Time {
-    /// Seconds since the start of 1970 in local time, without applying the UTC offset. Fractions of a second are
-    /// ignored.
+    /// Date and time as written, ignoring the UTC offset, in whole seconds since 1970-01-01 00:00.
     local: i64,
     /// UTC offset in seconds, positive east of UTC. `None` if the text has no offset.
     offset: Option<i64>,

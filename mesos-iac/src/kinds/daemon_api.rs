@@ -14,7 +14,8 @@ use std::time::Duration;
 
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Timeout for requests that change state. By default, a Mesos master may take up to 20 s to write its replicated log.
+/// Timeout for requests that change a daemon's state. A Mesos master first writes such a change to its replicated log,
+/// and by default allows 20 s for that write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 const MAX_ADDRESS_BYTES: usize = 256;

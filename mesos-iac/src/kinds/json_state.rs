@@ -1,9 +1,9 @@
 //! Compares a desired JSON object with the current object from an API. The comparison ignores fields that the desired
 //! object omits, and values that the server adds by itself.
 //!
-//! An API request replaces each top-level field as a whole. To preserve nested values that the definition does not set,
-//! [`keep_current_values`] copies them into the request. The exceptions are [`REPLACED_MAPS`] and [`REPLACED_FIELDS`],
-//! which the definition replaces completely.
+//! An update request replaces each top-level field as a whole, so nested values that the desired object omits would be
+//! lost. [`keep_current_values`] therefore copies them from the current object into the request. In [`REPLACED_MAPS`]
+//! and [`REPLACED_FIELDS`], omitted values are removed on purpose.
 
 use crate::model::{Diff, Shown};
 use crate::words::SECRET_FIELD;
@@ -12,8 +12,8 @@ use serde_json::Value as Json;
 /// Maps that the definition replaces completely: entries that are missing in the desired map are removed.
 const REPLACED_MAPS: [&str; 3] = ["env", "labels", "secrets"];
 
-/// Fields that the definition replaces completely. Nested values that are missing in the desired value are removed, so
-/// the diff has to show their removal.
+/// Fields that an update replaces completely with the desired value. A nested value that the desired value omits is
+/// thus removed, and the diff must show this removal.
 const REPLACED_FIELDS: [&str; 4] = ["container", "healthChecks", "portDefinitions", "readinessChecks"];
 
 /// Nested fields that the server fills with default values. The fields are grouped by the name of their parent field.
@@ -59,8 +59,8 @@ pub(super) fn compare(desired: &Json, revealed: &Json, current: &Json, diff: &mu
     compare_objects("", desired, revealed, Some(current), diff);
 }
 
-/// Returns the fields of `group` that are set in `current` but omitted from `desired`. An update must remove these
-/// fields. Returns an empty list if `desired` omits the whole group.
+/// Returns the fields of `group` that an update must remove. The fields of a group are managed together: if `desired`
+/// sets any of them, those that only `current` sets are removed. If `desired` sets none of them, the list is empty.
 pub(super) fn superseded_fields<'a>(
     group: &'static [&'static str],
     desired: &Json,
@@ -136,8 +136,8 @@ fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, curren
     }
 }
 
-/// Fills unset fields of `desired` with their current values, so that a request does not reset them. In
-/// [`REPLACED_FIELDS`], only values that the server added are copied. In other fields, all nested values are copied.
+/// Copies the nested values that `desired` omits from `current`, so that an update request does not reset them. Inside
+/// [`REPLACED_FIELDS`], copies only the `SERVER_DEFAULT_FIELDS`. Inside `REPLACED_MAPS`, copies nothing.
 pub(super) fn keep_current_values(mut desired: Json, current: &Json) -> Json {
     if let Json::Object(fields) = &mut desired {
         for (name, desired) in fields.iter_mut() {
@@ -215,7 +215,8 @@ fn may_be_set_by_server(parent: &str, name: &str, value: &Json) -> bool {
 }
 
 /// Returns whether the current value of a field matches the desired value. Nested fields that exist only in `current`
-/// are normally ignored. If `is_replaced` is set, they count as a mismatch, unless the server added them.
+/// are normally ignored. If an update replaces the whole field (`is_replaced`), such extra fields are a mismatch,
+/// unless the server may have added them.
 fn matches(name: &str, desired: &Json, current: Option<&Json>, is_replaced: bool) -> bool {
     let Some(current) = current else {
         return is_empty(desired);
@@ -268,8 +269,9 @@ fn remove_duplicates(items: &[Json]) -> Vec<&Json> {
 
 /// Pairs as many desired items as possible with matching current items. Each current item is used at most once.
 ///
-/// A desired item may omit fields, so it can match several current items. Taking the first match could leave another
-/// item unpaired, so this function computes a maximum bipartite matching.
+/// A desired item may omit fields, so it can match several current items. Its first match may be the only match of
+/// another desired item. This function therefore computes a maximum bipartite matching instead of taking the first
+/// match.
 fn pair_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_replaced: bool) -> Vec<Option<&'a Json>> {
     let candidates: Vec<Vec<usize>> = desired
         .iter()
@@ -292,8 +294,9 @@ fn pair_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_replac
         .collect()
 }
 
-/// Pairs the desired `item` with one of its candidates. If a candidate is already paired with another item, tries to
-/// pair that other item with a different candidate. Returns whether `item` was paired.
+/// Pairs the desired `item` with one of its candidates, which are the current items that match it. If another desired
+/// item has already taken a candidate, tries to move that item to a different candidate. Returns whether `item` was
+/// paired.
 fn try_pair_item(item: usize, candidates: &[Vec<usize>], owners: &mut [Option<usize>], visited: &mut [bool]) -> bool {
     for &index in &candidates[item] {
         if std::mem::replace(&mut visited[index], true) {

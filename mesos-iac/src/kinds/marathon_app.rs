@@ -10,12 +10,12 @@ use serde_json::{Map, Value as Json};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// Fields that determine which command an app runs, and in which environment. A partial update (Marathon's default for
-/// `PUT`) can change these fields, but cannot remove them.
+/// Fields that define an app's command, container and IP address. By default, a `PUT` request to Marathon is a partial
+/// update, which can change these fields but cannot remove them.
 const RUN_FIELDS: [&str; 4] = ["cmd", "args", "container", "ipAddress"];
 
-/// Status fields that Marathon computes itself. A complete update (`partialUpdate=false`) omits these fields. Such an
-/// update must include all other fields, because Marathon resets any field that is missing.
+/// Status fields that Marathon computes itself. A complete update (`partialUpdate=false`) resets every field that the
+/// request omits. The request therefore repeats the app's current fields, except for these status fields.
 pub(crate) const STATUS_FIELDS: [&str; 11] = [
     "deployments",
     "lastTaskFailure",
@@ -37,7 +37,7 @@ const RENAMED_FIELDS: [(&str, &str); 2] = [("fetch", "uris"), ("portDefinitions"
 /// First version of Marathon with complete updates, which can remove fields.
 const MIN_VERSION_FOR_COMPLETE_UPDATES: (u64, u64) = (1, 4);
 
-/// Diff text for an app that must be deleted and recreated. It appears as the new value of the property `app`.
+/// Text that the diff shows as the new value of the property `app` if the app must be deleted and recreated.
 const RECREATED: &str = "deleted and recreated";
 
 /// Name of the diff property that shows whether running tasks are replaced.
@@ -51,13 +51,14 @@ const PROPERTIES_WITHOUT_RESTART: [&str; 2] = ["instances", "deployment"];
 ///
 /// Fields that are missing in the JSON keep their values, with these exceptions:
 ///
-/// - `env`, `labels`, `secrets`, `container`, `portDefinitions` and checks are replaced as a whole. Within them, only
-///   these values are kept: service ports, and each check's intervals, timeouts and counts.
+/// - `env`, `labels`, `secrets`, `container`, `portDefinitions`, health checks and readiness checks are replaced as a
+///   whole. A value that the JSON omits inside them is removed, unless Marathon fills it in by default, such as a
+///   service port or a check's interval.
 /// - If the JSON sets any of the four fields `cmd`, `args`, `container` and `ipAddress`, the omitted ones are removed
 ///   from the app.
 ///
-/// Marathon before 1.4 cannot remove any of these four fields from an app. To remove such a field, the resource deletes
-/// and recreates the app, which stops its instances. The plan shows when an app will be recreated.
+/// Marathon before 1.4 cannot remove `cmd`, `args`, `container` or `ipAddress` from an app. To remove such a field, the
+/// resource deletes and recreates the app, which stops its instances. The plan shows when an app will be recreated.
 ///
 /// Marathon replaces the running tasks whenever a field other than `instances` changes. The plan also shows when tasks
 /// will be replaced.
@@ -381,7 +382,8 @@ fn replaces_tasks(diff: &Diff, current: &Json) -> bool {
     has_tasks && changes.any(|change| !PROPERTIES_WITHOUT_RESTART.contains(&change.property.as_str()))
 }
 
-/// Returns the body of a complete update: the desired fields, and all current fields that must keep their values.
+/// Returns the request body for a complete update, in which Marathon resets every omitted field. The body has the
+/// desired fields, plus the current fields that must keep their values.
 fn build_complete_update(desired: &Map<String, Json>, current: &Json) -> Json {
     let current_value = |name: &str| current.get(name).filter(|value| !value.is_null());
     let is_repeated = |name: &str, value: &Json| {

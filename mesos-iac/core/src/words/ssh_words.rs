@@ -1,11 +1,12 @@
-/// Shell metacharacters, which are rejected in host names and logins. They are dangerous because the user's
-/// `ssh_config` may pass a name to a shell (`ProxyCommand … %h`, `Match exec … %r`). Valid names never contain them.
+/// Shell metacharacters. Host names and logins must not contain them, because `ssh` may insert these names into a shell
+/// command from the user's `ssh_config` (`ProxyCommand … %h`, `Match exec … %r`). No valid name needs these characters.
 const SHELL_CHARACTERS: &str = "'\"`$\\;&<>|(){}*?!#~^=,/";
 
-/// Characters that are not allowed in addresses. `:` and `%` are allowed, because IPv6 addresses use them.
+/// Characters that a host address must not contain, in addition to `SHELL_CHARACTERS`. Unlike a login, an address may
+/// contain `:` and `%`, as in the IPv6 address `fe80::1%eth0`.
 pub(crate) const FORBIDDEN_IN_ADDRESSES: &[char] = &['@'];
-/// Characters that are not allowed in logins. `@` is allowed, because directory services use logins such as
-/// `user@realm`.
+/// Characters that a login must not contain, in addition to `SHELL_CHARACTERS`. Unlike an address, a login may contain
+/// `@`, because directory services use logins such as `user@realm`.
 pub(crate) const FORBIDDEN_IN_LOGINS: &[char] = &[':', '%'];
 
 /// Checks that an SSH parameter is safe on a command line and in a known-hosts file. `forbidden` lists additional

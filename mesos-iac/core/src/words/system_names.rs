@@ -25,7 +25,8 @@ pub(crate) fn check_account_name(name: &str) -> Result<(), NameError> {
 /// Checks the name of a new user or group against the rules of Debian's `useradd`.
 ///
 /// # Errors
-/// The name fails [`check_account_name`], has more than 32 bytes, contains white space or `/`, or starts with `~`.
+/// The name fails [`check_account_name`], has more than 32 bytes, contains white space or `/`, starts with `~`, or is
+/// `.` or `..`.
 pub(crate) fn check_new_account_name(name: &str) -> Result<(), NameError> {
     check_account_name(name)?;
     let is_valid = name.len() <= 32
@@ -127,8 +128,8 @@ fn is_rpm_path(text: &str) -> bool {
 ///
 /// # Errors
 /// The epoch is not a number, or the version or release is invalid. Version and release must start with a letter or
-/// digit, and contain only letters, digits, `.`, `_`, `+`, `~` and `^`. The suffix `.rpm` is rejected, because package
-/// managers would look for a file.
+/// digit, and contain only letters, digits, `.`, `_`, `+`, `~` and `^`. The text must not end in `.rpm`, because
+/// package managers would mistake it for a file name.
 pub(crate) fn check_rpm_version(version: &str) -> Result<(), NameError> {
     let (epoch, rest) = version.split_once(':').unwrap_or(("0", version));
     let is_part = |part: &str| {

@@ -16,8 +16,8 @@ pub struct ValueRef {
 }
 
 impl ValueRef {
-    /// Describes the value for use in a message about `host`. If a different host observes the value, the description
-    /// also names that host.
+    /// Names the value for a message about `host`: `value[NAME]`. If the value comes from a host other than `host`,
+    /// returns `value[NAME] of OTHER_HOST`.
     pub(crate) fn describe(&self, host: &HostName) -> String {
         match self.host == *host {
             true => format!("value[{}]", self.name),

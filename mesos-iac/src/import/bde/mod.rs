@@ -29,8 +29,9 @@ const INSTANCE_TYPES: [(&str, u32, u32); 4] = [
 /// Converts a cluster specification to a Rust program. `files` may also include a `manifest` file, a `map` file and a
 /// yum `.repo` file.
 ///
-/// Each node group becomes an appliance with roles and machine sizes. The version of Mesos comes from the `manifest`
-/// file, and the cluster name comes from the `map` file. The `.repo` file supplies the repository for all packages.
+/// Each node group of the specification becomes an appliance with roles and machine sizes. The `manifest` file supplies
+/// the version of Mesos, and the `.repo` file the package repository. The `map` file supplies the cluster name if the
+/// specification has none.
 ///
 /// # Errors
 /// A file is invalid, or there are several specifications.
@@ -130,13 +131,13 @@ impl<'a> ClassifiedFiles<'a> {
     }
 }
 
-/// Looks up a field of `node` under each of its two alternative `names`, and returns the first match.
+/// Returns a field of `node` that has two possible `names`. If both exist, returns the field with the first name.
 fn field_by_either_name<'n>(node: &'n Node, names: [&str; 2]) -> Option<&'n Node> {
     names.iter().find_map(|name| node.get(name))
 }
 
-/// Finds the entry of the `map` file whose `path` matches the specification file, and returns that entry's `type`
-/// field. Returns `None` unless exactly one entry matches.
+/// Returns the cluster type that the `map` file assigns to the specification file `spec`. This is the `type` field of
+/// the entry whose `path` matches `spec`. Returns `None` unless exactly one entry matches.
 fn find_cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n Node> {
     let fits = |path: String| Path::new(&path).ends_with(&spec.name) || Path::new(&spec.name).ends_with(&path);
     let mut matching = entries
@@ -241,8 +242,8 @@ impl NodeGroup<'_> {
         }
     }
 
-    /// Splits a value such as `[2,1,max]` (default, minimum, maximum) at its commas. A plain value yields a single
-    /// part. A value with several parts is also copied to the generated program as a comment.
+    /// Splits a field's value at its commas. A specification can give either a plain value, or a default, minimum and
+    /// maximum, such as `[2,1,max]`. A value with commas is also copied to the generated program as a comment.
     fn split_at_commas(&self, field: &Node, program: &mut Program) -> Vec<String> {
         let text = field.read::<String>().unwrap_or_default();
         if text.contains(',') {

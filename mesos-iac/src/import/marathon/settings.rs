@@ -70,8 +70,8 @@ impl AppReader<'_> {
         true
     }
 
-    /// Adds each item of the JSON list `name` to the app. If any item is invalid, the whole list is left out, because
-    /// skipping one item would shift the indices of later items.
+    /// Adds each item of the JSON list `name` to the app. If any item is invalid, leaves out the whole list. Skipping
+    /// only that item would shift the later items, and settings such as `portIndex` refer to items by position.
     fn apply_items(&mut self, name: &str, add: impl Fn(Built<App>, &Node) -> Option<Built<App>>) -> bool {
         self.apply_field(name, |app, list| list.items()?.iter().try_fold(app, add))
     }
@@ -163,8 +163,8 @@ impl AppReader<'_> {
         });
     }
 
-    /// Marks the legacy list `old` as converted if it only duplicates the field `part` of each item in the list `new`.
-    /// For example, `ports` usually duplicates each `port` of `portDefinitions`.
+    /// Marks the legacy list `old` as converted if the list `new` already holds the same values, in the field `part` of
+    /// its items. For example, `"ports": [80]` only repeats `"portDefinitions": [{"port": 80}]`.
     fn mark_legacy_list_converted(&self, old: &str, new: &str, part: &str) {
         let parts = self
             .node

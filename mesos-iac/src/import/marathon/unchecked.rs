@@ -8,8 +8,9 @@ use crate::roles::Version;
 use crate::workloads::marathon::{App, is_within};
 use serde_json::Value as Json;
 
-/// Valid Marathon fields for which `App` has no builder method, as paths without list indices. In a handwritten file,
-/// any other unsupported field is probably a mistake.
+/// Paths of valid Marathon fields for which `App` has no builder method. The paths omit list indices. The importer
+/// passes these fields to `.unchecked_json(…)`. Other unknown fields in a handwritten file are probably mistakes, and
+/// are not converted.
 const FIELDS_WITHOUT_BUILDER_METHOD: [&str; 33] = [
     "/backoffFactor",
     "/backoffSeconds",
@@ -62,7 +63,8 @@ pub(super) struct ImportedApp<'a> {
     pub(super) file: &'a str,
     pub(super) node: &'a Node,
     pub(super) version: Version,
-    /// `true` if the JSON comes from a running Marathon. In that case, Marathon has already accepted every field.
+    /// `true` if the JSON comes from a running Marathon. Marathon has then accepted every field, so a field that the
+    /// importer does not know is not a mistake.
     pub(super) is_from_server: bool,
 }
 
@@ -111,8 +113,8 @@ impl ImportedApp<'_> {
         &node.pointer[self.node.pointer.len()..]
     }
 
-    /// Returns the JSON pointer of `node` without list indices and environment variable names.
-    /// `FIELDS_WITHOUT_BUILDER_METHOD` and `FIELD_DEFAULTS` list their paths in this form.
+    /// Returns the JSON pointer of `node` without list indices and environment variable names. For example,
+    /// `/fetch/0/cache` becomes `/fetch/cache`. `FIELDS_WITHOUT_BUILDER_METHOD` and `FIELD_DEFAULTS` use this form.
     fn path_without_indices(&self, node: &Node) -> String {
         let mut names: Vec<&str> = self.relative_pointer(node).split('/').collect();
         if let ["", "env", _, ..] = names[..] {
@@ -156,7 +158,8 @@ impl ImportedApp<'_> {
     }
 }
 
-/// Returns whether the field at `pointer` is missing or `null`, even though its parent object exists.
+/// Returns whether the field at `pointer` is missing or `null` in its parent object. Returns `false` if there is no
+/// such parent object.
 fn lacks_field(json: &Json, pointer: &str) -> bool {
     let parent = pointer.rsplit_once('/').and_then(|(parent, _)| json.pointer(parent));
     parent.is_some_and(Json::is_object) && json.pointer(pointer).is_none_or(Json::is_null)

@@ -1,4 +1,5 @@
-//! Evaluates Stacki's `cond` expressions, either directly or as a [`Condition`] in a cluster definition.
+//! Evaluates Stacki's conditions: the Python expressions in the `cond` attributes of its XML files. Such an expression
+//! can also serve as a [`Condition`] in a cluster definition.
 
 use super::python::Interpreter;
 use super::syntax::{self, ParsedExpr};
@@ -44,11 +45,11 @@ impl From<&str> for CondValue {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CondError {
-    /// The condition is not valid Python. Under Stacki 5, such a condition is false and causes no error.
+    /// The condition is not valid Python. For Stacki 5, this error is never returned: the condition is false instead.
     #[error("invalid syntax: expected a Python expression")]
     Syntax,
-    /// Evaluating the condition raises a Python exception. Under Stacki 5, such a condition is false and causes no
-    /// error.
+    /// Evaluating the condition raises a Python exception. For Stacki 5, this error is never returned: the condition is
+    /// false instead.
     #[error("invalid operands: Python raises an exception")]
     Exception,
     /// The condition uses a part of Python that this crate does not implement.
@@ -76,8 +77,8 @@ impl CondError {
 pub struct Cond {
     pub(super) text: String,
     pub(super) release: Release,
-    /// The expression, parsed with a dummy value in place of each XML entity. `None` if the condition has a syntax
-    /// error.
+    /// The parsed expression. Attribute values are not known at parse time, so each attribute reference (`&NAME;`) is
+    /// replaced by a dummy value. `None` if the condition has a syntax error.
     pub(super) parsed: Option<ParsedExpr>,
 }
 
@@ -86,7 +87,8 @@ impl Cond {
     /// must already have decoded XML's predefined entities, such as `&lt;`.
     ///
     /// # Errors
-    /// The condition is not supported, or has a syntax error that is fatal in this release of Stacki.
+    /// The condition is not supported or has a syntax error. For Stacki 5, a syntax error makes the condition false
+    /// instead.
     pub fn parse(text: &str, release: Release) -> Result<Self, CondError> {
         let parsed = match syntax::parse(&expand_entities(text, &|_| Some("1".into()))?, release) {
             Err(CondError::Syntax) if release == Release::Stacki5 => None,
@@ -103,8 +105,8 @@ impl Cond {
     /// `None` if the attribute is undefined.
     ///
     /// # Errors
-    /// An operation is not supported for the attribute values, or the condition raises an exception that is fatal in
-    /// this release of Stacki.
+    /// This crate does not support an operation on the given attribute values, or Python would raise an exception. For
+    /// Stacki 5, an exception makes the condition false instead.
     pub fn evaluate(&self, attribute: impl Fn(&str) -> Option<CondValue>) -> Result<bool, CondError> {
         let interpreter = Interpreter {
             release: self.release,
@@ -162,8 +164,8 @@ pub struct CondBuilder {
 
 /// Starts building a [`Condition`] from the text of a Stacki condition, for use in a cluster definition.
 ///
-/// `hostname`, `hostaddr` and `appliance` come from the host. Pass all other attributes to [`CondBuilder::with`]. As in
-/// Stacki, an attribute whose value is empty text counts as undefined.
+/// The condition can always use the attributes `hostname`, `hostaddr` and `appliance`. Make any other attribute
+/// available with [`CondBuilder::with`]. As in Stacki, an attribute whose value is an empty string counts as undefined.
 pub fn cond(text: &str, release: Release) -> CondBuilder {
     CondBuilder {
         text: text.to_owned(),

@@ -58,11 +58,11 @@ pub(super) struct StackiHost {
 struct AttributeUsage {
     in_file: bool,
     in_condition: bool,
-    /// `true` if a condition needs more than the attribute's truth value, for example because it compares the
-    /// attribute.
+    /// `true` if the attribute appears in a condition that uses more than names, `and`, `or` and `not`, such as
+    /// `rack == 1`.
     is_compared: bool,
-    /// Default value that lets a condition be evaluated on hosts without this attribute. Used only if the tables set no
-    /// global value.
+    /// Value to assume on hosts that do not define the attribute, so that a condition can be evaluated there. Ignored
+    /// if the imported tables set a global value for the attribute.
     fallback: Option<&'static str>,
 }
 
@@ -120,8 +120,8 @@ impl Database {
         program.record_warnings(table.warnings());
     }
 
-    /// Adds the values of an attribute table. If no host table was imported, adds a host for each unknown name in the
-    /// `target` column.
+    /// Adds the values of an attribute table. The `target` column names the host or appliance that a row applies to. If
+    /// no host table was imported, an unknown target is added as a new host.
     pub(super) fn add_attributes(&mut self, table: &AttributeTable, has_host_table: bool, program: &mut Program) {
         for row in table.rows() {
             let host = row.target.to_lowercase();
@@ -250,8 +250,9 @@ impl Database {
         }
     }
 
-    /// Supplies a value for an attribute that no table sets. The value is a default, a secret or a placeholder. If a
-    /// condition uses the attribute, adds a TODO for the user instead of a placeholder.
+    /// Supplies a value for an attribute that no table sets. `os` and `arch` get defaults, and a name that suggests a
+    /// password becomes a secret. Any other attribute gets a placeholder, unless a condition uses it. In that case it
+    /// stays undefined, and a TODO asks the user to set it.
     fn supply_missing_value(&mut self, name: &str, usage: AttributeUsage, program: &mut Program) {
         let is_address = ["_ip", ".ip", "addr", "address"]
             .iter()

@@ -151,9 +151,9 @@ fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> 
     Ok(())
 }
 
-/// Resolves multiple declarations of the same resource: as in a script, the last declaration wins. If any of the
-/// declarations cannot be converted, all of them stay unconverted, because converting only some would give a different
-/// result.
+/// Handles resources that are declared more than once. As in a script, the last declaration overrides the earlier ones.
+/// If one declaration of a resource cannot be converted, none is converted, because the rest alone could give a
+/// different result than in Stacki.
 fn resolve_duplicates(declarations: &mut [&mut Declaration]) {
     let mut groups = BTreeMap::<_, Vec<&mut Declaration>>::new();
     for declaration in declarations {

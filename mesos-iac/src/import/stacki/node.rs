@@ -322,7 +322,8 @@ impl<'a> NodeFile<'a> {
         self.add_declaration(Spec::File(spec), element.range.clone(), scope, problem.map(Into::into));
     }
 
-    /// Finds the first unconverted line whose commands may change the resource `spec`, and returns its line number.
+    /// Returns the number of the first unconverted line that may change the resource `spec`. Such a line mentions the
+    /// file's path, or may enable or disable the service.
     pub(super) fn find_unconverted_mention(&self, spec: &Spec) -> Option<usize> {
         let continues_path = |c: char| c.is_alphanumeric() || "._-/".contains(c);
         let mentions = |text: &str| match spec {
@@ -366,8 +367,8 @@ fn append_conditions(reason: &str, conds: &[Cond]) -> String {
     })
 }
 
-/// Joins the element's XML attributes `arch`, `os`, `release` and `cond` into one condition, using the operator `and`.
-/// As in Stacki, `cond` is not wrapped in parentheses.
+/// Joins the element's XML attributes `arch`, `os`, `release` and `cond` with `and` into one condition. Like Stacki,
+/// adds no parentheses around `cond`, so `cond="a or b"` gives `(…) and a or b`.
 fn parse_condition(element: &Element, release: Release) -> Result<Option<Cond>, String> {
     let part = |name: &&str| {
         let value = element.attribute(name)?;

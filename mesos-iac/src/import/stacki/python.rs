@@ -70,9 +70,10 @@ impl Value {
         }
     }
 
-    /// Evaluates Python's operator `is`. Two equal values are the same object if Python interns them. Python interns
-    /// small integers, and string constants that look like identifiers. Attribute values count as constants, because
-    /// Stacki reads them from a Python literal.
+    /// Evaluates Python's operator `is`, which tests whether two values are the same object. Equal values are certainly
+    /// the same object only if Python keeps a single copy of them. It does so for `None`, booleans, small integers, and
+    /// string literals that look like identifiers. Stacki passes attribute values to Python as literals too. For other
+    /// equal values, returns an error.
     fn is_identical(&self, other: &Self) -> Result<bool> {
         let is_name =
             |text: &str| !text.contains(DOT_PLACEHOLDER) && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');

@@ -165,8 +165,8 @@ pub(super) struct Declaration {
     pub(super) place: String,
     /// Conditions that must all be true for a host to get the resource.
     pub(super) conds: Vec<Cond>,
-    /// Conditions of the later declarations of the same resource, one list per declaration. This declaration is
-    /// overridden on a host that meets all conditions in any one list.
+    /// Conditions of the later declarations of the same resource, one list per declaration. If a host meets every
+    /// condition in one of these lists, that later declaration overrides this one on the host.
     pub(super) overridden_by: Vec<Vec<Cond>>,
     /// Reason why the resource is not converted.
     pub(super) problem: Option<String>,

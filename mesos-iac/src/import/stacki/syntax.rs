@@ -1,7 +1,8 @@
 //! Parser for the Python expressions in Stacki's conditions.
 //!
-//! Stacki 5 treats a condition with a syntax error as false. The parser therefore distinguishes two errors: text that
-//! Python would certainly reject, and text that may be valid Python but that this parser does not support.
+//! The parser distinguishes two errors. Text that Python would certainly reject is a syntax error, and Stacki 5 treats
+//! such a condition as false. Text that may be valid Python is reported as unsupported instead, because Stacki might
+//! evaluate it as true.
 
 use super::cond::{CondError, DOT_PLACEHOLDER, Release};
 use super::python::Value;
@@ -64,7 +65,8 @@ enum Token {
     Symbol(&'static str),
 }
 
-/// Parses a condition. First applies Stacki's text substitutions, which also affect quoted strings.
+/// Parses a condition. First rewrites the text as the given release of Stacki does, for example `&&` to `and`. Like
+/// Stacki, does so even inside quoted strings.
 pub(super) fn parse(text: &str, release: Release) -> Result<ParsedExpr> {
     let mut text = match release {
         _ if text.is_empty() => "1".to_owned(),
@@ -346,8 +348,8 @@ impl Parser {
         self.require("]").map(|()| expr)
     }
 
-    /// Parses the start or end index of a slice. If the next token is one of `symbols`, the index is omitted, and the
-    /// result is Python's `None`.
+    /// Parses the start or end index of a slice. A slice may omit an index, as in `[:2]`. If one of `symbols` comes
+    /// next instead of an index, returns Python's `None`.
     fn parse_bound(&mut self, symbols: &[&str]) -> Result<Expr> {
         match self.peek(symbols) {
             Some(_) => Ok(Expr::Constant(Value::None)),

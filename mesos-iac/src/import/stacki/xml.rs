@@ -1,4 +1,5 @@
-//! Parses Stacki's node XML files. Unknown entities are preserved, because Stacki defines an entity for each attribute.
+//! Parses Stacki's node XML files. Entities that XML does not predefine, such as `&hostname;`, stay in the text,
+//! because Stacki uses them to refer to host attributes.
 
 use crate::import::{ConvertError, SourceFile};
 use quick_xml::Reader;
@@ -9,8 +10,8 @@ use std::ops::Range;
 const MAX_DEPTH: usize = 64;
 const INVALID_XML_HINT: &str = "correct the file; write `&amp;` for `&` and `&lt;` for `<`";
 
-/// Marker that replaces a literal ampersand in decoded text, so that every remaining `&` starts an entity. The marker
-/// is NUL, which cannot occur in XML.
+/// Marker for a literal ampersand in decoded text. Decoding turns `&amp;` into this marker, so a `&` in decoded text
+/// always starts an entity such as `&hostname;`. The marker is NUL, which cannot occur in XML.
 pub(super) const AMPERSAND_MARKER: &str = "\0";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
