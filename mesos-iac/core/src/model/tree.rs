@@ -6,7 +6,8 @@ use std::fmt;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// The owner, group and modes of all files and directories in a tree. `None` keeps the current value.
+/// The owner, group and modes to set on all files and directories in a tree. A field that is `None` leaves that
+/// attribute unchanged.
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct TreeAttributes<'a> {
@@ -43,7 +44,8 @@ pub struct TreeCount {
     pub bytes: u64,
     /// The relative path of the first counted entry, as an example for messages.
     pub example: Option<String>,
-    /// The relative path of the first mount point. Mount points and their content are not counted.
+    /// The relative path of the first mount point found in the tree, if any. Mount points and their content are not
+    /// counted.
     pub mount_point: Option<String>,
 }
 

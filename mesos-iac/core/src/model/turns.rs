@@ -1,22 +1,24 @@
-//! Messages between hosts and the scheduler of rolling updates. The scheduler grants each host its turn to make
-//! changes. A message identifies a role by its index in the host's list of rolling updates.
+//! Messages between hosts and the scheduler of rolling updates. A host makes its changes only when the scheduler grants
+//! it a turn. Each host has a list of its roles with rolling updates, and messages refer to a role by its index in that
+//! list.
 
 use super::updates::DrainTarget;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The state of a host's rolling updates. The host sends it to the scheduler and then waits for a reply. It contains no
-/// error messages, because they may include secrets that other hosts cannot redact.
+/// The state of a host's rolling updates. The host sends this state to the scheduler and then waits for a reply. Error
+/// messages are left out, because they may contain secrets that only this host can redact.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TurnStatus {
     pub(crate) roles: Vec<RoleStatus>,
     /// Indices of the roles that the host wants to update together in its next turn.
     pub(crate) requested: Vec<usize>,
-    /// Set if the host is still waiting for observed values from other hosts. The requested turn may then not cover all
-    /// of its work.
+    /// Set if a requested role still waits for an observed value from another host. The role may then remain unfinished
+    /// after the turn.
     pub(crate) is_partial: bool,
-    /// Targets that this host may currently be draining, such as servers taken out of its load balancer.
+    /// Targets that this host is draining, such as servers taken out of its load balancer. A target is listed from the
+    /// first attempt to start its drain until the drain has ended successfully.
     pub(crate) drains: BTreeSet<DrainTarget>,
     /// Targets for which the last attempt to start or end the drain failed.
     pub(crate) failed_drains: BTreeSet<DrainTarget>,
@@ -26,7 +28,7 @@ pub(crate) struct TurnStatus {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RoleStatus {
-    /// Set if the role was never applied to the host. A first installation does not wait for a turn.
+    /// Set if the role was never applied to the host. The host then installs the role without waiting for a turn.
     pub(crate) is_new: bool,
     /// Set if the host began to update the role, in this or an earlier run, and the update has not succeeded yet.
     pub(crate) is_open: bool,
@@ -52,7 +54,8 @@ pub(crate) enum Health {
     #[default]
     Unchecked,
     Healthy,
-    /// A health check fails. The service may still be working, for example if the check was only just added.
+    /// A health check fails. The service may work nonetheless, for example if the check is new and tests something that
+    /// is not deployed yet.
     Unhealthy,
     /// A health check fails, and none of the role's services is running.
     Stopped,
@@ -61,8 +64,8 @@ pub(crate) enum Health {
 /// A message from the turn scheduler to a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum TurnReply {
-    /// Asks the host to sleep for the pause that the given role requires between batches. The host measures the time,
-    /// because the scheduler has no clock.
+    /// Asks the host to wait out the pause between two batches of the given role. The scheduler has no clock, so it
+    /// leaves the waiting to the host.
     Sleep(usize),
     /// Asks the host to run the role's health checks and leader check. If `retries` is set, the host repeats failed
     /// checks until the timeout.

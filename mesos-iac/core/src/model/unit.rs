@@ -18,7 +18,7 @@ pub struct UnitState {
     pub needs_reload: bool,
 }
 
-/// The properties of a unit beyond its `UnitState`, as reported by a running service manager.
+/// Further properties of a unit, in addition to those in `UnitState`. They are reported by a running service manager.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 #[expect(
@@ -26,7 +26,7 @@ pub struct UnitState {
     reason = "systemd reports each as a property of its own"
 )]
 pub struct UnitDetails {
-    /// The full name of the unit. Differs from the requested name if the requested name is an alias.
+    /// The full name of the unit. If the unit was looked up by an alias, this is its real name.
     pub name: String,
     /// The reason why the unit file can't be used.
     pub load_error: Option<String>,
@@ -46,11 +46,11 @@ pub struct UnitDetails {
     pub dependents: Vec<String>,
     /// Set if the unit file has `[Install]` settings for `systemctl enable`.
     pub can_enable: bool,
-    /// The units that should pull in this unit according to its `[Install]` section, but lack the symlink that
-    /// `systemctl enable` creates.
+    /// The units that the `[Install]` section says should pull in this unit, but for which the symlink from
+    /// `systemctl enable` is missing.
     pub missing_links: Vec<String>,
-    /// The existing links to this unit that `systemctl enable` would no longer create. Only set for unit files in
-    /// `/etc/systemd/system`.
+    /// The existing symlinks to this unit that its current `[Install]` section does not call for. Only set if the unit
+    /// file is in `/etc/systemd/system`.
     pub outdated_links: Vec<AbsPath>,
     /// The TCP ports of a socket unit.
     pub ports: Vec<u16>,

@@ -1,4 +1,5 @@
-//! Compiled rolling updates. They are sent to hosts separately from the catalog, so they do not affect its digest.
+//! Compiled rolling updates. A host receives them separately from its catalog, so they do not affect the catalog's
+//! digest.
 
 use super::{Entry, MaxUnavailable, Probe, RefreshAction};
 use crate::words::{HostName, HumanDuration, ResourceId};
@@ -15,8 +16,8 @@ pub(crate) struct HostUpdates {
 }
 
 impl HostUpdates {
-    /// Returns the resources of health checks, hooks and drains. Rolling updates check or apply them separately from
-    /// the catalog.
+    /// Returns the resources that health checks, hooks and drains use. A rolling update checks or applies these
+    /// resources itself, outside the normal pass over the catalog.
     #[cfg(any(feature = "controller", feature = "testing"))]
     pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
         let of_roles = self.roles.iter().flat_map(|RoleUpdate { rules, .. }| {
@@ -40,11 +41,14 @@ pub(crate) struct RoleUpdate {
     /// Environment of the host, if the cluster separates environments.
     pub(crate) environment: Option<String>,
     pub(crate) group: Option<String>,
-    /// Roles whose rolling updates must finish before this one starts, including indirect predecessors.
+    /// Roles whose rolling updates must finish before this one starts. If this role follows B, and B follows A, the set
+    /// contains both.
     pub(crate) after: BTreeSet<String>,
-    /// Resources of the role. Also contains the resources of each included role that has no rolling update of its own.
+    /// Resources of the role and of the roles that it includes. An included role is left out if it has its own rolling
+    /// update.
     pub(crate) resources: BTreeSet<ResourceId>,
-    /// Resources that only this role declares. They reveal whether the role was applied to the host before.
+    /// Resources that only this role declares, or all of its resources if every one is shared. If the host already
+    /// manages one of them, the role was applied before.
     pub(crate) distinctive: BTreeSet<ResourceId>,
     /// The role's services that must be running, each with the name of its systemd unit.
     pub(crate) services: Vec<(ResourceId, String)>,
@@ -89,17 +93,18 @@ pub(crate) struct DrainTarget {
     pub(crate) role: String,
 }
 
-/// A rule that switches a resource to its `drained` state while the target host is being updated.
+/// A rule for draining `target`: while the target is being updated, the draining host switches one of its own resources
+/// from `normal` to `drained`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct DrainRule {
     pub(crate) target: DrainTarget,
     pub(crate) drained: Entry,
-    /// Normal state of the resource, copied from the catalog. The copy is needed because a host outside `--limit` does
-    /// not receive its catalog.
+    /// Normal state of the resource, copied from the catalog. A host that `--limit` excludes may still have to drain a
+    /// target, but does not receive its catalog.
     pub(crate) normal: Entry,
-    /// Resources that are refreshed, directly or indirectly, when the resource switches between its two states. They
-    /// are in catalog order.
+    /// Resources that are refreshed, directly or indirectly, when the rule switches between `normal` and `drained`.
+    /// They are in catalog order.
     pub(crate) subscribers: Vec<Entry>,
 }
 

@@ -11,8 +11,8 @@ use crate::words::{AbsPath, HumanDuration, Mode, Secret};
 /// A type that an attribute can have.
 ///
 /// To use a custom type, derive `Debug`, `Clone`, `PartialEq`, `Serialize` and `Deserialize`, and implement this trait
-/// with an empty body. A value passed to `--set` is first deserialized as a string. If that fails, it is parsed as
-/// JSON.
+/// with an empty body. Text passed to `--set` is deserialized as a plain string if the type accepts that string, and as
+/// JSON otherwise.
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -30,7 +30,7 @@ use crate::words::{AbsPath, HumanDuration, Mode, Secret};
 pub trait AttributeValue:
     fmt::Debug + Clone + PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static
 {
-    /// Set if values of this type can contain secrets. Error messages then never quote the input.
+    /// Set if values of this type can contain secrets. Parse errors then never quote the invalid text.
     const HOLDS_SECRETS: bool = false;
 }
 
@@ -143,8 +143,8 @@ impl Value {
         Self(Arc::new(value))
     }
 
-    /// Parses a value from the command line. The text is first deserialized as a string. If that fails, it is parsed as
-    /// JSON.
+    /// Parses a value from the command line. First tries to deserialize `T` from the text as a plain string, then from
+    /// the text as JSON.
     ///
     /// # Errors
     /// Returns an error message if both attempts fail. The message doesn't quote the text if `T` can contain secrets.

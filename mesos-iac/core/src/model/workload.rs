@@ -58,8 +58,8 @@ impl<'w> WorkloadCx<'w> {
         self.world.endpoints_of()
     }
 
-    /// Returns whether `expose` failed for a role of type `R`, so that the role's endpoints are missing. Use it to
-    /// suppress follow-up errors.
+    /// Returns whether a role of type `R` failed to declare its endpoints, because its `expose` method failed. In that
+    /// case, a scheduler need not report the missing endpoints as a second error.
     #[must_use]
     pub fn lacks_endpoints_of<R: Role>(&self) -> bool {
         self.world.has_failed_expose(|_: &R| true)
@@ -108,8 +108,8 @@ pub struct Deployment {
     pub scheduler: String,
     /// The workloads, in order of deployment.
     pub workloads: Vec<DeployedWorkload>,
-    /// One catalog for each host that can reach the scheduler's API. A deployment tries the hosts in this order, and
-    /// applies only one catalog.
+    /// Alternative catalogs, one for each host that can reach the scheduler's API. A deployment tries the hosts in this
+    /// order, and applies only one of the catalogs.
     pub catalogs: Vec<DeploymentCatalog>,
 }
 

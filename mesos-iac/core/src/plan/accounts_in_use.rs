@@ -4,13 +4,13 @@ use crate::model::{Catalog, Diff, Effect, Effects, Entry, ReadSystem, Work};
 use crate::words::AbsPath;
 use std::collections::HashSet;
 
-/// State for predicting whether an account or its ID is still in use after the earlier changes of a plan.
+/// Tracks which users, groups and numeric IDs are still in use after the changes planned so far.
 pub(super) struct AccountsInUse {
-    /// Users and groups that the plan removes or gives a new ID. Removed accounts are added before planning starts,
-    /// because a run applies removals first.
+    /// Users and groups that give up their current ID, because the plan removes or renumbers them. A run applies
+    /// removals first, so the set contains all removed accounts from the start.
     freed: HashSet<Effect>,
-    /// True if an earlier change may terminate processes. A user's current processes may then be gone by the time the
-    /// user is changed.
+    /// True if a change planned so far may end processes. A user's running processes then do not count as an obstacle
+    /// to changing that user, because they may be gone by then.
     may_end_processes: bool,
 }
 
@@ -104,8 +104,8 @@ impl AccountsInUse {
     }
 }
 
-/// Returns whether the change gives an account a new ID. Only new IDs must be unique: an account may keep an ID that it
-/// already shares with another account.
+/// Returns whether the change gives an account a new ID. Only then must the ID be unused: two accounts that already
+/// share an ID may keep it.
 fn sets_id(diff: &Diff) -> bool {
     diff.has("exists") || diff.has("uid") || diff.has("gid")
 }

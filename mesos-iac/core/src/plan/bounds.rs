@@ -45,8 +45,8 @@ pub struct Bounds {
 }
 
 impl Plan {
-    /// Returns the changes that this plan allows a run to make. If the plan shows a refresh as postponed, that refresh
-    /// was not approved and is left out.
+    /// Returns the changes that this plan allows a run to make. Leaves out the refreshes that the plan shows as
+    /// postponed, because approving the plan did not approve them.
     #[must_use]
     pub fn bounds(&self, catalog: &Catalog) -> Bounds {
         let orphans = |is_meant: fn(&Planned) -> bool| {
@@ -61,9 +61,9 @@ impl Plan {
         }
     }
 
-    /// Returns the strongest planned refresh of each target. A planned start of a service counts as a restart, because
-    /// an interrupted run may have started the service without recording it. The next run must then restart the
-    /// service.
+    /// Returns the strongest planned refresh of each target. A planned start of a service also allows a restart. A run
+    /// may start the service and be interrupted before recording that. Repeating the run with the same plan then
+    /// restarts the service.
     fn planned_refreshes(
         &self,
         catalog: &Catalog,
@@ -98,9 +98,9 @@ impl Plan {
         foreseen
     }
 
-    /// Returns the digests of the observed values that must not change between plan and run. These are the values that
-    /// planned changes depend on, and all secrets that this host observes. Secrets are always included because they may
-    /// be sent to a new host. A new host has no digest key yet, so it cannot detect a change itself.
+    /// Returns the digests of the observed values that must not change between plan and run: the values that planned
+    /// changes depend on, and all secrets that this host observes. Such a secret may be sent to a new host, which has
+    /// no key for computing digests yet. So only this host can detect that the secret has changed.
     pub(crate) fn pinned_value_digests(&self, catalog: &Catalog) -> HashMap<&ResourceId, &str> {
         let relevant = relevant_resources(self, catalog);
         let is_secret = |id: &ResourceId| {
@@ -142,9 +142,9 @@ impl Plan {
     }
 }
 
-/// Compares a new plan (`now`) with a saved plan (`earlier`), and returns the changes that only the new plan contains.
-/// Ignores changes in `earlier` that are no longer needed, so that an interrupted run can be repeated. Compares only
-/// the resources that `earlier` changes or refreshes, and their dependencies.
+/// Returns the changes that a new plan (`now`) contains but a saved plan (`earlier`) does not. Ignores changes that
+/// only `earlier` contains, because an interrupted run may have made them already. Compares only the resources that
+/// `earlier` changes or refreshes, and their dependencies.
 #[must_use]
 pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> {
     let earlier_of: BTreeMap<&ResourceId, &PlannedResource> = earlier

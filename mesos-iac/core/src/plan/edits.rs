@@ -25,8 +25,8 @@ impl<'c> EditedFiles<'c> {
         self.0.get(&system.resolve(path).ok()?)
     }
 
-    /// Records the content that a file would have after `entry` is applied. Two kinds of entries count: edits, and
-    /// `file` resources that set only the initial content of a new file.
+    /// Records the content that a file would have after `entry` is applied. Does nothing unless `entry` is an edit, or
+    /// a `file` resource that sets only the initial content of a new file.
     pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, system: &dyn ReadSystem) {
         let Some((path, content)) = self.content_after(entry, planned, system) else {
             return;

@@ -3,8 +3,9 @@ use crate::model::{Catalog, Diff, Effect, RefreshAction, Step};
 use crate::words::ResourceId;
 use std::collections::BTreeSet;
 
-/// Returns the resources whose planned changes cannot be reverted, such as packages, users and commands. These changes
-/// remain even if the run is not confirmed. Each resource is listed once, in the order of the plan.
+/// Returns the resources whose planned changes cannot be reverted, such as packages, users and commands. With
+/// `--confirm`, an unconfirmed run is reverted, but these changes remain. Each resource is listed once, in the order of
+/// the plan.
 #[must_use]
 pub fn lasting<'p>(catalog: &Catalog, plan: &'p Plan) -> Vec<&'p ResourceId> {
     let none = Diff::new();

@@ -112,8 +112,8 @@ impl Layer for PlannedLinksView<'_> {
         self.system
     }
 
-    /// Resolves the links in the parent directories of `path`. A link in the last component is not followed, because
-    /// the plan must compare that link's current target.
+    /// Resolves the links in the parent directories of `path`. If `path` itself is a link, it is not followed: the plan
+    /// must see the link as it is now, to compare it with its declaration.
     fn translate_path(&self, path: &AbsPath) -> Result<AbsPath> {
         match path.parent() {
             Some(parent) => join(&self.resolve_all_links(&parent)?, path.file_name(), path),

@@ -93,8 +93,8 @@ impl<'c> Locations<'c> {
         shared
     }
 
-    /// Returns a conflict for each managed file that a symbolic link places inside an exclusive directory. Applying the
-    /// directory would mistake that file for an unmanaged one and delete it.
+    /// Returns a conflict for each managed file that is declared outside an exclusive directory, but lies inside it
+    /// because of a symbolic link. A run would take that file for an unmanaged one and delete it.
     fn exclusive_conflicts(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut hidden = HashMap::new();
         for (entry, directory) in &self.exclusive {
@@ -129,8 +129,8 @@ pub(crate) fn resolve_location(entry: &Entry, system: &dyn ReadSystem) -> Option
         .flatten()
 }
 
-/// Finds the managed files that a symbolic link places inside an exclusive directory, where they would be deleted as
-/// unmanaged. Returns an error message for each such file and for the directory.
+/// Finds the managed files that are declared outside the exclusive `directory`, but lie inside it because of a symbolic
+/// link. A run would delete them as unmanaged. Returns an error message for each such file and for the directory.
 fn find_files_linked_into_directory<'c>(
     catalog: &'c Catalog,
     exclusive: &'c Entry,

@@ -17,8 +17,8 @@ pub(crate) struct RefreshEvaluation {
 }
 
 /// Finds the pending refreshes that are no longer needed, because the host was rebooted or the triggering change was
-/// undone. If the record of a refresh is damaged, the refresh stays pending. It then gets the strongest action that is
-/// declared for its target.
+/// undone. A refresh whose record is damaged always stays pending, with the strongest action that the definition
+/// declares for its target.
 pub(crate) fn evaluate_refreshes(
     catalog: &Catalog,
     system: &dyn ReadSystem,
@@ -66,7 +66,8 @@ pub(crate) fn evaluate_refreshes(
     result
 }
 
-/// Returns journal records that mark each of the entry's refreshes as pending, as if all its triggers had changed.
+/// Returns journal records that mark the entry's refreshes as pending, as if every resource that it watches had
+/// changed.
 fn records_for_all_refreshes<'e>(entry: &'e Entry, boot: Option<&'e str>) -> impl Iterator<Item = LedgerRecord> + 'e {
     entry.refresh_on.iter().map(move |subscription| LedgerRecord::Owed {
         target: entry.id.clone(),

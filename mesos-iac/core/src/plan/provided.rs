@@ -18,8 +18,8 @@ pub(super) fn provides_prerequisite(first: &Effects, then: &Effects) -> bool {
     })
 }
 
-/// Returns whether an earlier resource (`first`) creates a missing unit file for a later resource (`then`). Until that
-/// file exists, the unit state that systemd reports is unreliable.
+/// Returns whether an earlier resource (`first`) creates the missing unit file of a unit that a later resource (`then`)
+/// manages. Until that file exists, systemd's report of the unit's state is unreliable.
 pub(super) fn creates_unit_file(first: &Effects, then: &Effects, system: &dyn ReadSystem) -> bool {
     then.writes.iter().any(|effect| match effect {
         Effect::Unit(unit) => first
@@ -54,7 +54,7 @@ pub(super) fn changes_install_section(first: &Effects, diff: &Diff, then: &Effec
             .is_some_and(|change| section(&change.from) != section(&change.to))
 }
 
-/// Returns whether a resource reads the object `written`, either directly or as part of a directory tree.
+/// Returns whether the resource with these `effects` reads `written`, either directly or as part of a directory tree.
 pub(super) fn reads_object(effects: &Effects, written: &Effect) -> bool {
     effects.reads.iter().any(|read| match (read, written) {
         (Effect::Tree(directory), Effect::Path(path) | Effect::FilePart(path, _)) => path.is_within(directory),
@@ -63,8 +63,8 @@ pub(super) fn reads_object(effects: &Effects, written: &Effect) -> bool {
     })
 }
 
-/// Returns whether a resource is certain to install a program. The resource must be a package with the program's name,
-/// write the program's file, or provide a directory that contains the program.
+/// Returns whether a resource is certain to install a program. That is the case if the resource is a package with the
+/// program's name, writes the program's file, or provides a directory that contains the program.
 pub(super) fn provides_program(first: &Effects, program: &str) -> bool {
     let name = program.rsplit('/').next();
     let path = AbsPath::new(program).ok();
@@ -85,8 +85,8 @@ pub(super) fn has_missing_parts(effects: &Effects, system: &dyn ReadSystem) -> b
     effects.writes.iter().any(|effect| is_missing(effect, system))
 }
 
-/// Returns whether the resource checks all entries of a directory. Any file that a package adds there affects such a
-/// resource.
+/// Returns whether the resource checks all entries of a directory. The result of that check may change if a package
+/// adds a file to the directory.
 pub(super) fn reads_directory_entries(effects: &Effects) -> bool {
     effects.reads.iter().any(|effect| matches!(effect, Effect::Entries(_)))
 }
@@ -99,9 +99,8 @@ pub(super) fn modifies_tree(first: &Effects, inspected: &AbsPath) -> bool {
     first.writes.iter().chain(&first.provides).any(is_inside) || first.provides.iter().any(is_above)
 }
 
-/// Returns whether an earlier resource (`first`) replaces something that a later resource (`then`) uses. This can be an
-/// object that `then` reads, or a directory in which `then` manages files. Mounting a file system on a directory counts
-/// as replacing the directory.
+/// Returns whether an earlier resource (`first`) replaces an object that a later resource (`then`) reads, or a
+/// directory in which `then` manages files. Mounting a file system on a directory counts as replacing the directory.
 pub(super) fn replaces_prerequisite(first: &Effects, then: &Effects) -> bool {
     let is_mounted = |provided: &Effect| matches!(provided, Effect::Path(path) if first.writes.contains(&Effect::Mount(path.clone())));
     let is_replaced = |provided: &&Effect| first.writes.contains(provided) || is_mounted(provided);

@@ -21,12 +21,13 @@ pub(crate) enum PredictedResult {
 
 /// Predicted results of all planned entries.
 pub(super) struct Predictions<'c> {
-    /// Predicted result of each entry, with the ID of the entry that causes the result. Normally that is the entry
-    /// itself, but an anchor inherits both the result and the ID from a dependency.
+    /// Predicted result of each entry, and the ID of the entry to name as its cause. That is normally the entry's own
+    /// ID. An anchor does nothing itself, so it takes both values from a failing or changing dependency.
     fates: HashMap<&'c ResourceId, (PredictedResult, &'c ResourceId)>,
     /// Map from each failed or skipped entry to the entry whose failure is the root cause.
     pub(super) failed: HashMap<&'c ResourceId, ResourceId>,
-    /// Entries that a run would try to change. Their refreshes become pending even if the change fails.
+    /// Entries that a run would try to change. The attempt triggers the refreshes of their subscribers, even if the
+    /// change fails.
     tried: HashSet<&'c ResourceId>,
     /// Differences of entries that would change or might change.
     pub(super) changes: BTreeMap<&'c ResourceId, Diff>,
@@ -68,7 +69,8 @@ impl<'c> Predictions<'c> {
         known.filter(|(fate, _)| fates.contains(fate)).map(|(_, id)| *id)
     }
 
-    /// Derives the result of an anchor from its dependencies. A failure takes precedence over a change.
+    /// Records the result of an anchor, which it takes from its dependencies. The anchor fails if any dependency fails.
+    /// Otherwise it counts as changing if any dependency may change.
     pub(super) fn record_anchor(&mut self, anchor: &'c Entry) {
         let failed = self.dependencies_with_result(anchor, &[PredictedResult::Fails]).next();
         let changing = self
@@ -125,8 +127,8 @@ impl<'c> Predictions<'c> {
     }
 
     /// Predicts the strongest refresh that is requested for an entry. `earlier` lists the refreshes of preceding
-    /// entries; each of them can trigger a refresh of this entry. `system` is `None` if the entry cannot be checked
-    /// because an observed value is missing.
+    /// entries, because one refresh can trigger another. `system` is `None` if a missing observed value prevents
+    /// checking the entry.
     pub(super) fn predict_refresh(
         &self,
         entry: &Entry,
@@ -224,8 +226,8 @@ impl<'c> Predictions<'c> {
         }
     }
 
-    /// Returns whether an unrelated failure might postpone an immediate refresh. The outcome depends on whether the
-    /// failure or the refresh happens first in the run.
+    /// Returns whether the failure of an unrelated resource might postpone an immediate refresh. A run postpones the
+    /// refresh only if the failure happens first, and the plan cannot predict that order.
     fn may_be_postponed(&self, timing: Timing, policy: AfterFailure) -> bool {
         timing == Timing::Immediate && policy == AfterFailure::Hold && !self.failed.is_empty()
     }

@@ -9,8 +9,9 @@ use sha2::Sha256;
 use std::collections::HashMap;
 
 impl Plan {
-    /// Adds a keyed digest to each change that involves a secret. The digest covers the old and the new value, but
-    /// reveals neither, because the key stays on the host. Skips a change if its value cannot be read.
+    /// Adds a keyed digest to each change that involves a secret. The digest is computed from the old and the new
+    /// value, but reveals neither, because the key stays on the host. A change gets no digest if one of the values
+    /// cannot be read.
     pub(crate) fn add_secret_digests(&mut self, catalog: &Catalog, system: &dyn ReadSystem, key: &[u8]) {
         if !self.resources.iter().any(contains_secret) {
             return;
@@ -25,7 +26,8 @@ impl Plan {
     }
 }
 
-/// Returns the digest of an observed value. Returns `None` for a secret if the host has no key yet.
+/// Returns the digest of an observed value. The digest of a secret value requires the host's `key`, so it is `None` if
+/// the host has no key yet.
 pub(crate) fn observed_value_digest(value: &ValueRef, bytes: &SecretText, key: &[u8]) -> Option<String> {
     if value.is_secret && key.is_empty() {
         return None;

@@ -4,8 +4,8 @@ use super::types::{Because, Doubt, Planned};
 use crate::model::{Check, Diff, Entry, Result, Step};
 use crate::words::{HumanDuration, ResourceId};
 
-/// Plans a wait step, or a command that never counts as a change. `changing` names a dependency that the run may change
-/// before this entry. Returns `None` if the entry must be planned like an ordinary resource.
+/// Plans a wait step, or a command that runs on every `apply` without counting as a change. `changing` is a dependency
+/// of `entry` that the run may change. Returns `None` if the entry must be planned like an ordinary resource.
 pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option<&ResourceId>) -> Option<Planned> {
     let because = match (entry.resource.behavior().step()?, checked, changing) {
         (Step::EveryApply { is_change: false }, ..) => return Some(Planned::NoChange),
@@ -23,7 +23,8 @@ pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option
     })
 }
 
-/// Describes why a wait step is not satisfied yet. The text contains the expected answer and the last answer received.
+/// Describes why a wait step must keep waiting: the answer that its check expects, and the last answer that the check
+/// received.
 pub(crate) fn describe_unsatisfied_wait(diff: &Diff) -> String {
     let change = diff.changes.first();
     change.map_or_else(String::new, |change| {

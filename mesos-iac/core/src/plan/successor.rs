@@ -44,8 +44,9 @@ pub(crate) fn find_successor<'c>(
     catalog.resources().find(is_successor).map(|entry| &entry.id)
 }
 
-/// Returns whether `entry` edits the path `orphaned`, or owns that path under a new resource ID. For example, the ID of
-/// a download changes when its digest is removed from the definition.
+/// Returns whether `entry` edits the path `orphaned`, or now owns that path. A path can get a new owner when only the
+/// resource ID changes. For example, removing the digest from a download changes its ID, and the old ID becomes an
+/// orphan.
 fn takes_over_path(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -> bool {
     let effects = entry.resource.behavior().effects();
     let is_same = |effect: &Effect| match effect {
@@ -65,8 +66,8 @@ fn is_link(path: &AbsPath, system: &dyn ReadSystem) -> bool {
     matches!(system.entry(path), Ok(Some(entry)) if matches!(entry.kind, PathKind::Symlink(_)))
 }
 
-/// Returns whether `entry` is a file whose declared content includes the SSH keys that `removal` would delete. In that
-/// case the keys must stay, because a file with `.only_if_missing()` would never restore them.
+/// Returns whether `entry` manages the file from which `removal` would delete SSH keys, and declares content that
+/// includes those keys. The keys must then stay: if the file has `.only_if_missing()`, no run would restore them.
 fn declares_key(entry: &Entry, removal: &dyn Resource, system: &dyn ReadSystem) -> bool {
     let any: &dyn Any = removal;
     let (Some(keys), Some(file)) = (any.downcast_ref::<AuthorizedKeys>(), entry.as_kind::<File>()) else {

@@ -18,8 +18,8 @@ pub struct Plan {
     /// Managed resources that were removed from the definition. They are listed in the order in which `--prune` would
     /// remove them.
     pub orphans: Vec<PlannedOrphan>,
-    /// Generation (write count) of the host's ledger when the plan was made. A run with this plan is rejected if the
-    /// ledger's current generation is lower.
+    /// Generation (write count) of the host's ledger when the plan was made. If the count is lower when the plan is
+    /// applied, the host has lost its ledger, and the run is rejected.
     pub generation: u64,
     /// Digest of the catalog that was applied last.
     pub applied: Option<String>,
@@ -35,9 +35,9 @@ pub struct PlannedResource {
     pub planned: Planned,
     /// Reason why the host differs from the definition, if it does.
     pub cause: Option<ChangeCause>,
-    /// Keyed digest of the old and new secret. It detects a change of either secret without revealing them. `None` if
-    /// the change contains no secret, or if the host has no key yet. If the resource is an observed value, the field
-    /// holds the digest of that value.
+    /// Digest that detects whether a secret has changed since planning, without revealing the secret. It is computed
+    /// from the old value, the new value and the host's key. `None` if the change contains no secret, or if the host
+    /// has no key yet. For an observed value, this is the digest of that value.
     pub seal: Option<String>,
 }
 
@@ -109,7 +109,7 @@ pub enum Because {
     NoLists,
     /// The system cannot determine the state of the resource, for example in a sandbox.
     Unknowable(String),
-    /// The run may change the named observed value, which the resource uses in its settings or in a condition.
+    /// The resource uses the named observed value in its settings or in a condition, and the run may change that value.
     Value(String),
     /// The resource needs a value from the named host, and `apply` would change that host before reading the value.
     ChangesOn(HostName),
@@ -137,7 +137,8 @@ pub struct PlannedOrphan {
     pub id: ResourceId,
     /// Indicates whether a run created the resource or adopted an existing one.
     pub ownership: Ownership,
-    /// Planned removal. `NoChange` if the resource was adopted, is gone already, or cannot be removed.
+    /// Planned removal. `NoChange` if the resource is gone already, cannot be removed, is still needed, or existed
+    /// before a run first managed it.
     pub removal: Planned,
 }
 
@@ -166,7 +167,8 @@ pub enum Certainty {
     Certain,
     /// The refresh happens only if a watched resource changes, which is not known yet.
     IfChanged,
-    /// The run may find the refresh unnecessary, for example after evaluating a guard again or starting the service.
+    /// The run may find the refresh unnecessary. For example, a guard may give a different result by then, or the run
+    /// may start the service anyway.
     IfNeeded,
 }
 

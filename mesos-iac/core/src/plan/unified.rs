@@ -13,7 +13,8 @@ pub struct ChangeText {
     pub lines: Vec<String>,
 }
 
-/// Formats a difference: `mode: 0644 → 0600` for values, a unified diff for text. Terminal escapes are made visible.
+/// Formats a difference, as `mode: 0644 → 0600` for a value and as a unified diff for text. Terminal escape sequences
+/// in the input are shown as plain text.
 #[must_use]
 pub fn change_text(diff: &Diff) -> ChangeText {
     let mut lines = Vec::new();

@@ -5,8 +5,8 @@ use crate::plan::Planned;
 use crate::words::{HostName, ResourceId};
 use std::collections::BTreeMap;
 
-/// Source locations of all declared resources. Hosts know only the names of resources, so the controller uses this map
-/// to add the locations to the hosts' error messages.
+/// Source locations of all declared resources. An error message from a host names resources, but the host does not know
+/// where they are declared. The controller uses this map to add the locations.
 #[derive(Debug, Default)]
 pub struct Declared(BTreeMap<HostName, BTreeMap<ResourceId, String>>);
 
@@ -29,8 +29,8 @@ impl Declared {
         self
     }
 
-    /// Adds source locations to the error messages in `event`. If a failed resource's message names another resource,
-    /// the locations of both are appended.
+    /// Adds source locations to the error messages in `event`. A message is extended only if it names a resource other
+    /// than the failed one. It then gets the locations of both resources.
     #[must_use]
     pub fn complete(&self, mut event: FleetEvent) -> FleetEvent {
         match &mut event {

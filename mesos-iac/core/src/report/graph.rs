@@ -38,8 +38,9 @@ fn edges_between_hosts(hosts: &[&CompiledHost]) -> Vec<[(usize, usize); 2]> {
         .collect()
 }
 
-/// Returns the resource graphs of hosts in the Graphviz language. With `verbose`, the graphs also show automatic edges
-/// that were dropped to avoid cycles. These edges are red and labeled with their reason.
+/// Returns the resource graphs of hosts in the Graphviz language. With `verbose`, the graphs also show the
+/// automatically inferred dependencies that were dropped to avoid cycles. Their edges are red and labeled with the
+/// reason for the dependency.
 #[must_use]
 pub fn dot(hosts: &[&CompiledHost], verbose: bool) -> String {
     let mut text = String::from("digraph catalog {\n  rankdir=LR;\n  node [shape=box, fontname=\"sans-serif\"];\n");

@@ -10,8 +10,8 @@ const FORMAT_VERSION: u32 = 1;
 /// Prints a run in machine-readable form: one JSON object per line. The last object contains the totals.
 ///
 /// The `result` field of a `host_finished` object is `converged`, `planned`, `refused`, `locked` (by another run),
-/// `unreachable` or `stopped` (before the run reached the host). For a `converged` host, the `summary` field shows
-/// whether anything failed.
+/// `unreachable` or `stopped` (before the run reached the host). `converged` does not imply success: the `summary`
+/// field shows whether anything failed.
 pub struct JsonReporter<W> {
     out: W,
     command: &'static str,
@@ -157,8 +157,8 @@ impl<W: Write> Reporter for JsonReporter<W> {
     }
 }
 
-/// Serializes an event as a JSON object with one field. Even an event without data becomes an object, although serde
-/// would write it as a plain string.
+/// Serializes an event as a JSON object with one field, named after the event. serde writes an event without data as
+/// the string `"name"`, so this function converts that to `{"name": {}}`.
 fn event_object(event: &Event) -> Value {
     match json!(event) {
         Value::String(name) => json!({ name: {} }),

@@ -9,8 +9,8 @@ use std::fmt::Write;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// Progress bar that currently draws the live lines, if any. It is global, because every thread that prints to the
-/// terminal must hide the lines first.
+/// Progress bar that currently draws the live progress lines, if any. It is global, because any thread may print to the
+/// terminal, and needs the bar to hide those lines first.
 static CURRENT_BAR: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
 
 /// Hides the live lines while `print` runs, so that their next redraw does not overwrite the printed text.
@@ -139,8 +139,8 @@ impl ActiveHosts {
         }
     }
 
-    /// Returns a copy of `wait` that names the awaited hosts. In a rolling update, a waiting host does not know which
-    /// hosts are being updated, so this function adds their names.
+    /// Returns a copy of `wait` that names the hosts being waited for. In a rolling update, the waiting host does not
+    /// know them, so this function fills in the hosts that are currently updating the role.
     fn with_awaited_hosts(&self, wait: &Wait) -> Wait {
         let mut wait = wait.clone();
         if let WaitReason::Turn(role) | WaitReason::Update(role) = &wait.reason
@@ -284,7 +284,8 @@ impl Activity {
     }
 }
 
-/// Shortens a line to the width of the terminal by removing its middle. Keeps the end, which names the awaited hosts.
+/// Shortens a line to the width of the terminal by removing its middle. The end is kept, because the line of a waiting
+/// host ends with the hosts that it waits for.
 fn shorten(line: &str, columns: usize) -> String {
     // Estimate the display width. Characters below U+1100 take at most one column. Counting all other characters as two
     // columns may overestimate the width, but never lets a line wrap.

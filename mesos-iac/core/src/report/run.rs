@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
-/// Prints a run in human-readable form: changes and failures, then the plans, then a summary. On a terminal, a live
-/// line shows the activity of each host.
+/// Prints a run in human-readable form: changes and failures, then the plans, then a summary. On a terminal, each host
+/// also gets a progress line that is redrawn in place.
 ///
 /// Failures are printed immediately. Changes are delayed by a few seconds, so that a change on several hosts is printed
 /// only once. With `verbose`, each change is printed immediately for each host.
@@ -419,8 +419,8 @@ impl<W: Write> RunReporter<W> {
         self.print_host_line(host, label, text)
     }
 
-    /// Records that a host is waiting, and prints each reason once per host. Prints nothing if a live progress line on
-    /// the terminal already shows the reason.
+    /// Records that a host is waiting, and prints the reason unless it was already printed for that host. Prints
+    /// nothing if a live progress line on the terminal already shows the reason.
     fn record_wait(&mut self, host: &HostName, wait: &Wait) -> io::Result<()> {
         let text = visible(&wait.to_string());
         self.waits.insert(host.clone(), Phase::new(text.clone()));

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
-/// Maximum number of skipped resources to list by name for each missing value. A longer list is replaced by a count.
+/// Maximum number of resources that the report names as skipped because of one missing value. If there are more, it
+/// shows only their number.
 const MAX_NAMED_RESOURCES: usize = 3;
 
 /// Reason why a host has not completed its turn in a rolling update.
@@ -30,8 +31,8 @@ pub(super) struct UnfinishedWork {
     /// Drains that are still in effect. The key is `(role, drained host)`. The value lists the hosts that keep the
     /// drained host out of service.
     drains: BTreeMap<(String, HostName), BTreeSet<HostName>>,
-    /// Resources that were skipped because a value is missing, each with its host. The key is
-    /// `(value name, host that should have observed the value)`.
+    /// Resources that were skipped because an observed value is missing. Maps
+    /// `(value name, host that should have observed it)` to the skipped resources and their hosts.
     skipped: BTreeMap<(String, HostName), BTreeSet<(HostName, ResourceId)>>,
     /// Hosts that did not complete the run, for any reason.
     incomplete: BTreeSet<HostName>,
@@ -173,8 +174,8 @@ impl UnfinishedWork {
         lines.collect()
     }
 
-    /// Returns a line that lists the hosts that did not complete the run. Omits hosts that other lines already mention.
-    /// Returns no line for a run on a single host.
+    /// Returns a line that lists the hosts that did not complete the run. Omits hosts that are already reported with an
+    /// unfinished turn or a missing value. Returns no line for a run on a single host.
     fn incomplete_host_lines(&self) -> Vec<String> {
         let mut explained: BTreeSet<&HostName> = self.turns.keys().map(|(_, host)| host).collect();
         explained.extend(self.skipped.values().flatten().map(|(host, _)| host));

@@ -13,7 +13,8 @@ pub enum StateError {
     /// An earlier run awaits confirmation.
     #[error("cannot lock the host: a run by {} is still waiting for confirmation", visible(.0))]
     Unconfirmed(String),
-    /// An earlier unconfirmed run must be reverted first, and the saved plan doesn't include that revert.
+    /// An earlier run was never confirmed and must be reverted first. The saved plan doesn't include that revert, so it
+    /// cannot be applied.
     #[error("cannot apply the plan: an unconfirmed run by {} must be reverted first", visible(.0))]
     UndoDue(String),
     /// The run no longer awaits confirmation.

@@ -5,8 +5,8 @@ use std::path::Path;
 
 const KEY_FILE: &str = "key";
 
-/// A random key for keyed digests of secrets. The key never leaves the host, so a digest cannot be used to guess a
-/// secret.
+/// A random key for computing digests of secrets. The key never leaves the host, so someone who sees a digest cannot
+/// test guesses of the secret against it.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct HostKey(Vec<u8>);
 

@@ -16,7 +16,8 @@ const REPORT_FORMAT: u32 = 1;
 /// Maximum number of stored reports. The oldest one is removed first.
 const MAX_REPORTS: usize = 10;
 
-/// Extension of unreadable reports. Such a report is renamed to this extension, so that later runs skip it.
+/// File extension for unreadable reports. Such a report is renamed to end in this extension, so that later runs skip
+/// it.
 const DAMAGED_EXTENSION: &str = "damaged";
 
 /// Results of a run that have not been delivered to a controller yet.

@@ -8,8 +8,8 @@ use minijinja::value::{Kwargs, Rest, ValueOrKwargs};
 use minijinja::{Environment, Error, State, Value, filters, functions, tests};
 use std::sync::LazyLock;
 
-/// Filters that only select, count or concatenate the items of their argument, without inspecting them. They may
-/// receive lists that contain secrets, because later uses of the items are still checked.
+/// Filters that only select, count or concatenate the items of a list, without inspecting them. The list may contain
+/// secrets, because a secret that passes through such a filter is still checked wherever it is used next.
 const PASS_THROUGH_FILTERS: [&str; 21] = [
     "attr",
     "batch",
@@ -80,8 +80,8 @@ static JINJA_TESTS: LazyLock<NamedFunctions> = named! {
     "upper" => tests::is_upper,
 };
 
-/// Adds minijinja's filters, tests and functions to an environment. The function `debug` is omitted, because a template
-/// variable may have that name.
+/// Adds minijinja's filters, tests and functions to its `Environment`. Omits the function `debug`, to leave that name
+/// free for a template variable.
 pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &GuardSlot) {
     for (name, filter) in FILTERS.iter() {
         let guard_slot = guard_slot.clone();

@@ -10,19 +10,20 @@ pub(super) const MAX_TEXT_BYTES: usize = 64 << 20;
 /// The maximum length of a list that is passed to a filter.
 pub(super) const MAX_ITEMS: usize = 1_000_000;
 
-/// The limit in bytes on all static text that a template prints in loops. The output of a `set` block can't be measured
-/// while it grows, so [`compute_step_limit`] enforces this limit by capping the number of evaluation steps.
+/// The budget in bytes for static text (the text outside tags) that a template prints repeatedly. A `set` block
+/// captures such text where its size can't be checked, so [`compute_step_limit`] converts this budget to a limit on
+/// evaluation steps.
 const MAX_REPEATED_BYTES: usize = 1 << 30;
 
-/// Returns the error message for exceeding [`MAX_TEXT_BYTES`]. `action` starts the message, such as
+/// Returns the error message for exceeding [`MAX_TEXT_BYTES`]. `action` is the start of the message, such as
 /// `the template prints`.
 pub(super) fn text_limit_message(action: &str) -> String {
     format!("{action} more than the allowed {} MiB of text", MAX_TEXT_BYTES >> 20)
 }
 
-/// Returns the maximum number of evaluation steps (minijinja's fuel) for these templates. The limit allows files of
-/// several megabytes, but stops endless loops. Templates with long static text get fewer steps, because each step can
-/// print that text.
+/// Returns the maximum number of evaluation steps (minijinja's fuel) for the templates in `texts`. The limit allows
+/// several megabytes of output, but stops endless loops. One step can print a whole piece of static text, so the longer
+/// the longest piece, the lower the limit.
 pub(super) fn compute_step_limit<'t>(texts: impl Iterator<Item = &'t str>) -> u64 {
     let longest = texts.map(longest_static_text_length).max().unwrap_or_default();
     let steps = MAX_REPEATED_BYTES / longest.max(1);
@@ -43,8 +44,8 @@ fn longest_static_text_length(text: &str) -> usize {
         .unwrap_or_default()
 }
 
-/// Returns whether a filter would process or create a string or list that exceeds the size limits. The estimate of the
-/// size may be too high.
+/// Returns whether a filter's arguments or its result would exceed the size limits. The size of the result is
+/// estimated, and the estimate may be too high.
 pub(super) fn filter_call_exceeds_limits(filter: &str, arguments: &[Value]) -> bool {
     if arguments
         .iter()
@@ -107,8 +108,8 @@ fn string_argument(arguments: &[Value], index: usize) -> Option<&str> {
     arguments.get(index)?.as_str()
 }
 
-/// Returns the filter argument at position `index`, or else the keyword argument `name`, as a number. Returns 0 if
-/// neither is a number.
+/// Returns a numeric argument of a filter, passed either at position `index` or as the keyword `name`. Returns 0 if the
+/// argument is missing or not a number.
 fn number_argument(arguments: &[Value], index: usize, name: &str) -> usize {
     let value = arguments.get(index).and_then(Value::as_usize);
     value

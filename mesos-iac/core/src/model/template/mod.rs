@@ -1,18 +1,18 @@
 //! Strict template rendering. Values are never interpreted as templates.
 //!
-//! The output never contains the value of a secret. Instead, a template prints a *mark*: a placeholder that templates
-//! cannot forge. The output is then split into text and secrets at the marks. Filters and tests reject secrets, and
-//! also strings that contain a secret. Rendering fails if an operator is applied to a secret, or if the template alters
-//! a mark.
+//! The output never contains the value of a secret. Printing a secret writes a *mark* instead: a placeholder that
+//! templates cannot forge. After rendering, each mark is replaced with a reference to its secret. Rendering fails if
+//! the template alters a mark, applies an operator to a secret, or inspects a secret with a filter or test. Filters and
+//! tests treat a string that contains a secret like the secret itself.
 //!
-//! A template must not compare a string that contains a secret. minijinja has no hook for string operators, so such
-//! comparisons are detected indirectly. The template is rendered again with up to a hundred substitutes for the secret.
-//! The substitutes are strings that the template might compare the secret with. If the rest of the output changes, the
+//! A template must not compare a string that contains a secret, as in `'x' ~ secret == 'xy'`. minijinja has no hook for
+//! string operators, so such comparisons are detected indirectly. The template is rendered again with each of up to a
+//! hundred test strings in place of the secret, here including `y`. If that changes any other part of the output, the
 //! template is rejected. This check can miss a comparison with a computed string.
 //!
 //! The number of evaluation steps is limited, and a template prints at most 64 MiB. The same size limit applies to each
-//! filter result. It also applies to text that is accumulated in a namespace while looping over a list or range. The
-//! `~` operator can't be intercepted, so a recursive macro that doubles its text is not stopped.
+//! filter result, and to the text that a loop over a list or range collects in a `namespace()` object. The result of
+//! the `~` operator can't be checked, so a recursive macro that keeps doubling a string can exceed the limit.
 
 mod cache;
 mod environment;

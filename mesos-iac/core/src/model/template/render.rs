@@ -139,7 +139,8 @@ fn render_in_environment(
     }
 }
 
-/// Returns whether `error` or one of its causes is about exceeding the limit on evaluation steps.
+/// Returns whether `error` or one of its causes reports that the template ran out of evaluation steps (minijinja's
+/// fuel).
 fn is_out_of_fuel(error: &Error) -> bool {
     let first: &(dyn std::error::Error + 'static) = error;
     std::iter::successors(Some(first), |error| error.source())

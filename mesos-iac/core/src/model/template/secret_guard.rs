@@ -10,8 +10,8 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::atomic::{AtomicUsize, Ordering as Memory};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The character that encloses a mark. A mark is the placeholder that a template prints instead of a secret. This
-/// character is a Unicode noncharacter, so it never occurs in normal text.
+/// The character that encloses each mark (the placeholder that a template prints instead of a secret). It is a Unicode
+/// noncharacter, so it never occurs in normal text.
 const MARK_DELIMITER: char = '\u{10FFFF}';
 
 /// The maximum number of Jinja `namespace()` objects whose size is tracked during one rendering.
@@ -43,10 +43,10 @@ impl PrintableSecret {
 /// a secret or exceeds a size limit.
 #[derive(Debug)]
 pub(super) struct Guard {
-    /// A random number that is included in each secret's placeholder (its mark), so that templates can't forge a
-    /// placeholder.
+    /// A random number that is part of the placeholder for each secret, so that templates can't forge a placeholder.
     nonce: u64,
-    /// The test value that replaces all secrets. If `None`, secrets are printed as placeholders (marks).
+    /// The value that replaces every secret in a test rendering. `None` in a normal rendering, which prints
+    /// placeholders for secrets.
     stand_in: Option<Value>,
     /// The secrets printed so far. Each placeholder (mark) in the output contains an index into this list.
     marked: Mutex<Vec<PrintableSecret>>,
@@ -131,8 +131,8 @@ impl Guard {
         namespaces.push(namespace.clone());
     }
 
-    /// Adds `bytes` to the total output, which is checked against the size limit. Output that is captured in a string
-    /// counts too.
+    /// Adds `bytes` to the count of printed bytes, and checks the size limit. The count includes text that is printed
+    /// inside a macro or a `set` block.
     ///
     /// # Errors
     /// The limit is exceeded.
@@ -169,7 +169,8 @@ impl Guard {
             .flatten()
     }
 
-    /// Returns a description if the value is a secret, or a string that contains one. Does not search lists and maps.
+    /// Returns a description of `value` if it is a secret or a string that contains a secret. Does not search lists and
+    /// maps.
     pub(super) fn describe_if_secret(&self, value: &Value) -> Option<String> {
         if let Some(secret) = value.downcast_object_ref::<SecretReference>() {
             return Some(secret.source().describe());
@@ -311,8 +312,8 @@ impl Object for SecretReference {
     }
 }
 
-/// A list in a template. It checks the size limits whenever an item is read, so that a loop over it cannot build up
-/// unlimited text.
+/// A list in a template. Reading an item checks the size of the template's `namespace()` objects. A loop over the list
+/// therefore cannot collect unlimited text in a namespace.
 #[derive(Debug)]
 struct GuardedList {
     items: Vec<Value>,

@@ -94,8 +94,8 @@ pub fn template_value<T: Serialize + ?Sized>(field: &str, value: &T) -> Result<s
     serde_json::to_value(value).map_err(|error| Error::message(format!("cannot serialise field `{field}`: {error}")))
 }
 
-/// An entry in the registry of all templates in a program. `testing::render_every_template` uses the registry to find
-/// them.
+/// An entry in the registry of all templates in a program. `testing::render_every_template` finds the templates through
+/// this registry.
 #[derive(Debug, Clone)]
 pub struct TemplateRegistration {
     /// The template.

@@ -11,8 +11,8 @@ const MAX_STAND_INS: usize = 100;
 /// another string.
 ///
 /// The result includes an empty string, a long string that sorts last, the strings in `context`, and the template's
-/// string literals. If one literal is a prefix or suffix of another, the result also includes the remainder of the
-/// longer literal.
+/// string literals. If one literal starts or ends with another, the result also includes the rest. For example,
+/// `'x' ~ secret == 'xy'` yields `y`.
 pub(super) fn string_stand_ins(
     source: &TemplateSource,
     context: &[(&'static str, serde_json::Value)],
@@ -42,7 +42,8 @@ pub(super) fn string_stand_ins(
     stand_ins
 }
 
-/// Returns test numbers to substitute for a secret, because a test string would not reveal a comparison with a number.
+/// Returns test numbers to substitute for a secret, in order to detect whether the template compares the secret with a
+/// number. Test strings would not reveal that.
 ///
 /// The result includes `i64::MIN` and every integer that occurs in the template or in `context`. It also includes `0`
 /// and `1`, which compare equal to `false` and `true`.
