@@ -70,7 +70,8 @@ impl FakeCluster {
         Ok(self)
     }
 
-    /// Changes the systems of the matching hosts, for example to add files or to define the output of commands.
+    /// Applies `change` to the `FakeSystem` of each matching host, for example to add files or to define the output of
+    /// commands.
     #[track_caller]
     pub fn prepare(&mut self, pattern: &str, change: impl Fn(FakeSystem) -> FakeSystem) -> &mut Self {
         let names = self.find_matching_hosts(pattern);
@@ -87,7 +88,8 @@ impl FakeCluster {
         self
     }
 
-    /// Restricts the next run to a resource or to `role=NAME`, like `--only`. Each further call adds to the selection.
+    /// Restricts the next run to one resource or role, like `--only`. A role is written as `role=NAME`. Call this
+    /// method again to select more.
     ///
     /// # Panics
     /// Panics if no host has such a resource or role.
@@ -120,7 +122,8 @@ impl FakeCluster {
         self
     }
 
-    /// Sets the number of unavailable hosts that rolling updates ignore in the next run, like `--allow-down`.
+    /// Makes the next run leave out this many unavailable hosts per role when a rolling update counts how many hosts
+    /// are down, like `--allow-down`.
     pub const fn allow_down(&mut self, hosts: usize) -> &mut Self {
         self.settings.turns.allowed_down = hosts;
         self
@@ -241,8 +244,8 @@ impl FakeCluster {
     }
 }
 
-/// Creates a simulated host with placeholder values for the secrets that its rolling updates use. [`FakeHost::new`]
-/// alone covers only the secrets in the catalog.
+/// Creates a simulated host with a placeholder value for each of its secrets. [`FakeHost::new`] covers the secrets in
+/// the catalog, and this function adds those that rolling updates use.
 fn create_host(compiled: &Compiled, host: &CompiledHost) -> FakeHost {
     let mut fake = FakeHost::new(host);
     let entries = compiled

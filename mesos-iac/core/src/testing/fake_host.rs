@@ -158,9 +158,8 @@ pub(super) fn with_placeholder_secret(system: FakeSystem, secret: SecretSource) 
 ///
 /// `prepare` can change each host before the first run, for example to add files or define the results of commands.
 ///
-/// The check ignores resources whose result is unknown, such as commands for which `prepare` defines no result. A
-/// command that is defined with `.with_command` creates no files. To simulate a command that creates a file, use
-/// `.with_command_that_makes`.
+/// The check ignores resources whose result is unknown, such as commands for which `prepare` defines no result. Define
+/// a result with `.with_command`, or with `.with_command_that_makes` if the command should also create a file.
 ///
 /// # Errors
 /// The cluster does not compile, the first run fails, or the second run changes or refreshes something. The message

@@ -7,10 +7,11 @@ use std::sync::Arc;
 /// Renders all templates of the program with placeholder values, to find errors that occur only during rendering, such
 /// as an unknown filter.
 ///
-/// A placeholder prints as `1`, and acts both as a map with every field and as a list with one element.
+/// A placeholder prints as `1`. A template can also read any field of a placeholder, or loop over it as a list with one
+/// element.
 ///
-/// Returns the number of templates. Branches that the placeholders do not reach are not checked. To check such a
-/// branch, render a cluster that reaches it.
+/// Returns the number of templates. Only the branches that a template takes with the placeholder values are checked. To
+/// check another branch, render a cluster whose values lead to that branch.
 ///
 /// # Errors
 /// Returns a message that lists the failing templates with their source locations.

@@ -1,9 +1,10 @@
 //! Checks whether the SSH agent responds.
 //!
-//! libssh2 talks to the SSH agent with blocking calls, so an unresponsive agent stops the work on all hosts. This is
-//! common, for example when the connection of a forwarded agent hangs. libssh2 therefore uses an agent only after the
-//! agent has answered a test request in time. If an agent asks its user to confirm each signature, it still blocks all
-//! hosts until the user answers. Use [`Method::OpenSsh`](super::Method::OpenSsh) with such an agent.
+//! All hosts share one thread, and libssh2 blocks that thread while it waits for the SSH agent. An unresponsive agent
+//! would therefore stop the work on all hosts. Such agents are common: for example, the connection of a forwarded agent
+//! can hang. This module sends a test request first, and the agent is used only if it answers in time. The test does
+//! not help if the agent asks its user to confirm each signature: all hosts then wait for the user. Use
+//! [`Method::OpenSsh`](super::Method::OpenSsh) with such an agent.
 
 use std::io;
 use std::path::Path;

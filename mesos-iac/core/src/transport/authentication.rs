@@ -1,10 +1,10 @@
 //! Logs in through libssh2, using identity files and the keys of the SSH agent.
 //!
-//! By default, a server disconnects after six rejected keys, so the order of the keys matters. This module first tries
-//! the identity files whose keys are loaded in the SSH agent, then the other usable identity files, then the agent's
-//! remaining keys. OpenSSH instead tries all of the agent's keys before the files, which often ends with "Too many
-//! authentication failures". A certificate is tried before its key, because a server that accepts certificates often
-//! accepts nothing else.
+//! By default, a server disconnects after six rejected keys, so the order of the keys matters. OpenSSH tries all keys
+//! of the SSH agent first, which often ends with "Too many authentication failures". This module starts with the
+//! identity files whose keys are in the agent. It then tries the other identity files, and finally the agent's
+//! remaining keys. If a key has a certificate, the certificate is tried first, because a server that accepts
+//! certificates often accepts nothing else.
 
 use std::path::Path;
 

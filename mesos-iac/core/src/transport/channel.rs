@@ -1,9 +1,8 @@
 //! The streams and the exit status of a command on a host, independent of the transport.
 //!
-//! Each stream of a [`Channel`] connects the caller to an async task of the transport. Only that task talks to libssh2
-//! or to the `ssh` process, and it exchanges bytes with the caller through bounded queues. The caller can therefore use
-//! the three streams concurrently, and drop them in the middle of a read or write, without interrupting a libssh2
-//! operation.
+//! Only a background task talks to libssh2 or to the `ssh` process. The streams of a [`Channel`] just exchange bytes
+//! with that task through bounded queues. The caller can therefore use standard input, output and error concurrently.
+//! Dropping a stream in the middle of a read or write does not interrupt a libssh2 operation.
 
 use std::fmt;
 use std::io;
@@ -26,9 +25,9 @@ pub(super) const CHUNK_BYTES: usize = 32 * 1024;
 
 /// A command running on a host.
 ///
-/// Read or drop both `stdout` and `stderr`. A remote command blocks as soon as the buffer of one output is full, even
-/// while the other output is being read. Dropping all four fields abandons the command and closes its streams, which
-/// ends most programs. If the command runs through an `ssh` process, that process is killed.
+/// Read or drop both `stdout` and `stderr`: if either output stays unread, its buffer can fill up and block the remote
+/// command. Dropping all four fields abandons the command and closes its streams, which ends most programs. If the
+/// command runs through an `ssh` process, that process is killed.
 pub struct Channel {
     /// Standard input of the command. Shutting down or dropping this stream sends end-of-file. Writes are queued.
     /// Writes fail with [`io::ErrorKind::BrokenPipe`] once the command has ended.
@@ -166,9 +165,9 @@ impl Channel {
         captured
     }
 
-    /// Captures the output of a command, with a time limit. After `time_out`, closes standard input, which is expected
-    /// to stop the command, and waits up to `grace` for the command to end. Returns `None` if the command is still
-    /// running then. The returned boolean is true if the command ended before `time_out`.
+    /// Captures the output of a command that must stop when its standard input is closed. Closes standard input after
+    /// `time_out`, then waits up to `grace` for the command to end. Returns `None` if the command is still running.
+    /// Otherwise returns the output, and whether the command ended before `time_out`.
     ///
     /// # Errors
     /// The same as for [`Exit::wait`].
@@ -322,9 +321,9 @@ pub(super) struct OutputSender {
 }
 
 impl OutputSender {
-    /// Sends a chunk as soon as the queue has room. If the reader has been dropped, discards the chunk instead.
-    /// Otherwise, unread data would fill the SSH flow-control window that stdout and stderr share, and would block the
-    /// command.
+    /// Sends a chunk as soon as the queue has room, or discards the chunk if the reader has been dropped. The transport
+    /// must keep consuming such unwanted output. Left unread, the output would fill the SSH flow-control window that
+    /// stdout and stderr share, and block the command.
     pub(super) async fn send(&mut self, chunk: io::Result<Vec<u8>>) {
         if let Some(chunks) = &self.chunks
             && chunks.send(chunk).await.is_err()

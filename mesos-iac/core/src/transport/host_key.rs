@@ -17,9 +17,9 @@ pub struct HostKey {
 impl HostKey {
     /// Parses a key in wire format. Returns `None` if the first field is not a printable type name.
     ///
-    /// Only the type name is checked, so unknown key types are accepted. This is safe because keys are only compared
-    /// byte by byte here, never used for cryptography. A malformed key cannot equal the key with which a server has
-    /// authenticated itself.
+    /// Only the type name is checked, so unknown key types and malformed keys are accepted. This is safe because a
+    /// `HostKey` is never used for cryptography. It is only compared with the key that a server has authenticated with,
+    /// and a malformed key cannot equal that key.
     #[must_use]
     pub fn from_blob(blob: &[u8]) -> Option<Self> {
         let (length, rest) = blob.split_first_chunk::<4>()?;

@@ -1,8 +1,8 @@
 //! Checks the server's SSH version line before libssh2 reads it.
 //!
-//! libssh2 reads byte by byte until a line starts with `SSH-`. Its read loop does not return as long as input keeps
-//! arriving. A host that sends endless data without such a line would block the thread that all hosts share. This
-//! module therefore peeks at the first bytes. libssh2 gets to read those bytes only if they contain a version line.
+//! libssh2 reads from the server until a line starts with `SSH-`, and does not return while input keeps arriving. A
+//! host that sends endless data without such a line would therefore block the thread that all hosts share. To prevent
+//! this, this module peeks at the first bytes, and hands the connection to libssh2 only if they contain a version line.
 
 use std::io;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Connections through jump hosts.
 //!
-//! Each host has its own connection to its jump host. A shared connection would let one unresponsive host delay all
-//! other hosts, because libssh2 opens one channel at a time.
+//! Hosts behind the same jump host each open their own connection to it. On a shared connection, libssh2 would open
+//! only one tunnel at a time, so one unresponsive host would delay all others.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -25,9 +25,9 @@ use super::target::Target;
 /// connections are still unauthenticated (`MaxStartups`).
 const MAX_CONCURRENT_LOGINS: usize = 6;
 
-/// Identifies a jump host by its position in the chain of hops and by its endpoint. The position is needed because an
-/// endpoint can occur twice in one chain. Both logins to it would otherwise compete for the same semaphore permits and
-/// could deadlock.
+/// Key of a jump host: its position on the route, and its endpoint. The position gives a jump host that occurs twice on
+/// one route two separate semaphores. With a single semaphore, one login would hold a permit while waiting for the
+/// other login to get one, which could deadlock.
 type JumpHostId = (usize, String);
 
 /// Concurrency limit and recent results of the logins to one jump host.
@@ -35,8 +35,8 @@ struct JumpHostLogins {
     permits: Semaphore,
     /// Time of the last successful login.
     succeeded: Cell<Option<Instant>>,
-    /// Time and stage of the last login that timed out. A timeout is recorded only if no other login succeeded while
-    /// that login was in progress.
+    /// Time and stage of the last login that timed out. A timeout is not recorded if another login succeeded in the
+    /// meantime, because that success shows that the jump host is up.
     timed_out: Cell<Option<(Instant, Stage)>>,
 }
 
@@ -106,8 +106,8 @@ pub(super) async fn open_tunnel(jump: &Libssh2Session, target: &Target) -> Resul
 }
 
 /// Creates a pair of connected Unix sockets, because libssh2 needs a file descriptor for the tunnel. A local TCP port
-/// would let other users connect. One end is wrapped as a `TcpStream`, the type used for direct connections. This works
-/// because an SSH session makes no TCP-specific calls.
+/// would be open to all users of this machine. One end is wrapped as a `TcpStream`, so that it has the same type as a
+/// direct connection. The wrapping works because an SSH session makes no TCP-specific calls.
 fn socket_pair() -> io::Result<(TcpStream, UnixStream)> {
     let (inside, outside) = UnixStream::pair()?;
     Ok((TcpStream::from_std(OwnedFd::from(inside.into_std()?).into())?, outside))

@@ -4,18 +4,18 @@
 //! supports no patterns, treats a revoked key as unknown, and rejects a whole file if one line is invalid.
 //!
 //! **Names.** A line belongs to a host if it lists the host's address, or the host's name in the definition. Names are
-//! not resolved. For a port other than 22, a line lists the host as `[name]:port`. As in OpenSSH, a line with the plain
-//! name is accepted too if it has the presented key. If such a line has a different key, it is ignored, because that
-//! key may belong to another server on the same machine.
+//! not resolved. A host with a port other than 22 is listed as `[name]:port`. As in OpenSSH, a line without the port
+//! also counts for such a host, but only if the key matches. A different key on that line is not an error, because it
+//! may belong to another SSH server on the same machine.
 //!
-//! **Invalid input.** An unreadable file is an error, because it may revoke the key. Invalid lines about other hosts
-//! are ignored, as in OpenSSH; otherwise one typo would block all hosts. An invalid key or marker is an error if its
-//! line names the host being verified: the line may revoke the presented key, or contain the true key of the host. A
-//! malformed hashed host name could refer to any host, so it is an error in a `@revoked` line. An ordinary line with a
-//! malformed hashed name is ignored: at worst, the host is then unknown and rejected.
+//! **Invalid input.** An unreadable file is an error, because it might revoke the server's key. A line with an invalid
+//! key or marker is an error if it names the host being verified, because it might revoke the server's key or hold the
+//! true one. Invalid lines about other hosts are ignored, as in OpenSSH, so that one typo does not block all hosts. If
+//! a hashed host name is malformed, the line could be about any host. Such a line is an error if it is marked
+//! `@revoked`, and is otherwise ignored: at worst, the host is then rejected as unknown.
 //!
-//! **Certificates.** The client negotiates only plain host keys, so a `@cert-authority` line never makes a key valid.
-//! If such a line covers a host whose key is unknown, the error's hint mentions the line.
+//! **Certificates.** The client never requests host certificates, so `@cert-authority` lines are not used for
+//! verification. If a host is rejected as unknown although such a line matches it, the error's hint mentions the line.
 
 use std::fmt;
 use std::fs::File;
@@ -99,13 +99,12 @@ pub struct KnownHosts {
 pub struct HostRecords {
     /// Keys listed for the host's actual port: under `[name]:port`, or under the plain name if the port is 22.
     known: Vec<Record>,
-    /// Keys listed under the host's name without a port, if the host's port is not 22. A matching key is accepted, but
-    /// a mismatch is not reported as a changed key.
+    /// Keys listed under the host's plain name, although the host's port is not 22. The host may present one of these
+    /// keys. If it presents another key, these entries do not cause a "changed key" error.
     known_without_port: Vec<Record>,
     revoked: Vec<Record>,
     authority: Option<Place>,
-    /// Name under which the host is listed. Comes from the first valid entry that matches the host by name but not by
-    /// address.
+    /// Name from the first valid entry that lists the host by its name in the definition and not by its address.
     alias: Option<String>,
     has_address_entry: bool,
     searched: Vec<PathBuf>,
@@ -238,7 +237,7 @@ impl HostRecords {
     /// Checks the key that `target` presents.
     ///
     /// A key that is revoked for the host is always rejected. If the target has pinned keys, the key must be one of
-    /// them. Otherwise the known-hosts files must list the key for the host.
+    /// them. If it has none, the known-hosts files must list the key for the host.
     ///
     /// # Errors
     /// A [`HostKeyError`] if the key is rejected. The error includes the expected keys and the lines that list them, if
@@ -286,8 +285,9 @@ impl HostRecords {
         }
     }
 
-    /// Returns the types of the valid keys of `target` in order of preference, without duplicates. The handshake must
-    /// request these types first, because a server with several keys may otherwise present a key that is not known.
+    /// Returns the types of the known keys that are accepted for `target`, in order of preference and without
+    /// duplicates. The handshake must request these types first. Otherwise, a server with several keys may present one
+    /// that the known-hosts files do not list.
     #[must_use]
     pub fn known_types(&self, target: &Target) -> Vec<&str> {
         let mut types = Vec::new();
@@ -313,8 +313,8 @@ impl HostRecords {
         &self.revoked
     }
 
-    /// Returns the name under which the known-hosts files list the host. Returns `None` if they list the host's
-    /// address, or do not list the host.
+    /// Returns the host's name if the known-hosts files list the host only by that name. Returns `None` if they list
+    /// the host's address, or do not list the host.
     pub(super) fn alias(&self) -> Option<&str> {
         self.alias.as_deref().filter(|_| !self.has_address_entry)
     }
@@ -389,8 +389,8 @@ mod tests {
         }
     }
 
-    /// Verifies the test key `K1` for `target` against the known-hosts `text`. Returns a label for the result, such as
-    /// "ok" or "revoked".
+    /// Simulates `target` presenting a fixed Ed25519 test key, and verifies that key against the known-hosts `text`.
+    /// Returns a label for the result, such as "ok" or "revoked".
     fn verdict(text: impl AsRef<[u8]>, target: &Target) -> &'static str {
         let presented = key("ssh-ed25519", 1);
         match KnownHosts::from_text(text)

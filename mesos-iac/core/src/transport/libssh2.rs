@@ -56,8 +56,9 @@ pub struct Libssh2Session {
     /// Lock that is held while opening a channel and starting its command. Without the lock, commands that start at the
     /// same time on one connection sometimes fail, because libssh2 mixes up their responses.
     pub(super) gate: Rc<Mutex<()>>,
-    /// A reference count that the session and its channels share. No value is ever sent: the channel tasks only watch
-    /// for the sender to be dropped, which means that the connection is unused.
+    /// Marker that keeps the connection open. The session and each of its channels hold a reference to this sender,
+    /// which never sends a value. When the last reference is dropped, the tasks that drive the channels notice that the
+    /// connection is unused.
     pub(super) in_use: Rc<watch::Sender<()>>,
 }
 
@@ -206,9 +207,10 @@ async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, TransportError> {
 
 /// Connects to the server and verifies its host key.
 ///
-/// A server may have several host keys, and presents the key of the type that the client prefers. This function
-/// therefore first requests the key types that the known-hosts files list. A pinned fingerprint does not reveal its key
-/// type. So if the presented key matches no pinned fingerprint, the function reconnects with each remaining key type.
+/// A server may have several host keys, and presents the one whose type the client prefers. This function therefore
+/// first requests the key types that the known-hosts files list. For a pinned key, the type may be unknown, because a
+/// fingerprint does not reveal it. So if the presented key is not pinned, the function reconnects and tries the other
+/// key types in turn.
 async fn connect_and_verify_host_key(
     target: &Target,
     records: &HostRecords,

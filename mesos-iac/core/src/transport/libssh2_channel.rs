@@ -1,11 +1,11 @@
 //! Drives each libssh2 channel in its own task. A channel runs one command or forwards one TCP connection.
 //!
-//! A libssh2 operation that would block must be repeated with the same arguments until it completes. An abandoned
-//! operation may leave a packet half sent, which blocks all other operations on the connection forever. If an operation
-//! is repeated with a shorter buffer, libssh2 reads past the end of that buffer and sends those bytes to the server.
-//! Therefore, no operation depends on the caller's futures or buffers. The channel's task finishes each operation with
-//! its own buffers, even after the caller has dropped the channel. There is one exception: if the whole connection is
-//! unused and the server does not respond, the task closes the connection.
+//! A libssh2 operation that would block must be repeated with the same arguments until it completes. If it is
+//! abandoned, a half-sent packet may block the connection forever. If it is repeated with a shorter buffer, libssh2
+//! reads past the buffer's end and sends those bytes to the server. The caller could cause either problem by dropping a
+//! future. The channel's task therefore runs all operations with its own buffers, and finishes them even after the
+//! caller has dropped the channel. The task gives up only if the connection is no longer used and the server does not
+//! respond, and then closes the connection.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -138,8 +138,8 @@ fn is_connection_lost(error: &ssh2::Error) -> bool {
 
 struct ChannelDriver {
     host: String,
-    /// The libssh2 channel. An operation borrows it only for one poll, so that several pending operations can take
-    /// turns.
+    /// The libssh2 channel. Each operation borrows the channel only while it is being polled, so a waiting operation
+    /// does not lock out the others.
     channel: RefCell<AsyncChannel<Wire>>,
     /// Locked while a packet is being sent on the channel.
     sending: Mutex<()>,
@@ -200,9 +200,9 @@ impl ChannelDriver {
         }
     }
 
-    /// Repeats an operation on the channel until it is finished. Between two attempts, other operations may use the
-    /// channel: for example, end-of-file can be sent while another operation waits for the command to end. libssh2
-    /// itself stores the state of unfinished operations.
+    /// Repeats an operation on the channel until it is finished. Each attempt calls `operation` anew, and libssh2
+    /// continues where the last attempt stopped. Between attempts, other operations may use the channel. For example,
+    /// end-of-file can be sent while this operation waits for the command to end.
     async fn poll_until_done<T>(
         &self,
         mut operation: impl AsyncFnMut(&mut AsyncChannel<Wire>) -> Result<T, async_ssh2_lite::Error>,

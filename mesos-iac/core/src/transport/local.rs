@@ -13,8 +13,9 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 /// Starts a shell command on this machine. `host` is the machine's name in the definition.
 ///
-/// The command does not inherit this process's environment, which may contain secrets. This matches the behavior over
-/// SSH. Dropping the channel does not kill the command, so an agent can finish its current resource.
+/// As over SSH, the command does not inherit this process's environment variables, which may contain secrets. Dropping
+/// the channel does not kill the command. If the command is the mesos-iac agent, it can therefore finish applying its
+/// current resource.
 pub(crate) fn exec_locally(host: &str, command: &str) -> Result<Channel, TransportError> {
     let mut shell = Command::new("/bin/sh");
     shell

@@ -1,21 +1,21 @@
 //! SSH connections to hosts.
 //!
-//! A [`Session`] runs commands on one host. A [`Channel`] holds the input, outputs and exit status of one command.
-//! There are two implementations: [`Method::Libssh2`] inside this process, and [`Method::OpenSsh`] with the user's own
-//! client. For libssh2, [`SshConfig`] reads `ssh_config` and returns the [`Route`] to a host, with its jump hosts.
+//! A [`Session`] runs commands on one host. A [`Channel`] holds the input, outputs and exit status of one command. A
+//! session uses either libssh2 inside this process ([`Method::Libssh2`]) or the user's `ssh` program
+//! ([`Method::OpenSsh`]). For libssh2, [`SshConfig`] reads `ssh_config` and returns the [`Route`] to a host, with its
+//! jump hosts.
 //!
-//! **Threading.** All in-process sessions live on one thread. [`run_on_ssh_thread`] starts that thread with a
-//! current-thread runtime and a `LocalSet`. OpenSSL initializes its tables on first use, and simultaneous first
-//! handshakes on several threads can crash a statically linked program. A single thread avoids this and is not slower.
-//! Sessions and channels are therefore not `Send`, and connecting with libssh2 on any other thread is an error. A run
-//! uses one local task per host.
+//! **Threading.** All libssh2 sessions run on one thread. OpenSSL initializes itself on first use, and a statically
+//! linked program can crash if several threads trigger that at once. A single thread avoids this and is not slower.
+//! [`run_on_ssh_thread`] starts the thread with a current-thread runtime and a `LocalSet`, and each host gets one task
+//! there. Sessions and channels are not `Send`, and connecting with libssh2 on any other thread is an error.
 //!
 //! **Host keys.** The host key is verified before any login data is sent. It must match a key that is pinned in the
 //! definition or listed in a known-hosts file. Otherwise the connection is rejected: see [`KnownHosts`]. The `trust`
 //! command is built from [`scan_host_key`] and [`append`].
 //!
-//! **Environment.** This module reads neither environment variables nor the home directory: [`SshOptions`] and
-//! [`LocalUser`] supply all settings. If an error contains output of a host, control characters in this output are
+//! **Inputs and errors.** This module reads neither environment variables nor the home directory: [`SshOptions`] and
+//! [`LocalUser`] supply all settings. If an error quotes the output of a host, control characters in this output are
 //! escaped.
 
 mod agent;

@@ -25,10 +25,10 @@ pub struct OpenSshSession {
 impl OpenSshSession {
     /// Validates the target and builds the arguments for `ssh`.
     ///
-    /// The OpenSSH client accepts the same host keys as the in-process transport. Pinned keys are passed as a
-    /// `KnownHostsCommand`, which requires OpenSSH 8.5. A fingerprint does not reveal the type of its key, so the
-    /// client cannot request that type. A server with several keys may then present an unpinned key, and the connection
-    /// fails. To avoid this, pin the key that the client prefers (Ed25519) or all keys, or add the pinned key to a
+    /// The OpenSSH client accepts the same host keys as the built-in client. Pinned keys are passed as a
+    /// `KnownHostsCommand`, which requires OpenSSH 8.5. A pin is only a fingerprint, so `ssh` does not know which key
+    /// type to request. A server with several keys may then present an unpinned key, and the connection fails. To avoid
+    /// this, pin all of the server's keys, pin the type that `ssh` prefers (Ed25519), or add the pinned key to a
     /// known-hosts file.
     ///
     /// # Errors

@@ -82,10 +82,10 @@ pub(super) fn build_ssh_arguments(
 
 /// Returns a `KnownHostsCommand` script that accepts only keys with a pinned fingerprint.
 ///
-/// The OpenSSH client does not pass the command through a shell, so the command starts `/bin/sh` itself. Its arguments
-/// are the fingerprint, the host name, the key type and the key. The script contains only constants and base64, so it
-/// needs no escaping. It also prints the pinned keys found in known-hosts files, so that the client prefers their key
-/// types.
+/// `ssh` runs the command without a shell, so the command starts `/bin/sh` itself. The script receives the presented
+/// key's fingerprint, the host name, the key type and the key. If the fingerprint is pinned, the script accepts the key
+/// by printing it as a known-hosts line. It also prints the pinned keys that the known-hosts files list, so that `ssh`
+/// requests their types first. The script needs no escaping, because it contains only constants and base64.
 fn pinned_keys_command(target: &Target, records: &HostRecords) -> Result<String, TransportError> {
     let pins = records.usable_pins(target);
     if pins.is_empty() {

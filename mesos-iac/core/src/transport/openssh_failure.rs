@@ -1,8 +1,8 @@
 //! Interprets the error output of the OpenSSH client after it exits with status 255.
 //!
-//! The client reports errors only as English sentences. This module searches for those sentences in standard error,
-//! which also contains the remote command's messages. If the remote command itself exits with 255 and prints such a
-//! sentence, it is therefore mistaken for a failed connection.
+//! The client reports errors only as English sentences on standard error, and this module searches for those sentences.
+//! The remote command writes to the same stream. A command that exits with 255 and prints such a sentence is therefore
+//! mistaken for a failed connection.
 
 use std::path::PathBuf;
 

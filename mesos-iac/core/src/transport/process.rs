@@ -13,8 +13,8 @@ use super::error::TransportError;
 /// Number of bytes at the end of standard error that are searched for the reason of a failure.
 const STDERR_TAIL_SIZE: usize = 16 * 1024;
 
-/// Time limit for reading standard error after the process has ended. A background `ssh` process that shares
-/// connections (`ControlPersist`) may keep the pipe open for hours.
+/// Time limit for reading standard error after the process has ended. With `ControlPersist`, `ssh` leaves a background
+/// process behind, which may keep the pipe open for hours.
 const STDERR_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Starts a process and returns a channel to it. When the process ends, `interpret` receives its exit status and the

@@ -15,8 +15,8 @@ pub struct Route {
     pub(super) keys: LoginKeys,
     /// Value of `HostKeyAlias`: the name to look up in known-hosts files instead of the address and port.
     pub(super) key_alias: Option<String>,
-    /// Name of the jump host as written in `ProxyJump`, if this route ends at a jump host. In that case, `target.host`
-    /// still names the final host.
+    /// Name of the jump host as written in `ProxyJump`, if this route leads only as far as a jump host. In that case,
+    /// `target` has the jump host's address, but `target.host` names the host behind the jump hosts.
     pub(super) jump_name: Option<String>,
     pub(super) jump: Option<Box<Self>>,
 }
@@ -65,8 +65,8 @@ impl Route {
         target
     }
 
-    /// Returns the target to look up in known-hosts files. The result differs from the route's own target if the route
-    /// ends at a jump host, or if `HostKeyAlias` is set.
+    /// Returns the target to look up in known-hosts files. This is the route's target, with two exceptions:
+    /// `HostKeyAlias` replaces the address and port, and a jump host is named as in `ProxyJump`.
     #[must_use]
     pub fn known_as(&self) -> Target {
         let mut target = self.target.clone();
@@ -105,7 +105,7 @@ impl Route {
     }
 
     /// Returns the key that the host presents, without verifying it. Prefers key types that the known-hosts files list
-    /// for the host. For jump hosts on the route, key verification and login take place as usual.
+    /// for the host. Any jump hosts on the way are still verified and logged in to.
     ///
     /// # Errors
     /// A [`TransportError`] that names the hop and the failed step.

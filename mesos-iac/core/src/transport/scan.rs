@@ -9,9 +9,9 @@ use super::target::{SshOptions, Target};
 /// Returns the key that a host presents. The user can then check the key, and the caller can record it with
 /// [`append`](super::append).
 ///
-/// The key is not verified, so the user must compare its fingerprint to rule out an impostor. No login takes place. If
-/// the server has several keys, the result is the one that the in-process transport prefers, with Ed25519 as the first
-/// choice. This function always connects directly. To go through jump hosts, use [`Route::scan_host_key`].
+/// This function neither logs in nor verifies the key, so the user must check the fingerprint to rule out an impostor.
+/// If the server has several keys, returns the one that the built-in client prefers (Ed25519 first). Always connects
+/// directly. To go through jump hosts, use [`Route::scan_host_key`].
 ///
 /// # Errors
 /// `Resolve`, `Connect`, `Handshake` or `TimedOut` if the connection fails. `NotOnSshThread` if called outside

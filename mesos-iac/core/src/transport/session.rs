@@ -18,8 +18,9 @@ pub enum Session {
 impl Session {
     /// Connects to a host.
     ///
-    /// [`Method::Libssh2`] connects, verifies the host key and logs in. [`Method::OpenSsh`] only checks the arguments:
-    /// each command opens its own connection, or shares one as configured in `ssh_config`.
+    /// With [`Method::Libssh2`], this function connects, verifies the host key and logs in. With [`Method::OpenSsh`],
+    /// it only validates its arguments. Each command later opens its own connection, or reuses one if `ssh_config`
+    /// enables connection sharing.
     ///
     /// # Errors
     /// A [`TransportError`] that names the failed step.
@@ -61,7 +62,8 @@ impl Session {
         }
     }
 
-    /// Closes the session and notifies the server. Dropping the session also closes it, but does not notify the server.
+    /// Closes the session and notifies the server. If the session is dropped instead, the server is not notified, and
+    /// the connection stays open until its last channel is dropped.
     pub async fn close(self) {
         match self {
             Self::Libssh2(session) => session.close().await,

@@ -23,8 +23,8 @@ pub struct Target {
     pub host_keys: Vec<Fingerprint>,
 }
 
-/// Settings that depend on the environment of the controller. The library reads neither environment variables nor the
-/// home directory, so the command-line interface fills in these settings.
+/// SSH settings that depend on the local user and machine. The command-line interface fills them in, because the
+/// library reads neither environment variables nor the home directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SshOptions {
     /// Known-hosts files. The command `trust` appends to the first file. Missing files count as empty.
@@ -85,13 +85,13 @@ impl Target {
         Ok(())
     }
 
-    /// Returns the login user that the definition sets. The default is `root`, which `ssh_config` may override.
+    /// Returns the login user, or `root` if none is set. Does not read `ssh_config`, which may override that default.
     #[must_use]
     pub fn login(&self) -> &str {
         self.user.as_deref().unwrap_or("root")
     }
 
-    /// Returns the port that the definition sets. The default is 22, which `ssh_config` may override.
+    /// Returns the port, or 22 if none is set. Does not read `ssh_config`, which may override that default.
     #[must_use]
     pub fn ssh_port(&self) -> u16 {
         self.port.unwrap_or(22)

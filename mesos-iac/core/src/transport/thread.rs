@@ -27,9 +27,9 @@ pub enum SshThreadError {
 /// Runs a future on a new thread named `ssh`, and blocks until the future returns its value. The thread uses a
 /// current-thread runtime and a `LocalSet`. Any sessions and tasks that remain at the end are dropped.
 ///
-/// `make` is called on the new thread, so the future need not be `Send`. Both `make` and the future may borrow from the
-/// caller. Within the future, use [`tokio::task::spawn_local`] to run one task per host. Anything that blocks the SSH
-/// thread blocks all hosts, so use the runtime's blocking threads for DNS lookups and file reads.
+/// `make` creates the future on the new thread, so the future need not be `Send`. Both `make` and the future may borrow
+/// from the caller. Within the future, use [`tokio::task::spawn_local`] to run one task per host. Anything that blocks
+/// the SSH thread blocks all hosts, so use the runtime's blocking threads for DNS lookups and file reads.
 ///
 /// # Errors
 /// [`SshThreadError::Start`] if the thread or its runtime cannot be created, [`SshThreadError::Panicked`] if the future

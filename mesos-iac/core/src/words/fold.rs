@@ -1,7 +1,8 @@
 use super::HostName;
 use std::collections::BTreeMap;
 
-/// Key for grouping host names by the text around their last number: `(prefix, suffix, has_no_number)`.
+/// Key shared by host names that differ only in their last number: `(prefix, suffix, has_no_number)`. The prefix and
+/// suffix are the text before and after that number.
 type GroupKey = (String, String, bool);
 
 /// Compresses a list of host names into patterns, such as `backend-0-[0-4],zk1`. The patterns expand to exactly the

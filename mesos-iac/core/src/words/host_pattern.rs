@@ -80,9 +80,9 @@ impl HostPattern {
         })
     }
 
-    /// Parses a shell-style (`fnmatch`) pattern, as used by the provisioning tool Stacki. Brackets contain a character
-    /// class: `[1-12]` means the range `1-1` plus the character `2`. Matching ignores case. Such a pattern can select
-    /// hosts, but not declare them.
+    /// Parses a shell-style (`fnmatch`) pattern, as used by the provisioning tool Stacki. Brackets match a single
+    /// character: `[1-12]` matches `1` or `2`, not the numbers 1 to 12. Matching ignores case. Such a pattern can
+    /// select hosts, but not declare them.
     ///
     /// # Errors
     /// A bracket is not closed or is empty, or a character is not allowed in host names.
@@ -301,9 +301,9 @@ fn parse_character_class(inside: &str) -> Result<PatternPart, String> {
 
 /// Returns whether the parts match the whole text.
 ///
-/// Instead of backtracking, the function records every position in the text at which the current part can end. The
-/// running time is therefore bounded by the pattern length times the text length, even if the pattern has many `*`
-/// wildcards.
+/// The function does not backtrack. It goes through the parts once, and tracks all prefixes of the text that the parts
+/// so far can match. The running time is therefore bounded by the pattern length times the text length, even with many
+/// `*` wildcards.
 fn matches_whole_text(parts: &[PatternPart], text: &str, ignore_case: bool) -> bool {
     // `ends[i]` is set if the parts so far can match `text[..i]`. Byte offsets are safe, because host names are ASCII.
     let mut ends = vec![false; text.len() + 1];

@@ -54,8 +54,8 @@ impl Mode {
 impl TryFrom<u32> for Mode {
     type Error = ModeError;
 
-    /// Converts a number to a mode. Rejects values above 0o777, to catch mistakes such as a decimal `644`. For set-ID
-    /// and sticky bits, use a string: `"1777"`.
+    /// Converts a number to a mode. Rejects values above `0o777`, to catch mistakes such as writing `644` for `0o644`.
+    /// For set-ID and sticky bits, use a string: `"1777"`.
     fn try_from(bits: u32) -> Result<Self, ModeError> {
         if bits > 0o777 {
             // Show both octal and decimal, because the user may have written either.

@@ -4,8 +4,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-/// Prefix of the field names that mesos-iac reserves in serialized data. For example, one reserved field marks a
-/// secret, and another lists the secret's formats.
+/// Prefix of the field names that mesos-iac reserves for itself in serialized data, such as `mesos_iac.secret`.
 pub const OWN_FIELDS: &str = "mesos_iac.";
 
 /// Field name that marks a serialized [`Secret`]. Searching for this name finds the secrets in any serialized value.
@@ -26,8 +25,8 @@ pub enum SecretSource {
     /// A command that prints the secret. The command runs on the same machine as the cluster program. One trailing
     /// newline is removed.
     Command(CommandLine),
-    /// A value that a host observes during the run. Plans and reports hide the value only if the observation is marked
-    /// as secret.
+    /// A value that is read on a host during the run. Unlike other secrets, this value is hidden in plans and reports
+    /// only if it was declared as secret.
     Observed(ValueRef),
 }
 

@@ -1,8 +1,8 @@
 //! Sets the SELinux labels of new files, directories and links.
 //!
-//! The kernel derives the label of a new path from its directory and its name. That label can be wrong, for example
-//! because files are created under temporary names. `matchpathcon` returns the label that the policy defines for the
-//! final path.
+//! The kernel labels a new path according to its directory and its name. That label can be wrong, for example because a
+//! file is created under a temporary name and then renamed. This module therefore asks `matchpathcon` which label the
+//! SELinux policy defines for the final path.
 
 use super::convert::{self, command};
 use super::errors::{kernel_error, path_error, reason};
@@ -25,8 +25,8 @@ const LABEL_XATTR: &str = "security.selinux";
 /// A program that SELinux allows systemd to start. The agent gets the same label as this program.
 const ORDINARY_PROGRAM: &str = "/bin/true";
 
-/// The copy of the mesos-iac agent that services run. It needs a special case, because SELinux policies would label
-/// this path as a library.
+/// Path of the mesos-iac agent that systemd services run. SELinux policies would label this path as a library, so the
+/// agent gets the label of `ORDINARY_PROGRAM` instead.
 const INSTALLED_AGENT: &str = "/usr/local/lib/mesos-iac/agent";
 
 /// Time limit of `matchpathcon`.
@@ -35,8 +35,8 @@ const TIME_OUT: Duration = Duration::from_secs(60);
 /// Maximum number of paths in one call of `matchpathcon`.
 const PATHS_PER_CALL: usize = 200;
 
-/// Set if SELinux is in enforcing or permissive mode. The check looks for `/sys/fs/selinux/enforce`, because
-/// `/sys/fs/selinux` itself can exist even while SELinux is disabled.
+/// `true` if SELinux is in enforcing or permissive mode. The check looks for the file `enforce`, because the directory
+/// `/sys/fs/selinux` can exist even while SELinux is disabled.
 static IS_ENABLED: LazyLock<bool> = LazyLock::new(|| Path::new("/sys/fs/selinux/enforce").exists());
 
 /// An SELinux label, with the path and file type that it was looked up for.
@@ -95,8 +95,8 @@ impl Files {
         }))
     }
 
-    /// Labels the directory `temp` and everything in it. Each entry gets the label for the path that it will have below
-    /// `destination`.
+    /// Labels the directory `temp` and everything in it, before `temp` is moved to `destination`. Each entry gets the
+    /// label for its final path.
     pub(super) fn label_tree(&self, temp: &AbsPath, destination: &AbsPath) -> Result<()> {
         if !self.can_label(destination) {
             return Ok(());
@@ -142,8 +142,8 @@ struct TreeEntry {
     kind: FileType,
 }
 
-/// Lists a directory and everything below it. Skips names that are invalid in an [`AbsPath`]; they keep the inherited
-/// label.
+/// Lists the directory `temp` and everything below it. Skips entries whose names are invalid in an [`AbsPath`], so
+/// those entries keep the label that they inherited from their directory.
 fn list_tree(temp: &AbsPath, destination: &AbsPath) -> std::io::Result<Vec<TreeEntry>> {
     let mut entries = Vec::new();
     let mut queue = vec![(temp.clone(), destination.clone())];
@@ -192,8 +192,8 @@ fn look_up_labels(paths: &[&AbsPath], kind: FileType) -> Result<Vec<Option<Label
     Ok(labels.collect())
 }
 
-/// Gives `program` the SELinux label of an ordinary executable, so that systemd may start it. SELinux forbids systemd
-/// to start a file that has the default label of `/var/lib`.
+/// Gives `program` the SELinux label of an ordinary executable. With the default label of files in `/var/lib`, systemd
+/// would not be allowed to start the program.
 pub(super) fn allow_as_service(program: &str) -> Result<()> {
     if !*IS_ENABLED {
         return Ok(());

@@ -1,19 +1,19 @@
 //! Prevents package installations from starting services.
 //!
-//! Maintainer scripts start, stop and restart services with `invoke-rc.d` and `deb-systemd-invoke`. Both call
-//! `/usr/sbin/policy-rc.d` if it exists, and do nothing if it exits with status 101. This module installs such a script
-//! for the duration of a transaction.
+//! The maintainer scripts of Debian packages control services with `invoke-rc.d` and `deb-systemd-invoke`. Both
+//! programs first run the script `/usr/sbin/policy-rc.d` if it exists, and do nothing if it exits with status 101. This
+//! module installs such a script while `apt-get` changes packages.
 //!
-//! The script denies service actions only while a lock is held. If a run is killed, the script that it leaves behind
-//! has no effect, and the next run removes the script.
+//! The script denies service actions only while the run holds a lock. A script that a killed run leaves behind
+//! therefore has no effect, and the next run removes it.
 //!
-//! `apt-get` inherits the lock. If the run is killed but `apt-get` continues, service actions stay denied until the
-//! transaction ends. apt closes the inherited descriptor before it starts dpkg, so maintainer scripts and daemons can't
-//! hold the lock.
+//! `apt-get` inherits the lock's file descriptor. If the run is killed but `apt-get` continues, service actions
+//! therefore stay denied until `apt-get` ends. Maintainer scripts and daemons can't keep the lock held, because apt
+//! doesn't pass the descriptor on to dpkg.
 //!
-//! If the host has its own `policy-rc.d`, that file isn't changed. Instead, the mesos-iac script is mounted over that
-//! file in a mount namespace that only `apt-get` and its child processes use. Mounts by maintainer scripts are also
-//! limited to this namespace.
+//! If the host has its own `policy-rc.d`, that file isn't changed. Instead, `apt-get` runs in a separate mount
+//! namespace, where the mesos-iac script is mounted over that file. As a side effect, anything that maintainer scripts
+//! mount is visible only in that namespace.
 
 use super::convert::{command, path};
 use super::errors::{kernel_error, path_error, reason};
@@ -80,8 +80,8 @@ enum DenialMethod {
     HostScript,
 }
 
-/// Waits while another program, such as unattended-upgrades, changes packages. Installing `policy-rc.d` any earlier
-/// would keep that program from starting or restarting services.
+/// Waits while another program, such as unattended-upgrades, changes packages. Call this before installing
+/// `policy-rc.d`, which would also keep that program from starting or restarting services.
 fn wait_for_other_transaction(files: &Files) -> Result<()> {
     let lock = files.root().external_path(&path("/var/lib/dpkg/lock-frontend")?)?;
     let Ok(file) = File::open(lock.as_path()) else {
@@ -107,8 +107,9 @@ impl<'a> ServicePolicyGuard<'a> {
     /// Prevents maintainer scripts from controlling services until the returned value is dropped.
     ///
     /// # Errors
-    /// The transaction of an interrupted run doesn't end, or the script can't be written. Also fails if the host has
-    /// its own `policy-rc.d` that allows service actions, and mount namespaces are unavailable.
+    /// Another package transaction doesn't end in time, or the `policy-rc.d` script can't be written. Also fails if the
+    /// host's own `policy-rc.d` allows service actions and can't be overridden, because mount namespaces are
+    /// unavailable.
     pub(super) fn begin(files: &'a Files, denied: DeniedActions) -> Result<Self> {
         wait_for_other_transaction(files)?;
         let lock = take_lock(files, denied)?;

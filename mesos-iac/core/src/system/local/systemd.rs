@@ -30,14 +30,15 @@ const CONTROL_TIME_OUT: Duration = Duration::from_secs(900);
 /// Number of journal lines in an error.
 const JOURNAL_LINES: u8 = 10;
 
-/// Time to watch a newly started service for failures, unless it becomes idle sooner. Watching is needed because
-/// systemd reports a successful start for most services even if the program exits at once.
+/// Time to watch a newly started service for failures. For most services, systemd reports a successful start even if
+/// the program exits at once. Watching ends early if the service becomes idle.
 const WATCH_TIME: Duration = Duration::from_millis(500);
 
 /// Time to watch a service after starting it, if the service had failed before.
 const WATCH_TIME_AFTER_FAILURE: Duration = Duration::from_secs(3);
 
-/// Interval between checks while watching a service. A service that sleeps for a whole interval may count as idle.
+/// Interval between checks while watching a newly started service. If its processes sleep from one check to the next,
+/// the service counts as idle, which can end the watch early.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Prefixes of the lines in which `systemctl` refers the user to the logs. Errors show the journal entries instead of
@@ -113,8 +114,8 @@ impl Systemd {
         })
     }
 
-    /// Performs an action on a unit and waits for it to finish. After a start or restart, watches the service for
-    /// failures. `watch` overrides the default watch time.
+    /// Performs an action on a unit and waits for the action to finish. After a start or restart, briefly watches
+    /// whether the service fails. If `watch` is set, it determines how long to watch.
     pub(super) fn control(&self, root: &Root, name: &str, action: UnitAction, watch: Option<Duration>) -> Result<()> {
         let state = self.unit_state(root, name)?;
         if !state.exists && action != UnitAction::Mask {
@@ -233,8 +234,8 @@ impl Systemd {
         }
     }
 
-    /// Reloads systemd if any unit file has changed since the last reload. `is_outdated` means that systemd has already
-    /// reported such a change.
+    /// Reloads systemd if any unit file has changed since the last reload. The caller sets `is_outdated` if systemd
+    /// itself has reported a changed unit file, which forces the reload.
     pub(super) fn reload_if_changed(&self, is_outdated: bool) -> Result<()> {
         match is_outdated || !UnitFilesDigest::current().is_loaded() {
             true => self.reload(),
@@ -293,8 +294,8 @@ impl Systemd {
         self.send_calls(&calls)
     }
 
-    /// Asks systemd for the state of a unit file. This is needed because older versions of systemd leave the
-    /// `UnitFileState` property empty for units without their own file.
+    /// Asks systemd for the state of a unit file, such as `enabled`. Reading the `UnitFileState` property is not
+    /// enough: older versions of systemd leave it empty for units without their own file.
     fn unit_file_state(&self, name: &str) -> Result<String> {
         match self.call_manager("GetUnitFileState", name)? {
             Some(Value::Text(state)) => Ok(state),
@@ -303,7 +304,8 @@ impl Systemd {
         }
     }
 
-    /// Calls a method whose only argument is a unit name. Returns `None` if systemd responds with an error.
+    /// Calls the method `member` of the systemd manager, with the unit `name` as the only argument. Returns `None` if
+    /// systemd responds with an error.
     pub(super) fn call_manager(&self, member: &str, name: &str) -> Result<Option<Value>> {
         let call = MethodCall {
             destination: SYSTEMD_BUS_NAME,
@@ -366,8 +368,8 @@ fn require_systemd() -> Result<()> {
     })
 }
 
-/// Connects to systemd's private socket, or to the system bus if that fails. The private socket requires root, but
-/// keeps working while the bus restarts.
+/// Connects to systemd's private socket, or to the system bus if that fails. The private socket is preferred because it
+/// keeps working while the bus restarts, but only root can use it.
 fn connect() -> Result<Connection> {
     require_systemd()?;
     Connection::connect_to_peer(Path::new("/run/systemd/private"), RESPONSE_TIME_OUT)
@@ -408,8 +410,8 @@ fn status_output(name: &str) -> Option<String> {
     ])
 }
 
-/// Runs a diagnostic command and returns its output, or `None` if it prints nothing. Ignores errors and the exit
-/// status, because the output only adds details to another error.
+/// Runs a command that collects details for an error message. Returns the output, or `None` if the command prints
+/// nothing. A failure of the command is ignored, because the details are optional.
 fn run_diagnostic<'w>(words: impl IntoIterator<Item = &'w str>) -> Option<String> {
     let Output { stdout, .. } = Call::new(&command(words).ok()?, RESPONSE_TIME_OUT).run().ok()?;
     let text = String::from_utf8_lossy(&stdout).trim_end().to_owned();

@@ -1,7 +1,7 @@
 //! Counts, changes and removes whole directory trees. Also reads and sets `chattr` flags.
 //!
-//! Each entry is accessed through the descriptor of its parent directory. As a result, links are never followed, and
-//! any file name works.
+//! Each entry is accessed by its name and the descriptor of its parent directory, not by a full path. This avoids
+//! following links, and works for any file name.
 
 use super::errors::{kernel_error, path_error};
 use super::files::{Files, open_without_side_effects};
@@ -15,7 +15,8 @@ use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-/// Maximum depth of a directory tree. The limit is needed because each level keeps a descriptor open.
+/// Maximum depth of a directory tree. The depth is limited because walking a tree keeps one file descriptor open per
+/// level.
 const MAX_DEPTH: usize = 256;
 
 /// An entry that a walk visits.

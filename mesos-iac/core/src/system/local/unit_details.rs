@@ -16,15 +16,15 @@ const SOCKET_INTERFACE: &str = "org.freedesktop.systemd1.Socket";
 /// `systemctl enable` creates.
 const ADMIN_UNIT_DIRECTORY: &str = "/etc/systemd/system";
 
-/// Unit directories of packages. They also hold the links with which packages add units to targets.
+/// Directories in which packages install their unit files, and the links that add those units to systemd targets.
 const PACKAGE_UNIT_DIRECTORIES: [&str; 2] = ["/usr/lib/systemd/system", "/lib/systemd/system"];
 
 impl Systemd {
-    /// Makes systemd read a unit that it has not loaded yet. Returns whether the unit's properties are now up to date.
+    /// Makes systemd load a new unit without reloading all other units. Returns whether the unit's properties are now
+    /// up to date.
     ///
-    /// This works only for a unit whose file is in [`ADMIN_UNIT_DIRECTORY`] and has an `[Install]` section. The
-    /// properties of other units may depend on generators or on the units that start them, and only a full reload
-    /// updates such properties.
+    /// Returns `false` unless the unit's file is in [`ADMIN_UNIT_DIRECTORY`] and has an `[Install]` section. Any other
+    /// unit needs a full reload, because its properties may depend on systemd generators or on the units that start it.
     pub(super) fn load_new_unit(&self, name: &str) -> bool {
         let file = format!("{ADMIN_UNIT_DIRECTORY}/{name}");
         let has_install_links = read_unit_text(&file, &[])
@@ -173,8 +173,8 @@ fn is_linked(directory: &str, unit: &str) -> bool {
         .any(|link| fs::symlink_metadata(link).is_ok())
 }
 
-/// Returns the links to `unit` in all `.wants`, `.requires` and `.upholds` directories, except those named in the
-/// argument `directories`.
+/// Returns the outdated links to `unit`. `directories` lists the directories that should link to the unit. A link in
+/// any other `.wants`, `.requires` or `.upholds` directory is outdated.
 fn find_outdated_links(unit: &str, directories: &[String]) -> Vec<AbsPath> {
     let names = fs::read_dir(ADMIN_UNIT_DIRECTORY)
         .into_iter()

@@ -1,8 +1,9 @@
 //! Detects unit files that systemd has not read yet.
 //!
-//! This module stores a digest of all unit files at each reload, because systemd's property `NeedDaemonReload` is not
-//! enough. That property misses a unit's first drop-in, and a new unit file that overrides a packaged one. It also
-//! covers only one unit, although starting a unit can start others, such as its requirements or a timer's service.
+//! To detect changes, this module stores a digest of all unit files whenever it reloads systemd. systemd's own property
+//! `NeedDaemonReload` is not enough: it stays false when a unit gets its first drop-in, or when a new file overrides a
+//! packaged unit file. The property also describes only one unit, but starting that unit can start others whose files
+//! have changed, such as its requirements or a timer's service.
 
 use super::cache::file_fingerprint;
 use crate::model::hex;
@@ -27,8 +28,8 @@ const SOURCES: [&str; 9] = [
     "/etc/crypttab",
 ];
 
-/// File with the digest of the unit files that systemd has loaded. It is in `/run`, because a boot reloads all units
-/// anyway.
+/// File with the digest of the unit files that systemd has loaded. The file is in `/run` and is lost at a reboot. That
+/// is harmless, because systemd then loads all units anyway.
 const DIGEST_FILE: &str = "/run/mesos-iac.units";
 
 /// A digest of the metadata of all unit files.
@@ -63,8 +64,8 @@ impl UnitFilesDigest {
     }
 }
 
-/// Adds the name and metadata of a directory entry to the digest. Descends two directory levels, which covers the
-/// drop-ins of units.
+/// Adds the name and metadata of a directory entry to the digest. For a directory, also adds its contents, two levels
+/// deep. That is enough to reach drop-ins such as `nginx.service.d/override.conf`.
 fn hash_entry(digest: &mut Sha256, parent: BorrowedFd<'_>, name: &OsStr, depth: u8) {
     // `statat` follows symbolic links here. So if a unit file is a link, editing the file that it points to changes the
     // digest.

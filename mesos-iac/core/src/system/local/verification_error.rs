@@ -7,8 +7,8 @@ use crate::words::{AbsPath, CommandLine};
 /// Maximum number of output lines in an error message.
 const MAX_LINES: usize = 10;
 
-/// Creates the error for a file that failed verification. The error quotes the relevant output, with the temporary path
-/// replaced by the final path.
+/// Creates the error for a file that its verify command rejected. The error quotes the command's output. The command
+/// checked a temporary file, so the error replaces that file's path with `path`.
 pub(super) fn verification_error(path: &AbsPath, command: &CommandLine, output: &Output) -> SystemError {
     let is_temp = |word: &&String| word.rsplit('/').next().is_some_and(is_temp_name);
     let temp = command.arguments().iter().find(is_temp);
@@ -44,8 +44,8 @@ pub(super) fn verification_error(path: &AbsPath, command: &CommandLine, output: 
     }
 }
 
-/// Returns at most [`MAX_LINES`] output lines. If the output is longer, prefers the last lines that mention the file,
-/// each with the line before it. Programs such as nginx print the cause of an error in that preceding line.
+/// Selects at most [`MAX_LINES`] lines of the output. If the output is too long, prefers the last lines that mention
+/// `path`. Also keeps the line before each of them, because programs such as nginx print the cause of an error there.
 fn relevant_lines<'l>(lines: &[&'l str], path: &AbsPath) -> Vec<&'l str> {
     let names_file = |line: &&str| line.contains(path.as_str());
     let start = match lines.iter().position(names_file) {

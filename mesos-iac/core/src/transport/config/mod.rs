@@ -1,8 +1,8 @@
 //! Reads the user's `ssh_config` for the built-in SSH client.
 //!
-//! The format is that of OpenSSH (`ssh_config(5)`). A keyword is ignored unless it affects the destination or the
-//! login. If an unsupported line could change the destination, it causes an error, but only for the hosts to which the
-//! line applies.
+//! The format is that of OpenSSH (`ssh_config(5)`). Only keywords that affect where to connect or how to log in are
+//! used. An unsupported line that could redirect the connection is an error, but only for the hosts to which the line
+//! applies.
 
 mod local_user;
 mod settings;
@@ -77,8 +77,8 @@ pub struct SshConfig {
 /// One host on a route: a jump host or the final host. Its `ssh_config` settings have not been applied yet.
 struct Hop<'h> {
     target: &'h Target,
-    /// Jump hosts that precede this host in a `ProxyJump` list. The connection passes through them first. If there are
-    /// any, this host's own `ProxyJump` setting is ignored.
+    /// Jump hosts to pass through before this host. For the host `c` in `ProxyJump a,b,c`, these are `a` and `b`. If
+    /// there are any, this host's own `ProxyJump` setting is ignored.
     after: &'h [Target],
     /// Number of hops from this host to the final host. 0 for the final host itself.
     depth: usize,
@@ -199,8 +199,8 @@ impl SshConfig {
         Ok(route)
     }
 
-    /// Returns the key files from the configuration, followed by those in `chosen`. If the configuration has no
-    /// `IdentityFile` line for the host, also appends the default key files.
+    /// Returns the key files from the configuration, followed by `chosen`, the key files from `SshOptions`. If the
+    /// configuration has no `IdentityFile` line for the host, also appends the default key files.
     fn identity_files(
         &self,
         settings: &Settings<'_>,
@@ -224,8 +224,9 @@ impl SshConfig {
         Ok(files)
     }
 
-    /// Returns the default known-hosts files, followed by the configured ones. The defaults are always included,
-    /// because the `trust` subcommand adds keys to the first of them, and both SSH transports must find those keys.
+    /// Returns the default known-hosts files, followed by the configured ones. The defaults are included even if
+    /// `UserKnownHostsFile` is set. The `trust` subcommand writes keys to the first default file, and both the built-in
+    /// client and OpenSSH must find those keys.
     fn known_hosts(&self, settings: &Settings<'_>, tokens: &[(char, &str)]) -> Result<Vec<PathBuf>, SshConfigError> {
         let mut files = self.user.default_known_hosts();
         if let Some(line) = settings

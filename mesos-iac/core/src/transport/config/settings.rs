@@ -24,8 +24,8 @@ pub(super) struct Settings<'c> {
     first: BTreeMap<Keyword, &'c Line>,
     pub(super) identity_files: Vec<&'c Line>,
     needs_final_pass: bool,
-    /// Address found in the first pass over the configuration. Set only if a second pass is needed, for example because
-    /// of `Match final`.
+    /// Address that the first pass over the configuration produced. Some lines, such as `Match final`, require a second
+    /// pass, which matches `Host` lines against this address. `None` until that second pass starts.
     final_address: Option<String>,
 }
 
@@ -78,8 +78,8 @@ impl<'c> Settings<'c> {
         Ok(settings)
     }
 
-    /// Returns the line that sets a keyword. A lookup of `ProxyJump` may return a `ProxyCommand` line, because the two
-    /// keywords share one entry.
+    /// Returns the line that sets a keyword. `ProxyCommand` lines are stored under the keyword `ProxyJump`, so a lookup
+    /// of `ProxyJump` may return either kind of line.
     pub(super) fn get(&self, keyword: Keyword) -> Option<&'c Line> {
         self.first.get(&keyword).copied()
     }
@@ -105,8 +105,8 @@ impl<'c> Settings<'c> {
         self.query.target.user.as_deref().unwrap_or(configured)
     }
 
-    /// Adds those of a file's `lines` that apply to the host. For an included file, `outer` says whether the `Host` or
-    /// `Match` block around the `Include` line applies.
+    /// Records the `lines` of one file that apply to the host. If the file is included from within a `Host` or `Match`
+    /// block, `outer` says whether that block applies to the host.
     fn add_file(&mut self, lines: &'c [Line], outer: BlockMatch<'c>) -> Result<(), SshConfigError> {
         let mut applies = outer;
         for line in lines {
