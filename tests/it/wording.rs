@@ -1,4 +1,5 @@
-//! Checks the wording of the sources and docs. Unclear phrases are rejected, and doubtful ones are limited per folder.
+//! Checks the wording of the sources and docs. Some phrases are rejected everywhere. Others are only discouraged, and
+//! may occur a limited number of times in each folder.
 
 use crate::support::repository;
 use std::collections::BTreeMap;
@@ -8,7 +9,8 @@ use std::{env, fmt, fs};
 /// Paths to skip. The programs of the first release are exempt because they must not change.
 const EXEMPT_PATHS: [&str; 3] = ["tests/released/programs", "tests/it/wording.rs", "target"];
 
-/// Maximum number of findings in each folder. Folders that are not listed allow none. Never raise a maximum.
+/// Maximum number of findings (uses of discouraged wording) in each folder. Folders that are not listed allow none.
+/// Never raise a maximum.
 const MAX_FINDINGS_BY_FOLDER: &[(&str, usize)] = &[
     (".", 1),
     ("docs", 11),
@@ -102,8 +104,9 @@ const REJECTED_PHRASES: [&str; 70] = [
     "in the end",
 ];
 
-/// Phrases that are sometimes the plainest choice. They are not rejected, but count toward the folder's maximum. The
-/// same applies to `is no` before a noun.
+/// Phrases that are discouraged but not rejected, because they are sometimes the plainest choice. Each use counts
+/// toward the folder's maximum number of findings. The words `is no` before a noun count too, but are matched
+/// separately.
 const DISCOURAGED_PHRASES: [&str; 37] = [
     "nobody",
     "owe",
@@ -150,7 +153,7 @@ const UNCLEAR_OPENINGS: [&str; 19] = [
     "So", "Says", "Say", "Tells", "Tell", "Told",
 ];
 
-/// Maximum length of a function's name. A longer name is a sentence, which belongs in a comment.
+/// Maximum length of a function's name. If a name needs more characters, move the details to a comment.
 const MAX_NAME_LENGTH: usize = 60;
 
 /// Function names longer than this count toward the folder's maximum number of findings.

@@ -76,8 +76,8 @@ impl Host {
             .unwrap()
     }
 
-    /// Applies an edition without interruption. Returns the number of restarts that this run performed because an
-    /// earlier run had left them pending.
+    /// Applies an edition without interruption. Returns how many restarts the run completed that an earlier run had
+    /// left pending.
     pub(crate) fn run(&self, edition: Edition) -> usize {
         let output = self.run_under_wrapper(edition, "env", &[]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -167,8 +167,8 @@ impl Host {
         fs::read_to_string(self.0.path().join(format!("etc/daemon-{daemon}/{number}.conf"))).ok()
     }
 
-    /// Asserts that a killed run has left no file partially written, and that only the owner can read any file that
-    /// contains the secret.
+    /// Asserts that a killed run has left no file partially written. Also asserts that every file containing the test's
+    /// secret is readable only by its owner.
     pub(crate) fn assert_no_damage(&self, editions: &[Edition], when: &str) {
         for daemon in 0..DAEMON_COUNT {
             for number in 0..FILES_PER_DAEMON {

@@ -1,11 +1,10 @@
 //! Tests recovery from a kill at every step of a run. Start it with `cargo test --test kills`; it needs `strace`.
 //!
-//! Each run applies a definition to a directory that simulates a host. `strace` kills the run at a system call that
-//! changes the disk, so the product needs no code for this test. The test checks the files left behind, and then
-//! repeats the run. The result must be the same as without the kill, and every daemon must have read the current files.
-//! The kill then moves to the next system call, until a run completes. A second scenario kills a run that applies an
-//! edited definition, and also the run that undoes the edit. In that case, a daemon may have read content that no
-//! longer exists.
+//! The test applies a definition to a directory that simulates a host, and `strace` kills the run at a system call that
+//! changes the disk. The product therefore needs no test hooks. The test checks the files left behind, and applies the
+//! definition again. The files must then be the same as after an uninterrupted run, and every daemon must have read
+//! them. This is repeated for each such system call. A second scenario kills two runs in a row: one that applies an
+//! edit, and one that undoes the edit. A daemon that has already read the edited files must then be restarted again.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -25,8 +24,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// System calls that change or sync the disk. `open` is omitted: it only creates an empty file, and a kill at the first
-/// write already tests that state.
+/// System calls that change or sync the disk. `open` is omitted: it can only leave an empty file, and killing the run
+/// at the first `write` to that file leaves the same state.
 pub(crate) const DISK_SYSCALLS: [&str; 18] = [
     "write",
     "pwrite64",
@@ -90,7 +89,8 @@ fn run_all_scenarios() -> ExitCode {
     }
 }
 
-/// Kills a run once at each system call that changes the disk, and checks each time that the next run recovers.
+/// Tests a kill at each system call that changes the disk, using a separate run for each kill. Checks each time that
+/// the next run recovers.
 fn kill_at_each_step(start: &Host, edition: Edition) -> Totals {
     let expected = start.copy();
     expected.run(edition);
@@ -127,12 +127,13 @@ fn sum_in_parallel<T: Sync>(items: &[T], count: impl Fn(usize, &T) -> Totals + S
     totals.into_inner().unwrap()
 }
 
-/// Distance, in steps, between the points at which `kill_change_and_its_revert` kills its second run.
+/// Number of steps from one tested kill point to the next, in the second run of `kill_change_and_its_revert`.
 const KILL_STRIDE: usize = 32;
 
-/// Kills two consecutive runs and checks the recovery. The first run applies `Edition::Second`, and is killed at each
-/// step of its restart phase. The second run goes back to `Edition::First`, and is killed once every `KILL_STRIDE`
-/// steps. The starting offset shifts with each kill of the first run, so that all steps are covered.
+/// Kills two consecutive runs and checks the recovery. The first run applies `Edition::Second`, and the second run goes
+/// back to `Edition::First`. For the first run, the test tries a kill at every step of the restart phase. For the
+/// second run, it tries only one in `KILL_STRIDE` steps. To cover the skipped steps too, it starts one step later for
+/// each new kill of the first run.
 fn kill_change_and_its_revert(first: &Host) -> Totals {
     let expected = first.copy();
     let steps = expected.trace_steps(Edition::Second);
@@ -163,8 +164,8 @@ fn kill_change_and_its_revert(first: &Host) -> Totals {
     count
 }
 
-/// Kills a run at one step, checks the files that are left, and repeats the run. Returns `None` if the run has no such
-/// step.
+/// Kills a run at the `nth` occurrence of the system call `call`, checks the files that are left, and repeats the run.
+/// Returns `None` if the run finishes before that occurrence.
 fn kill_and_check_recovery(start: &Host, expected: &Host, edition: Edition, call: &str, nth: usize) -> Option<Totals> {
     let when = format!("killed at call {nth} of {call}");
     let host = start.copy();

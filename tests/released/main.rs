@@ -1,8 +1,8 @@
 //! Compatibility tests: the public names, programs, state and saved plans of release 0.1.0 must keep working.
 //!
-//! `programs/` holds the examples of release 0.1.0. The example `stacki_mesos` generated `lab/` and `plan.json`. Never
-//! edit these files. In `lab/`, the host `backend-0-0` has a pending restart because a file could not be written. On
-//! `backend-0-1`, a run was killed after a change but before the resulting restart.
+//! `programs/` holds the examples of release 0.1.0. One of them, `stacki_mesos`, generated the host state in `lab/` and
+//! the saved plan `plan.json`. Never edit these files. Two hosts in `lab/` have a pending restart: on `backend-0-0` a
+//! file could not be written, and on `backend-0-1` a run was killed between a change and its restart.
 
 #![expect(
     clippy::unwrap_used,

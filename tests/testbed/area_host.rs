@@ -11,7 +11,8 @@ pub(crate) struct Host<'b> {
     pub(crate) name: &'static str,
     /// Names of all hosts in this host's test area.
     names: Vec<&'static str>,
-    /// Name of the attribute that selects the definition of a test case. The tests set it with `--set`.
+    /// Name of the attribute that selects which test case the cluster program declares, such as `test.case`. The tests
+    /// set the attribute with `--set`.
     selector: &'static str,
     program: Program<'b>,
 }

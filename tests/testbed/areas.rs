@@ -9,7 +9,8 @@ use std::process::{Command, ExitCode};
 use std::sync::Mutex;
 use std::time::Instant;
 
-/// Number of areas that run at the same time, per processor. With many more, slow tests exceed their time limits.
+/// Number of areas that run at the same time, per processor. A much higher number slows the tests down until some
+/// exceed their time limits.
 const AREAS_PER_PROCESSOR: usize = 6;
 
 /// Name and function of a test. The function receives the first host of the test's area.
@@ -45,8 +46,8 @@ impl Area {
         self
     }
 
-    /// Returns the tests whose full names contain one of `words`, or all tests if `words` is empty. An on-request area
-    /// returns no tests unless it was requested.
+    /// Returns the tests whose full names contain one of `words`, or all tests if `words` is empty. An area marked with
+    /// `on_request` returns no tests, unless `all_areas` is set or a word starts with the area's name.
     fn select_tests(&self, words: &[String], all_areas: bool) -> Vec<SelectedTest> {
         if !(self.runs_by_default || all_areas || words.iter().any(|word| word.starts_with(self.name))) {
             return Vec::new();
@@ -138,8 +139,8 @@ pub(crate) fn build_stripped_program(example: &str) -> Result<PathBuf, String> {
     build(example).and_then(strip)
 }
 
-/// Creates a stripped copy of the program and returns its path. A smaller file speeds up the tests, because each run
-/// hashes the program. It is also uploaded to each host, unless `cargo agent` has built a separate agent.
+/// Creates a stripped copy of the program and returns its path. A smaller file speeds up the tests: each run hashes the
+/// program, and uploads it to the hosts unless `cargo agent` has built a separate agent.
 fn strip(program: PathBuf) -> Result<PathBuf, String> {
     let copy = program.with_extension("stripped");
     match Command::new("strip").arg("-o").args([&copy, &program]).status() {

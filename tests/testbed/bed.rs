@@ -287,8 +287,8 @@ pub(crate) fn eventually(what: &str, limit: Duration, mut is_so: impl FnMut() ->
     }
 }
 
-/// A process that removes the hosts when its standard input closes, which happens even if the suite crashes. The
-/// process has its own process group, so that Ctrl-C does not stop it.
+/// A child process that removes the test hosts when the suite ends. The child waits for its standard input to close,
+/// which happens even if the suite crashes. It runs in its own process group, so that Ctrl-C does not stop it.
 struct Cleanup(Child);
 
 impl Cleanup {

@@ -1,8 +1,9 @@
-//! Benchmarks runs on test hosts. `bench.sh` creates the hosts and starts this program in their network.
+//! Benchmark of runs on test hosts. `bench.sh` creates the hosts and starts this program in their network.
 //!
-//! The benchmark times whole processes, and compares an `apply` of the reference workload with a baseline. The baseline
-//! connects to the same hosts with libssh2, logs in and runs `true`. Each result is the `apply` duration divided by the
-//! baseline duration. Two more baselines run `systemctl` instead of `true`, to show how much time is spent in systemd.
+//! The benchmark compares an `apply` of the reference workload with a baseline, which only logs in to the same hosts
+//! with libssh2 and runs `true`. Both are timed from process start to exit. Each result is the `apply` duration divided
+//! by the baseline duration. Two more baselines run `systemctl` instead of `true`, to show how much time is spent in
+//! systemd.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,

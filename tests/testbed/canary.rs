@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
-/// Secret values, one for each kind of source. The last value is harder to redact: it has several lines and surrounding
-/// spaces.
+/// Values of the secrets that come from an environment variable, a file and a command. The last value is harder to
+/// redact: it has several lines and surrounding spaces.
 const SECRET_VALUES: [&str; 3] = [
     "canary-environment-5e1f",
     "canary-file-a93c",
@@ -128,8 +128,8 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
 const ENABLE_CORE_DUMPS: &str =
     "printf '%s\\n' '* soft core unlimited' 'root soft core unlimited' >/etc/security/limits.d/canary.conf";
 
-/// Script that forces a core dump, to prove that the host can write one. If core dumps were disabled, the test could
-/// never fail.
+/// Script that forces a core dump, to prove that the host can write one. On a host that cannot, the test below would
+/// pass even if the agent allowed core dumps.
 const DUMP_CORE: &str = "mkdir -p /run/canary && cd /run/canary && ulimit -c unlimited && { sh -c 'kill -ABRT $$'; true; } && \
                        ls core* && rm -r /run/canary";
 

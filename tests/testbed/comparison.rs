@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Counts of resources and their outcomes, summed over all comparisons of a plan with its run.
+/// Counts of resources and their outcomes, summed over all comparisons of `plan` with `apply`.
 #[derive(Default)]
 pub(crate) struct Totals {
     catalogs: usize,

@@ -8,8 +8,8 @@ use std::path::Path;
 
 const PROCESSES: usize = 10;
 
-/// Number of times that the test repeats. One round is not enough: it has a 10 % chance of missing a bug that crashes
-/// one process in five.
+/// Number of times that the test repeats. If a bug crashes one process in five, a single round of ten processes misses
+/// the bug 10 % of the time.
 const ROUNDS: usize = 5;
 
 /// Starts [`PROCESSES`] copies of `program` at once, and returns how many fail. Each copy connects to all hosts.

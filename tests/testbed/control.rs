@@ -138,7 +138,8 @@ fn parse_host_names(arguments: &[&str]) -> Result<Vec<HostName>> {
     Ok(names)
 }
 
-/// Starts hosts, each given as `NAME` or `NAME:LAYER…`. A new host without layers uses the base image.
+/// Starts hosts, each given as `NAME` or `NAME:LAYER…`, where the layers make up the host's image. If no layer is
+/// given, an existing host keeps its image and a new host gets the base image.
 fn start_hosts(lab: &Lab, arguments: &[&str]) -> Result<()> {
     let (hosts, layers): (Vec<&str>, Vec<&str>) = arguments
         .iter()

@@ -192,7 +192,8 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
 
 const ANSIBLE_HOSTS: [&str; 5] = ["master-1", "master-2", "master-3", "slave-1", "slave-2"];
 
-/// Script that turns off packet forwarding in Docker. Docker is not permitted to enable forwarding inside a container.
+/// Script that stops Docker from enabling packet forwarding. The test hosts are containers, in which Docker lacks the
+/// permission to do so.
 const DISABLE_DOCKER_FORWARDING: &str = "mkdir -p /etc/docker && \
      echo '{\"ip-forward\": false, \"iptables\": false, \"bridge\": \"none\"}' >/etc/docker/daemon.json";
 

@@ -21,11 +21,12 @@ const SUITE_ADDRESS: &str = "198.18.0.1";
 /// Ports of the simulated tasks.
 const TASK_PORTS: std::ops::RangeInclusive<u16> = 31000..=31004;
 
-/// Interval at which the bridge copies Marathon's tasks to HAProxy's configuration. It must match the interval in the
-/// cluster definition.
+/// Interval at which the bridge (the program that copies Marathon's tasks to HAProxy's configuration) runs. The value
+/// must match the interval in the cluster definition.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Maximum time for a change to reach HAProxy: the update interval, plus timer inaccuracy, plus one bridge run.
+/// Maximum time for a change in Marathon to reach HAProxy. It allows for `UPDATE_INTERVAL`, a late timer, and the
+/// duration of the update itself.
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Host that serves apps by port.

@@ -1,4 +1,4 @@
-//! Tests that kill the agent or disconnect the network at random moments of a run. The repeated run must complete the
+//! Tests that kill the agent or disconnect the network at random moments of a run. The next run must complete the
 //! changes and leave no temporary files or stray processes behind.
 
 use crate::bed::{Bed, eventually, rounds};

@@ -12,9 +12,9 @@ pub(crate) struct Answers {
     /// Task list in the text format of `GET /v2/tasks`. With `None`, the server responds with status 503, as Marathon
     /// does when it has no leader.
     pub(crate) tasks: Option<String>,
-    /// JSON body of the response to `GET /v2/apps`, without tasks. If the body contains `"version":"0.7"`, the server
-    /// lists tasks only as plain text. Otherwise the server rejects requests for plain text, as Marathon 1.10 and later
-    /// do.
+    /// JSON body of the response to `GET /v2/apps`, without tasks. The body also selects which Marathon version is
+    /// simulated. If it contains `"version":"0.7"`, the server lists tasks only as plain text. Otherwise the server
+    /// rejects requests for plain text, as Marathon 1.10 and later do.
     pub(crate) apps: String,
     /// Leader address that `GET /v2/leader` returns. With `None`, the server answers 404.
     pub(crate) leader: Option<String>,

@@ -1,5 +1,5 @@
-//! Tests the rolling updates of the role library on hosts that already run an example. ZooKeeper is real. Mesos and
-//! Marathon are simulated by fixtures that respond to health checks and drain requests.
+//! Tests the rolling updates of the role library on hosts to which an example has already been applied. ZooKeeper is
+//! real. Mesos and Marathon are simulated by fixtures that respond to health checks and drain requests.
 
 use crate::bed::eventually;
 use crate::program::Report;

@@ -80,8 +80,8 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
     totals.into_inner().unwrap().to_string()
 }
 
-/// Picks three drift commands based on `seed`. The test runs them before it plans the catalog generated from the same
-/// seed.
+/// Picks three of the `DRIFT_COMMANDS`, based on `seed`. The test runs them to change the host by hand before each
+/// random catalog is planned.
 fn select_drifts(seed: u32) -> impl Iterator<Item = &'static str> {
     let at = move |step: u32| (seed.wrapping_mul(2_654_435_761) >> (step * 7 + 3)) as usize % DRIFT_COMMANDS.len();
     (0..3).map(move |step| DRIFT_COMMANDS[at(step)])

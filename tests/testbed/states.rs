@@ -7,8 +7,8 @@ use std::time::Duration;
 
 const STATE_DIRECTORY: &str = "/var/lib/mesos-iac";
 
-/// Waits until `host` runs `sleep` with exactly `seconds` as its argument. Matching the argument excludes the short
-/// sleeps that occur during an agent upload.
+/// Waits until `host` runs `sleep` with exactly `seconds` as its argument. Waiting for any `sleep` could return too
+/// early, because uploading the agent also runs short sleeps.
 fn wait_for_sleep(suite: &Suite, host: &str, seconds: u32) {
     let asleep = format!("pgrep --full --exact 'sleep {seconds}'");
     eventually("the slow step", Duration::from_secs(20), || {

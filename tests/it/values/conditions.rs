@@ -25,7 +25,8 @@ const CONDITIONS: [(ConditionBuilder, &[i32]); 14] = [
 ];
 const NUMBERS: [i32; 4] = [-1, 9, 10, 21];
 
-/// Returns a cluster with one conditional block per condition. Each block writes the index of its condition to `/out`.
+/// Returns a cluster that tests `conditions` on the number in `/in`. If a condition is true, the host writes the index
+/// of that condition to `/out`.
 fn cluster_with_branches(
     conditions: impl Fn(&Observed<i32>) -> Vec<ObservedCondition> + Send + Sync + 'static,
 ) -> Cluster {

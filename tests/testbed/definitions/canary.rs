@@ -4,8 +4,8 @@
 use mesos_iac::prelude::*;
 use std::process::ExitCode;
 
-/// One secret from each kind of source. If `leaks` is set, the role adds a command that prints the secrets and then
-/// fails.
+/// Attributes with one secret each from an environment variable, a file and a command. Setting `leaks` adds a command
+/// that prints the secrets and then fails.
 #[derive(Attributes)]
 #[attributes(prefix = "canary")]
 struct Canary {

@@ -4,8 +4,8 @@
 //! - `files`: only `file` resources, which is the baseline;
 //! - `mix`: all of [`MIX`], as on a large host with applications and their databases;
 //! - `local`: 1,001 resources of [`LOCAL`], which are checked without querying a server;
-//! - the name of a group: several copies of that group's resources. If the first run of a group is too slow, fewer
-//!   copies are used, and `file` resources make up the rest.
+//! - the name of a group, such as `postgres`: several copies of that group's resources. Groups that are slow to create
+//!   get fewer copies, and are filled up to 1,000 with `file` resources.
 //!
 //! `bench-kinds-host.sh` prepares the files, packages and repositories that the resources use.
 
@@ -17,8 +17,8 @@ const RESOURCE_COUNT: usize = 1000;
 /// A series of similar resources: their count, and a function that declares one of them, given its index.
 type Series = (usize, fn(&mut Cx<'_>, usize));
 
-/// A group of resources, as `(name, copies, series)`. `copies` multiplies the resources when the group is benchmarked
-/// alone.
+/// A group of resources, as `(name, copies, series)`. When the group is benchmarked alone, the count of each series is
+/// multiplied by `copies`.
 type Group = (&'static str, usize, &'static [Series]);
 
 macro_rules! series {
@@ -29,8 +29,8 @@ macro_rules! series {
     };
 }
 
-/// The groups that make up the workload `mix`. The number in each row is a multiplier that applies only if the group is
-/// benchmarked alone. Series with a single resource are not multiplied.
+/// The groups that make up the workload `mix`. `mix` itself ignores the number in each row. When a group is benchmarked
+/// alone, that number multiplies the count of each series that has more than one resource.
 const MIX: &[Group] = &[
     ("edits", 4, EDITS),
     ("accounts", 5, ACCOUNTS),
@@ -57,7 +57,8 @@ const LOCAL: &[Group] = &[
     ("ufw", 1, UFW),
 ];
 
-/// The group of firewalld resources. It is not part of [`MIX`], because a host can have only one firewall.
+/// The group of firewalld resources. It is not part of [`MIX`], because `MIX` already uses ufw and a host can have only
+/// one firewall.
 const FIREWALLD: Group = (
     "firewalld",
     1,

@@ -42,7 +42,8 @@ impl Declares for Greeter {
     }
 }
 
-/// Defines the cluster. The host `foreign` is declared as Ubuntu, but tests give it the address of a Debian host.
+/// Defines the cluster. To test an OS mismatch, the host `foreign` is declared as Ubuntu, but tests give it the address
+/// of a Debian host.
 ///
 /// `LAB_HOST_KEY` contains a host key to pin for the first host. The key cannot be hard-coded, because `testbed.sh`
 /// generates new host keys.

@@ -28,8 +28,8 @@ impl Declares for Peers {
     }
 }
 
-/// Returns the arguments of a Terraform block that creates nothing. A host whose name ends in the number N gets the
-/// address 127.0.0.N.
+/// Returns the arguments of a Terraform block that creates no real machine. A host whose name ends in the digit N gets
+/// the address 127.0.0.N.
 fn fake_machine(machine: &MachineSpec, user_data: &str) -> serde_json::Value {
     let digit = machine.name.as_str().chars().last().unwrap_or_default();
     let user_data = format!("${{base64encode(\"{user_data}\")}}");

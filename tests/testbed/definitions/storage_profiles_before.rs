@@ -1,4 +1,5 @@
-//! The cluster of the example `storage_profiles`, with the Mesos release that it runs before the upgrade.
+//! The cluster of the example `storage_profiles`, but with the older Mesos 0.21. A test applies this cluster first, and
+//! then upgrades it with the example.
 
 #[path = "../../../examples/storage_profiles.rs"]
 #[expect(dead_code, unreachable_pub, reason = "only the definition of the example is used")]

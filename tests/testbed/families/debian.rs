@@ -212,7 +212,7 @@ fn lockout_by_ssh_socket_is_reverted(host: &Host<'_>) {
     assert_reverted(host, "moved_socket", 2201);
 }
 
-/// Applies a definition that moves SSH to another port, and verifies that the host reverts the change.
+/// Applies a definition that locks the test out by moving SSH to `port`, and verifies that the host reverts the change.
 fn assert_reverted(host: &Host<'_>, case: &str, port: u16) {
     host.program(case).run(&["apply", "--confirm", "5s"], 5);
     wait_for(host, "test ! -e /var/lib/mesos-iac/undo/armed.json");

@@ -1,5 +1,5 @@
-//! Tests on limited hosts. Some hosts, like CentOS 7, lack newer system calls and command-line options. Others refuse
-//! to start the agent.
+//! Tests on hosts with limitations. Some hosts imitate old systems like CentOS 7, which lack newer system calls and
+//! command-line options. Others refuse to start the agent.
 
 use crate::Test;
 use crate::host::Host;

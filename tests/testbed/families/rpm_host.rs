@@ -1,4 +1,5 @@
-//! Helpers that plan and apply resources on rpm hosts. `../definitions/families/rpm.rs` defines the resource syntax.
+//! Helpers that plan and apply resources on rpm hosts. The resources are given as a string, such as
+//! `httpd-like=2.4.62`. `../definitions/families/rpm.rs` parses that string.
 
 use crate::comparison::{Comparison, Totals, plan_of};
 use crate::host::Host;
@@ -74,8 +75,8 @@ impl<'b> Host<'b> {
         assert_eq!(self.installed_packages(), before);
     }
 
-    /// Removes all test packages with their files, and then installs `files` without mesos-iac. `files` is a
-    /// space-separated list of file name prefixes in the test repository.
+    /// Removes all test packages with their files. Then uses plain `rpm` to install the files in `/srv/rpm` whose names
+    /// start with one of the words in `files`.
     pub(crate) fn reset_packages_to(&self, files: &str) {
         self.sh(&format!(
             "systemctl disable --now httpd-like 2>/dev/null; systemctl reset-failed

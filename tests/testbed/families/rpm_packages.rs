@@ -137,8 +137,9 @@ fn unchanged_run_starts_no_package_tool(host: &Host<'_>) {
     assert_eq!(record_tool_calls_of_unchanged_run(host), "");
 }
 
-/// Checks that the agent calls `rpm` if the agent cannot read the package database directly. A placeholder file fakes a
-/// Berkeley DB database, because Debian's rpm cannot write the Berkeley DB and ndb formats.
+/// Checks that the agent falls back to `rpm` for a package database in the Berkeley DB or ndb format, which the agent
+/// cannot read itself. Debian's rpm cannot write these formats, so the test fakes a Berkeley DB database with a
+/// placeholder file.
 fn other_database_format_is_read_with_rpm(host: &Host<'_>) {
     host.sh("mkdir /srv/rpmdb; mv /var/lib/rpm/* /srv/rpmdb; echo '%_dbpath /srv/rpmdb' >/etc/rpm/macros.zz; echo x >/var/lib/rpm/Packages");
     assert_eq!(record_tool_calls_of_unchanged_run(host), "rpm\n");
@@ -364,8 +365,8 @@ fn build_empty_package(host: &Host<'_>, name: &str, version: &str, preamble: &st
     ));
 }
 
-/// Signs a new package with the key passed as `signer`, and adds the package to the repository named `own`. Definitions
-/// trust only the key named `vendor`.
+/// Signs a new package with the key named by `signer`, and adds the package to the repository `own`. Two keys exist:
+/// `vendor`, which the definitions trust, and `stranger`, which they do not.
 fn publish_signed_package(host: &Host<'_>, name: &str, signer: &str) {
     build_empty_package(host, name, "1", "");
     host.sh(&format!(

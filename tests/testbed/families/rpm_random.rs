@@ -92,8 +92,8 @@ const STEPS: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data
 const PRINT_STATE: &str = "rpm -qa 'victim*' | sort; rpm -V --nomtime victim victim-data; grep -r '' /var/lib/victim /etc/victim.conf | sort
     find /usr/share/victim* /etc/victim* /var/tmp/rpm-tmp* /var/lib/mesos-iac/rpm* | sort | sed 's/0-..$/0/' | uniq -c; pgrep -l 'dnf|zypper|rpm'; true";
 
-/// Command that kills all processes of the run. The next two commands kill only the package tools or only the agent.
-/// They expect the shell function `processes` to list the agent first, because the agent is the oldest process.
+/// Command that kills all processes of the run. The shell function `processes` lists the agent first, because it is the
+/// oldest process. `KILL_TOOL` and `KILL_AGENT` rely on this order to kill only the package tools or only the agent.
 const KILL_ALL: &str = "kill -9 $(processes)";
 const KILL_TOOL: &str = "kill -9 $(processes | sed 1d)";
 const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";

@@ -345,8 +345,8 @@ fn only_symlinks_owned_by_root_are_followed(host: &Host<'_>) {
     host.apply("docker-link");
 }
 
-/// Script that writes a registry server for one image, and defines the shell function `publish TEXT`, which replaces
-/// that image. The registry requires the login `robot:s3cr3t-t0ken`.
+/// Script that creates a container registry with one image. It also defines the shell function `publish TEXT`, which
+/// replaces the image with one that contains TEXT. The registry requires the login `robot:s3cr3t-t0ken`.
 const REGISTRY_SCRIPT: &str = r#"set -e; mkdir -p /srv/registry; cd /srv/registry
 publish() {
     echo $1 >stamp; tar -cf layer stamp; gzip -kf layer

@@ -19,21 +19,21 @@ pub(crate) struct LifeCycle<'a> {
 pub(crate) enum Pruning<'a> {
     /// Pruning undoes the changes that the resources made. The field is a script that verifies the result.
     Undoes(&'a str),
-    /// Pruning leaves the host unchanged. The output must give a reason for each resource kind, and each reason must
-    /// contain the text in this field.
+    /// Pruning leaves the host unchanged. For each resource kind, the output must explain why, with a reason that
+    /// contains the given text.
     Keeps(&'a str),
 }
 
 impl LifeCycle<'_> {
-    /// Plans and applies the definition, causes drift, plans and applies again, and finally prunes the resources. Each
-    /// resource kind that the first `apply` changes must be affected by the drift.
+    /// Plans and applies the definition, runs the `drift` script, plans and applies again, and finally prunes the
+    /// resources. Fails unless the second `apply` repairs every resource kind that the first one changed.
     #[track_caller]
     pub(crate) fn verify(&self, host: &Host<'_>) {
         self.verify_except(host, &[]);
     }
 
-    /// Like [`Self::verify`], but the drift does not have to affect `other_kinds`. Those kinds have their own life
-    /// cycle tests.
+    /// Like [`Self::verify`], but does not expect the resource kinds in `other_kinds` to drift. Those kinds have their
+    /// own life cycle tests.
     #[track_caller]
     pub(crate) fn verify_except(&self, host: &Host<'_>, other_kinds: &[&str]) {
         let case = self.case;

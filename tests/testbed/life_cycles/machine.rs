@@ -211,8 +211,8 @@ fn kernel_module_life_cycle(host: &Host<'_>) {
 }
 
 /// Script that attaches two image files as the loop devices `/dev/first` and `/dev/second`. It also configures LVM to
-/// write metadata without activating volumes, because the test hosts share the kernel's device mapper with the machine
-/// that runs the tests.
+/// write only metadata and never activate a volume. Test hosts share their kernel with the machine that runs the tests,
+/// so an active volume would appear on that machine too.
 const PREPARE_LVM: &str = r"set -e
 apt-get -qq --no-install-recommends install lvm2 xfsprogs
 echo 'global { activation = 0 } devices { obtain_device_list_from_udev = 0 }' >/etc/lvm/lvmlocal.conf

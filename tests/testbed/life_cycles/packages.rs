@@ -29,9 +29,9 @@ const RPM_TESTS: &[Test] = &[
     ("upgrade", rpm_upgrade_life_cycle),
 ];
 
-/// Shell functions for the tests. `deb NAME VERSION FIELDS [SCRIPT]` builds a package that contains a configuration
-/// file and a `postinst` script. That script records whether services are allowed to start. `publish` writes the
-/// repository index.
+/// Shell functions for the tests. `deb NAME VERSION FIELDS [SCRIPT]` builds a package with a configuration file. When
+/// installed, the package runs SCRIPT and records in `/run/policy` whether services are allowed to start. `publish`
+/// writes the repository index.
 const SHELL_FUNCTIONS: &str = r#"
 deb() {
     tree=$(mktemp -d); mkdir -p $tree/DEBIAN $tree/etc /srv/own; chmod 755 $tree
@@ -65,8 +65,8 @@ fn reset_and_run(host: &Host<'_>, script: &str) {
     ));
 }
 
-/// Returns a script that succeeds if the test packages match `packages` exactly. That argument lists each package's
-/// dpkg state, name and version, as in `ii app 2,rc web 2`.
+/// Returns a script that succeeds if dpkg lists exactly the test packages in `packages`. Each comma-separated entry has
+/// a dpkg state, a name and a version, as in `ii app 2,rc web 2`.
 fn package_check_script(packages: &str) -> String {
     format!(
         "test \"$(dpkg -l | awk '$2 ~ /^(app|web|local|library|extra|web-extra|rival)$/ {{ print $1, $2, $3 }}' | paste -sd,)\" = '{packages}'"

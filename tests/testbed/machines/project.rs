@@ -18,8 +18,8 @@ pub(crate) fn installed_tool_path(path: &str) -> PathBuf {
 /// A temporary directory that serves as the user's working directory and home directory. It contains an SSH key.
 pub(crate) struct Project {
     directory: TempDir,
-    /// Command prefix that selects the network namespace. The default namespace has no network access, so no tool can
-    /// reach a cloud provider.
+    /// Command prefix that selects the network namespace in which commands run. By default, each command gets a new
+    /// namespace without network access, so no tool can reach a cloud provider.
     pub(crate) network: Vec<String>,
     pub(crate) variables: Vec<(&'static str, String)>,
 }

@@ -125,8 +125,8 @@ impl<'b> Site<'b> {
         assert_eq!(self.unavailable_apps(), BTreeSet::new());
     }
 
-    /// Starts a request that stays open on an app until [`finish_request`] is called. HAProxy cannot retry this request
-    /// on another app.
+    /// Starts a POST request but withholds its body, so that an app keeps waiting until [`finish_request`] is called.
+    /// If that app stops, the request fails, because HAProxy cannot retry it on another app.
     fn start_request(&self) -> TcpStream {
         let mut stream = connect(&self.balancer, 80).unwrap();
         stream
@@ -293,7 +293,8 @@ impl ReleaseSeries<'_> {
     }
 
     /// Starts `apply`, and sends SIGKILL after `delay`. If `is_early` is set, the delay begins immediately. Otherwise
-    /// it begins when the availability of an app changes. Returns whether the signal ended the run.
+    /// it begins as soon as an app becomes unavailable or available again. Returns `false` if the run finished before
+    /// the signal.
     fn apply_and_kill_after(&mut self, delay: Duration, is_early: bool) -> bool {
         let before = self.site.unavailable_apps();
         let mut running = self.program().start(&["apply", "--format", "json"]);

@@ -1,5 +1,5 @@
-//! Tests the examples that read values from hosts during a run. All tests use the same hosts, so PostgreSQL has to be
-//! installed on only two hosts.
+//! Tests the examples that read values from hosts during a run. The tests share their hosts, which avoids installing
+//! PostgreSQL again for each test.
 
 use crate::Test;
 use crate::bed::eventually;

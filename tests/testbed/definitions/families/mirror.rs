@@ -1,5 +1,5 @@
-//! Defines a package mirror for the directory in `TESTBED_PACKAGES`. If the name of the test case is a URL, hosts
-//! download from that URL. Otherwise the mirror is served by the host whose name ends in `depot`.
+//! Defines a package mirror for the directory in `TESTBED_PACKAGES`. By default, hosts download from the host whose
+//! name ends in `depot`. With `--set families.case=URL`, they download from that URL instead.
 
 use crate::Selection;
 use mesos_iac::mirror::{Mirror, MirrorServer};

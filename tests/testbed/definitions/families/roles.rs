@@ -1,5 +1,5 @@
-//! Definitions that test the built-in roles and the examples on RPM-based hosts. The name of the test case is used as
-//! the release number of the Mesos package.
+//! Definitions that test the built-in roles and the examples on RPM-based hosts. Here, `--set families.case=N` selects
+//! the rpm release number N of the Mesos package.
 
 #[expect(dead_code, unreachable_pub, reason = "only the definition of the example is used")]
 #[path = "../../../../examples/photon_agents.rs"]

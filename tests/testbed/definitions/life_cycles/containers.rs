@@ -189,8 +189,8 @@ fn one_shot_container(script: &str) -> ContainerBuilder {
     job.command(["sh", "-c", script]).volume("/srv/state:/state")
 }
 
-/// Declares a one-shot container. Each run appends `version` to a log, and exits with the status stored in
-/// `/srv/state/status`.
+/// Declares a one-shot container. Each time the container runs, it appends `version` to a log and exits with the status
+/// stored in `/srv/state/status`.
 #[expect(clippy::unnecessary_wraps, reason = "a case returns a result")]
 fn declare_migration(cx: &mut Cx<'_>, version: &str) -> Result<()> {
     let version = cx.add(file("/srv/state/version").content(format!("{version}\n")));

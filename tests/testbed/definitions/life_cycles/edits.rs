@@ -5,8 +5,9 @@ use mesos_iac::prelude::*;
 
 const SSHD_CONFIG: &str = "/etc/ssh/sshd_config";
 const VERIFY_SSHD: [&str; 4] = ["/usr/sbin/sshd", "-t", "-f", "{}"];
-/// Validation command that rejects a file whose size setting is `huge`. `awk` assembles the error message at run time,
-/// so a test that searches for the message cannot accidentally match the command line.
+/// Validation command that rejects a file whose size setting is `huge`, with the message `invalid size huge`. The
+/// command does not contain that message literally. Otherwise a test that looks for the message could pass just because
+/// the command was printed.
 const VERIFY_SIZE: [&str; 3] = [
     "awk",
     r#"/huge/ { print "invalid size", $NF >"/dev/stderr"; exit 1 }"#,

@@ -46,8 +46,8 @@ pub(super) const CASES: &[Case] = &[
     case!("rpm-autoremove": package_autoremove(), package("httpd-like").absent()),
 ];
 
-/// Returns a secret with the value `hunter2 #x`. The command that prints the secret does not contain that value
-/// literally.
+/// Returns a secret with the value `hunter2 #x`. The command prints the value from two pieces, so that a test that
+/// searches for leaks of `hunter2` does not match the command itself.
 fn password() -> Result<Secret> {
     Secret::from_command(["printf", "hunter%s #x", "2"]).map_err(|error| Error::message(error.to_string()))
 }

@@ -1,5 +1,6 @@
-//! Two hosts for the reboot tests. Only the test cases `reboot-…` declare a reboot. A test triggers the reboot by
-//! creating a file on the host. In `reboot-rolling`, the second host acts as a load balancer and drains the first.
+//! Two hosts for the reboot tests. In the test cases `reboot-…`, a host reboots if the test has created a trigger file
+//! on it. In `reboot-rolling`, the second host also acts as a load balancer, and drains the first host while that host
+//! is updated.
 
 use super::Selection;
 use mesos_iac::prelude::*;
