@@ -1,8 +1,8 @@
 //! Drains the Mesos agent on this host before a rolling update changes the host, and reactivates the agent afterwards.
 //!
 //! Before a run starts a drain, it records the drain in a journal file on the host. If the run is interrupted, a later
-//! run reads the journal and ends the drain. Drains and maintenance windows that an operator started are not in the
-//! journal, so no run ends them.
+//! run reads the journal and reactivates the agent. A run ends only drains that are in the journal, so it never ends a
+//! drain or maintenance window that an operator started.
 
 use super::daemon_api::{Client, DaemonApi, Metrics};
 use crate::model::{Check, Converge, Diff, Error, FileWrite, ReadSystem, Result, Step, System, SystemError};
@@ -19,13 +19,14 @@ const JOURNAL_FORMAT: u32 = 1;
 const OPERATOR_API_PATH: &str = "/master/api/v1";
 const SCHEDULE_ENDPOINT: &str = "/master/maintenance/schedule";
 
-/// Extra time to wait after the grace period, so that Mesos frameworks can acknowledge that their tasks have ended.
+/// Extra time to wait for a drain after the tasks' grace period has expired. Mesos frameworks need this time to
+/// acknowledge that their tasks have ended.
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum time to wait for the Mesos agent to register with a newly elected master.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Time reserved for updating a host. A maintenance window is scheduled to last for the grace period plus this time.
+/// Time allowed for updating a drained host. A Mesos maintenance window covers the tasks' grace period plus this time.
 const MAINTENANCE_DURATION: Duration = Duration::from_secs(3600);
 
 /// Minimum delay between writing the maintenance schedule and reading it back to verify the change.
@@ -53,8 +54,8 @@ pub(crate) struct MesosDrain {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum DrainPhase {
-    /// Waits until the agent is registered with the leading master. This can take a while, because the masters are
-    /// updated just before the drain, and their update often triggers a leader election.
+    /// Waits until the agent is registered with the leading master. The run updates the masters just before the drain,
+    /// which often causes a leader election. The agent then needs time to register with the new leader.
     AwaitLeader,
     Start,
     AwaitTasks,
@@ -82,8 +83,8 @@ struct Journal {
     format: u32,
     /// ID of the Mesos agent, if it was drained with the API call `DRAIN_AGENT`.
     agent_id: Option<String>,
-    /// Machine and start time (Unix seconds) of the scheduled maintenance window. `None` if the drain does not use the
-    /// maintenance schedule.
+    /// Machine that the drain added to the Mesos maintenance schedule, and the start of its window in Unix seconds.
+    /// `None` if the drain does not use the schedule.
     window: Option<(Machine, u64)>,
 }
 
@@ -190,9 +191,9 @@ impl DrainStatus {
 }
 
 impl MesosDrain {
-    /// Reads the state of the local Mesos agent. Returns `None` if the agent is stopped, unregistered or older than
-    /// Mesos 0.25. Such an agent cannot be drained. These cases are not errors, so that a run can still repair or
-    /// upgrade the agent.
+    /// Reads the state of the local Mesos agent. Returns `None` if the agent cannot be drained because it is stopped,
+    /// unregistered or older than Mesos 0.25. An error in these cases would prevent the run from repairing or upgrading
+    /// the agent.
     fn read_drainable_agent(&self, system: &dyn ReadSystem) -> Result<Option<AgentState>> {
         let agent = match self.agent.connect(system) {
             Err(Error::System(SystemError::NotListening(_) | SystemError::Unknowable { .. })) => return Ok(None),
@@ -218,8 +219,8 @@ impl MesosDrain {
         self.has_drain_call && agent.capabilities.iter().any(|name| name == "AGENT_DRAINING")
     }
 
-    /// Connects directly to the leading master. A standby master would redirect requests to the leader, but credentials
-    /// are not forwarded in a redirect to another host.
+    /// Connects directly to the leading master. Going through a standby master does not work: the standby redirects to
+    /// the leader, and credentials are not forwarded in a redirect to another host.
     fn connect_to_leader<'s>(&self, agent: &AgentState, system: &'s dyn ReadSystem) -> Result<Client<'s>> {
         let named = || {
             let missing = || Error::message("the Mesos agent knows no leading master");
@@ -414,8 +415,8 @@ fn read_maintenance_windows(leader: &Client<'_>) -> Result<Vec<Json>> {
     Ok(array_items(&leader.get_json(SCHEDULE_ENDPOINT)?["windows"]).to_vec())
 }
 
-/// Removes the machine from the maintenance window that begins at `start`. Windows with other start times were created
-/// by an operator and stay unchanged.
+/// Removes the machine from the maintenance window that the drain scheduled, which is identified by its `start` time.
+/// Other windows stay unchanged, because an operator may have created them.
 fn remove_machine_from_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
     windows.retain_mut(|window| {
         let is_own = window["unavailability"]["start"] == to_nanoseconds_json(start);
@@ -430,9 +431,9 @@ fn remove_machine_from_window(windows: &mut Vec<Json>, machine: &Machine, start:
 /// Applies an idempotent `edit` to the maintenance schedule. Reads the schedule back afterwards, and retries if the
 /// edit was lost.
 ///
-/// Mesos can only replace the whole schedule, so the hosts of a batch may overwrite each other's edits. To notice a
-/// lost edit, each host waits a random time, long enough for concurrent requests to finish, and then reads the schedule
-/// again.
+/// The Mesos API only allows replacing the whole schedule, so hosts that drain at the same time may overwrite each
+/// other's edits. After writing, each host therefore sleeps until concurrent writes should have finished, plus a random
+/// delay. It then checks that its edit is still there.
 fn edit_schedule(leader: &Client<'_>, system: &dyn System, edit: impl Fn(&mut Vec<Json>)) -> Result<()> {
     for attempt in 1..=MAX_SCHEDULE_EDIT_ATTEMPTS {
         let started = Instant::now();

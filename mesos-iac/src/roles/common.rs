@@ -118,8 +118,8 @@ pub(super) fn check_plain_path(label: &str, path: &str) -> Result<()> {
     )))
 }
 
-/// Returns an error if the flag called `name` is set to a value other than `port`. Other roles connect to that port, so
-/// the daemon must listen on it.
+/// Checks that the flag `name`, if set, equals the role's `port`. Other roles connect to `port`, so the flag must not
+/// make the daemon listen elsewhere.
 pub(super) fn check_port_flag(flags: &[CheckedFlag], name: &str, port: u16) -> Result<()> {
     let differs = |flag: &&CheckedFlag| flag.name() == name && *flag.value() != FlagText::Text(port.to_string());
     match flags.iter().find(differs) {
@@ -168,7 +168,8 @@ pub(super) fn declare_upstart_job(
 
 /// Stops an Upstart job, and rewrites its job file so that the job no longer starts at boot.
 ///
-/// A `.override` file would be simpler, but Upstart 0.6.5 in Enterprise Linux 6 ignores override files.
+/// Disabling the job with a `.override` file would be simpler, but Upstart 0.6.5 in Enterprise Linux 6 ignores such
+/// files.
 pub(super) fn declare_manual_upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: &str) {
     let job = format!(
         "# Only starts manually: this host does not have its role.\ndescription \"{description}\"\nexec {exec}\n"

@@ -25,7 +25,8 @@ impl Attributes {
         Self(Vec::new())
     }
 
-    /// Adds an attribute. Call [`check`](Self::check) to find attributes that Mesos would misread.
+    /// Adds an attribute without validating it. Call [`check`](Self::check) afterwards to make sure that Mesos parses
+    /// the attribute as intended.
     #[must_use]
     pub fn with(mut self, key: impl Into<String>, value: impl Into<Value>) -> Self {
         self.0.push((key.into(), value.into()));
@@ -53,7 +54,7 @@ impl Attributes {
     ///
     /// # Errors
     /// A key is empty, occurs twice, or contains `:`, `;` or white space. The check also fails if a value is a set, or
-    /// if Mesos would misread a value. For example, Mesos reads the text `12` as a number.
+    /// if Mesos would misread a value. For example, Mesos would read the string `"12"` as a number.
     pub fn check(&self) -> Result<(), GrammarError> {
         for (index, (key, value)) in self.0.iter().enumerate() {
             let invalid = |reason: &str| Err(GrammarError::new(format!("invalid attribute `{key}`: {reason}")));
@@ -72,8 +73,8 @@ impl Attributes {
         Ok(())
     }
 
-    /// Converts each attribute to a file, and returns the names and contents of these files. The init scripts of the
-    /// Mesos packages read these files from a directory such as `/etc/mesos-slave/attributes`.
+    /// Returns a file name and file content for each attribute. The files belong in a directory such as
+    /// `/etc/mesos-slave/attributes`, where the init scripts of the Mesos packages read them.
     ///
     /// # Errors
     /// [`check`](Self::check) fails. It is also an error if a key contains `/` or starts with `.`, because the init
@@ -86,8 +87,8 @@ impl Attributes {
     }
 }
 
-/// Returns the name and content of the file for one attribute or resource. The init scripts of the Mesos packages join
-/// name and content with `:`.
+/// Returns the name and content of the file for one attribute or resource. For example, the init scripts of the Mesos
+/// packages read a file `rack` that contains `r1` as `rack:r1`.
 pub(super) fn to_file_name_and_content(key: &str, value: &Value) -> Result<(String, String), GrammarError> {
     if key.contains('/') || key.starts_with('.') {
         return Err(GrammarError::new(format!(

@@ -1,6 +1,6 @@
-//! Types that describe a Mesos agent in Mesos syntax. A description consists of the agent's attributes, resources, host
-//! name and port. The agent sends this description to the masters when it registers. This module also determines
-//! whether the agent keeps its ID and its tasks when the description changes.
+//! Types for the description that a Mesos agent sends to the masters when it registers: its attributes, resources, host
+//! name and port. This module also determines whether the agent keeps its ID and its tasks when the description
+//! changes.
 
 mod attributes;
 mod identity;

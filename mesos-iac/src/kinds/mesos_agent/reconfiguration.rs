@@ -56,7 +56,8 @@ pub enum Subject {
 pub enum Verdict {
     /// The agent starts and keeps its ID. Its tasks keep running.
     Kept,
-    /// The effect cannot be predicted, because it depends on a resource amount that the agent detects at startup.
+    /// The effect cannot be predicted. The old or the new amount of a resource is unknown, because the agent detects
+    /// that amount at startup.
     Unknown,
     /// The agent refuses to start until `meta/slaves/latest` is removed from its work directory. It then gets a new ID,
     /// and its tasks are lost.
@@ -95,8 +96,8 @@ impl fmt::Display for Change {
 
 /// Compares two descriptions of an agent and returns the changes with their effects.
 ///
-/// Set `additive` if the agent accepts added attributes and resources (`--reconfiguration_policy=additive`, since Mesos
-/// 1.5). Otherwise it accepts no changes.
+/// Set `additive` if the agent runs with `--reconfiguration_policy=additive` (Mesos 1.5 or later), which allows adding
+/// attributes and resources. Without that policy, the agent accepts no changes.
 ///
 /// ```
 /// use mesos_iac::kinds::mesos_agent::{AgentDescription, Attributes, Resources, Verdict, reconfiguration};
@@ -193,8 +194,8 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
     changes
 }
 
-/// Resources that an agent detects automatically. A resource is not detected if the definition configures it for any
-/// Mesos role.
+/// Resources whose amount an agent detects by itself, unless `--resources` lists them. An entry for a single Mesos
+/// role, such as `cpus(prod):2`, is enough to turn off the detection of that resource.
 const DETECTED_RESOURCES: [&str; 5] = ["cpus", "mem", "disk", "gpus", "ports"];
 
 /// Returns whether `new` includes everything in `old`. For example, `new` may be a larger number, or a set with
@@ -210,7 +211,7 @@ fn is_addition(old: Option<&Value>, new: Option<&Value>) -> bool {
     }
 }
 
-/// Key that identifies a pool of resources. Mesos adds up resources with the same name, role and disk source.
+/// Key of a pool of resources. Mesos adds up all resources with the same name, role and disk source into one pool.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct PoolKey {
     name: String,
@@ -269,8 +270,8 @@ mod tests {
         }
     }
 
-    /// Compares two agents under the additive reconfiguration policy. Returns the message and verdict of each change.
-    /// The explanation in parentheses is cut from each message.
+    /// Compares two agent descriptions under the additive reconfiguration policy. Returns the message and verdict of
+    /// each change, with each message cut off at the first ` (`.
     fn summarize_changes(old: &AgentDescription, new: &AgentDescription) -> Vec<(String, Verdict)> {
         let changes = reconfiguration(old, new, true);
         let without_additions = reconfiguration(old, new, false);

@@ -7,7 +7,7 @@ use std::str::FromStr;
 /// Resources that an agent offers. If `cpus`, `mem`, `disk`, `gpus` or `ports` is not listed, the agent detects that
 /// resource automatically.
 ///
-/// The list is formatted in the text syntax of Mesos, or as JSON if a disk has a [`DiskSource`].
+/// `Display` writes the list in the text syntax of Mesos. If any disk has a [`DiskSource`], it writes JSON instead.
 ///
 /// ```
 /// use mesos_iac::kinds::mesos_agent::{AgentResource, DiskSource, Resources};
@@ -361,8 +361,9 @@ impl Resources {
     /// Checks that Mesos accepts the resources.
     ///
     /// # Errors
-    /// A name is invalid, a value has the wrong type, or `gpus` is a fraction. It is also an error if a resource other
-    /// than a disk has a source, or if two resources with the same name differ in value type.
+    /// A name is invalid, a value has the wrong type, or `gpus` is not a whole number. It is also an error if a
+    /// resource other than a disk has a [`DiskSource`], or if two resources with the same name have values of different
+    /// types.
     pub fn check(&self) -> Result<(), GrammarError> {
         for (index, resource) in self.0.iter().enumerate() {
             let value = resource.check()?;
@@ -380,12 +381,13 @@ impl Resources {
         Ok(())
     }
 
-    /// Converts each resource to a file, and returns the names and contents of these files. The init scripts of the
-    /// Mesos packages read these files from a directory such as `/etc/mesos-slave/resources`.
+    /// Returns a file name and file content for each resource. The files belong in a directory such as
+    /// `/etc/mesos-slave/resources`, where the init scripts of the Mesos packages read them.
     ///
     /// # Errors
-    /// [`check`](Self::check) fails, or a disk has a source. A source can only be written as JSON. It is also an error
-    /// if a file name contains `/` or starts with `.`, because the init scripts would not find the file.
+    /// [`check`](Self::check) fails, or a disk has a [`DiskSource`], which these files cannot express because it
+    /// requires JSON. It is also an error if a file name contains `/` or starts with `.`, because the init scripts
+    /// would not find the file.
     pub fn files(&self) -> Result<Vec<(String, String)>, GrammarError> {
         self.check()?;
         let file = |resource: &AgentResource| match &resource.source {
@@ -411,7 +413,8 @@ impl FromIterator<AgentResource> for Resources {
 }
 
 impl fmt::Display for Resources {
-    /// Formats the resources for Mesos. Omits invalid values, which [`check`](Self::check) reports.
+    /// Formats the resources for Mesos. Resources with an invalid value are left out; use [`check`](Self::check) to
+    /// find them.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let valid = || self.0.iter().filter_map(|resource| Some((resource, resource.value()?)));
         if self.0.iter().any(|resource| resource.source.is_some()) {

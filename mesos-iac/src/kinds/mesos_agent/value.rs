@@ -273,7 +273,8 @@ impl From<Scalar> for Value {
 }
 
 impl From<RangeInclusive<u64>> for Value {
-    /// Converts to a single range. A reversed range is reported later, by `Attributes::check` or `Resources::check`.
+    /// Creates a list that contains only `range`. If the range starts after its end, `Attributes::check` or
+    /// `Resources::check` reports the error later.
     fn from(range: RangeInclusive<u64>) -> Self {
         Self::Ranges(vec![(*range.start(), *range.end())])
     }

@@ -4,7 +4,8 @@ use crate::roles::mesos::Init;
 
 /// Installation layout of Chronos: where it is installed and how it is started.
 ///
-/// Chronos reads its flags only from command-line arguments, which every user of the host can see.
+/// In every layout, Chronos receives its flags as command-line arguments, so every user of the host can see their
+/// values.
 ///
 /// ```
 /// use mesos_iac::roles::chronos::ChronosLayout;
@@ -46,9 +47,9 @@ impl ChronosLayout {
         }
     }
 
-    /// Sets the path of the Chronos executable. The generated Upstart job or systemd unit starts this program. Defaults
-    /// to `/usr/bin/chronos`, or to `bin/chronos` in the directory of the archive. Early packages install the
-    /// executable in `/usr/local/bin`.
+    /// Sets the path of the Chronos executable that the generated Upstart job or systemd unit starts. Defaults to
+    /// `/usr/bin/chronos`, or to `PREFIX/bin/chronos` for an archive unpacked in `PREFIX`. Early Chronos packages need
+    /// this setting, because they install the executable in `/usr/local/bin`.
     pub fn program(mut self, path: impl Into<String>) -> Self {
         self.program = Some(path.into());
         self

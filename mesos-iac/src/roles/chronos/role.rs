@@ -36,9 +36,8 @@ impl ChronosApi {
 /// Role that runs Chronos, a scheduler of recurring jobs on Mesos. The role installs Mesosphere's packages, unless
 /// [`layout`](Self::layout) selects another installation.
 ///
-/// Chronos uses the same ZooKeeper password as the Mesos cluster. Chronos reads its flags only from command-line
-/// arguments, so every user of the host can see the password. The lint `zk-password-shown` reports the visible
-/// password.
+/// If the Mesos cluster has a ZooKeeper password, the role passes it to Chronos as a flag. Chronos reads flags only
+/// from its command line, so every user of the host can see the password. The lint `zk-password-shown` reports this.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "chronos")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -191,9 +190,9 @@ impl Declares for Chronos {
     }
 }
 
-/// Renders the flags for the systemd unit. Returns an environment file with one variable per flag value, and
-/// command-line arguments that refer to those variables. This keeps secret values out of the unit file, which every
-/// user can read.
+/// Renders the flags for the systemd unit. Every user can read the unit file, so the values, which may be secret, go
+/// into a separate environment file. Returns the content of that file, and arguments that refer to its variables, such
+/// as `--zk_path ${FLAG_ZK_PATH}`.
 ///
 /// # Errors
 /// Returns an error for each flag whose value is invalid in an environment file or on a command line.

@@ -39,13 +39,15 @@ const LIST_OPTIONS: [(&str, &str); 13] = [
     ("storage-opts", "storage-opt"),
 ];
 
-/// Options of [`LIST_OPTIONS`] whose value is an object in `daemon.json`, but `KEY=VALUE` on the command line.
+/// Command-line names of the [`LIST_OPTIONS`] whose value in `daemon.json` is an object instead of a list. Each entry
+/// of the object becomes one `--option=KEY=VALUE` argument.
 const OBJECT_OPTIONS: [&str; 2] = ["cluster-store-opt", "log-opt"];
 
 /// Renders the options file for Docker before 1.12. The file has one line of the form `VARIABLE="OPTIONS"`.
 ///
 /// # Errors
-/// Some options cannot be written on a command line. The message lists each of them with the reason.
+/// At least one option cannot be expressed as a command-line argument. The message lists each such option with the
+/// reason.
 pub(super) fn render_options_file(
     OptionsFile { path, variable }: OptionsFile,
     options: &Map<String, Json>,

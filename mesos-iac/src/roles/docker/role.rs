@@ -20,10 +20,10 @@ use serde_json::{Map, Value as Json, json};
 ///     .option("log-driver", "journald");
 /// ```
 ///
-/// The role writes the options to `/etc/docker/daemon.json`. Docker before 1.12 does not read that file. For these
-/// versions, the role writes command-line options to `/etc/default/docker`, or to `/etc/sysconfig/docker` for Red Hat's
-/// package. Command-line options can't contain spaces or quotes. If the host also runs a Mesos agent, the agent's role
-/// checks that Mesos supports the Docker version ([`clash`](super::clash)).
+/// The role writes the options to `/etc/docker/daemon.json`. Docker before 1.12 does not read that file, so the role
+/// writes them as command-line options to `/etc/default/docker` instead (`/etc/sysconfig/docker` for Red Hat's
+/// package). In that case, the options cannot contain spaces or quotes. If the host also runs a Mesos agent, the
+/// agent's role uses [`clash`](super::clash) to check that Mesos supports the Docker version.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "docker")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]
@@ -67,8 +67,8 @@ impl Docker {
         self
     }
 
-    /// Returns an error unless the host uses Red Hat's `docker` package. For Docker before 1.12, the role writes the
-    /// options to `/etc/sysconfig/docker`, and no other rpm package is known to read that file.
+    /// Returns an error unless the host uses Red Hat's `docker` package. On rpm hosts, the role writes the options of
+    /// Docker before 1.12 to `/etc/sysconfig/docker`. Only Red Hat's package is known to read that file.
     fn require_red_hat_package(&self, cx: &Cx<'_>) -> Result<()> {
         let source = self.source.for_host(cx)?;
         if cx.family() == Some(Family::RedHat) && source.package_names().iter().any(|name| name == "docker") {

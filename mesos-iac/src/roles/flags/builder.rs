@@ -78,7 +78,8 @@ impl FlagName {
         }
     }
 
-    /// Returns the newest name of the flag. This name identifies the flag, even if the definition uses an older name.
+    /// Returns the newest name of the flag, even if the definition uses an older one. Comparing these names shows
+    /// whether two entries set the same flag.
     pub(super) fn newest_name<'a>(&'a self, flags: &mut dyn Iterator<Item = &'static Facts>) -> &'a str {
         match self {
             Self::Typed(facts) => facts.name,
@@ -129,8 +130,8 @@ impl<P: Program> Flags<P> {
         Self::default()
     }
 
-    /// Sets a flag through its typed constant, such as `master::QUORUM`. If the flag was renamed,
-    /// [`checked`](Self::checked) picks the name that the target version uses.
+    /// Sets a flag through its typed constant, such as `master::QUORUM`. If the flag's name differs between versions of
+    /// the program, [`checked`](Self::checked) picks the right name for the version that it is given.
     #[track_caller]
     pub fn set<V: FlagValue>(self, flag: Flag<P, V>, value: impl Into<V>) -> Self {
         self.add(
@@ -140,8 +141,8 @@ impl<P: Program> Flags<P> {
         )
     }
 
-    /// Sets a flag from strings. `name` has no leading dashes and must be the flag's name in the target version of the
-    /// program. `value` uses the syntax of the program; for a switch, it is `true` or `false`.
+    /// Sets a flag from strings. `name` has no leading dashes and must be the name used by the program version that you
+    /// deploy. `value` uses the syntax of the program; for a boolean flag, it is `true` or `false`.
     ///
     /// Name and value are validated like those of typed flags.
     #[track_caller]
@@ -193,9 +194,9 @@ impl<P: Program> Flags<P> {
     /// Validates all flags against a version of the program, and returns them sorted by name.
     ///
     /// # Errors
-    /// Returns all problems together: flags that this version does not know or names differently, invalid values, flags
-    /// that are set twice under any of their names, and combinations that the program rejects. Missing flags are not
-    /// reported here; use [`missing`](Self::missing) to find them.
+    /// A flag does not exist in this version or has another name there, a value is invalid, a flag is set twice (even
+    /// under different names), or the program rejects a combination of flags. All problems are returned together.
+    /// Missing flags are not reported; use [`missing`](Self::missing) to find them.
     pub fn checked(&self, version: Version) -> Result<Vec<CheckedFlag>, Problems> {
         check::validate_flags(P::KNOWN, &self.entries, version)
     }
@@ -214,8 +215,7 @@ impl<P: Program> Flags<P> {
         }
     }
 
-    /// Returns the value of the named flag as file content. Unlike [`text`](Self::text), this also returns secret
-    /// values.
+    /// Returns the value of the named flag as file content. Unlike `value_as_text`, this also returns secret values.
     pub(in crate::roles) fn value_as_content(&self, name: &str) -> Option<Content> {
         match self.value(name)? {
             Written::Secret(content) => Some(content.clone()),

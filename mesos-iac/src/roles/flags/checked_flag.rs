@@ -35,15 +35,16 @@ pub enum FlagText {
 pub enum Basis {
     /// The source code of this version contains the flag.
     Known,
-    /// The flag appears in the documentation of this version, or in the source code of a neighboring version. The
-    /// source code of this version was not checked.
+    /// The flag probably exists. The source code of this version was not checked, but the flag appears in this
+    /// version's documentation or in the source code of a neighboring version.
     Likely,
     /// No evidence: the flag was set with [`Flags::unchecked`](super::Flags::unchecked), which validates neither the
     /// name nor the value.
     Unchecked,
 }
 
-/// File that sets one flag, such as `/etc/mesos-master/quorum`. The start script converts the file to an argument.
+/// File that sets one flag, such as `/etc/mesos-master/quorum`. The daemon's start script turns the file into a
+/// command-line argument, such as `--quorum=2`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FlagFile {
     /// File name: `NAME` for a flag with a value, `?NAME` to turn a switch on, `?no-NAME` to turn it off.
@@ -121,8 +122,8 @@ impl CheckedFlag {
     }
 
     /// Renders the flag as command-line arguments. Mesos uses `--name=value`, `--name` and `--no-name`. Marathon and
-    /// Chronos use `--name value` and `--name`. The result is empty for a switch that is set to `false` and has no
-    /// negating flag, because such a switch is off by default.
+    /// Chronos use `--name value` and `--name`. Some of their switches have no flag that turns them off. Such a switch
+    /// is off by default, so setting it to `false` yields no arguments.
     ///
     /// # Errors
     /// The value is a secret or cannot be expressed as a command-line argument. Secrets are rejected because every user
@@ -159,11 +160,11 @@ impl CheckedFlag {
         }
     }
 
-    /// Renders the flag as a file for a flag directory, such as `/etc/mesos-master`. Returns `None` for a switch that
-    /// is set to `false` and has no negating flag, because such a switch is off by default.
+    /// Renders the flag as a file for a flag directory, such as `/etc/mesos-master`. Returns `None` if a switch is set
+    /// to `false` and the program has no flag to turn it off. Such a switch is off by default, so it needs no file.
     ///
     /// # Errors
-    /// The value contains a NUL byte or ends with a newline. The init scripts would strip a trailing newline.
+    /// The value contains a NUL byte, or ends with a newline that the init scripts would strip when they read the file.
     pub fn file(&self) -> Result<Option<FlagFile>, Problem> {
         let content = match &self.value {
             FlagText::Switch(_) => {
@@ -185,8 +186,9 @@ impl CheckedFlag {
         Ok(Some(FlagFile { name, content }))
     }
 
-    /// Renders the flag as an environment variable: `MESOS_<NAME>` or `MARATHON_<NAME>`. Returns `None` for a switch
-    /// that is set to `false` and has no negating flag, because such a switch is off by default.
+    /// Renders the flag as an environment variable: `MESOS_<NAME>` or `MARATHON_<NAME>`. Returns `None` if a switch is
+    /// set to `false` and the program has no flag to turn it off. Such a switch is off by default, so it needs no
+    /// variable.
     ///
     /// # Errors
     /// The program does not read flags from environment variables, or the value cannot be stored in an environment
@@ -225,8 +227,8 @@ impl CheckedFlag {
         }
     }
 
-    /// Returns the flag name that turns this switch on or off, such as `quiet` or `no-quiet`. Returns `None` if the
-    /// switch is off and has no negating flag.
+    /// Returns the flag name that gives this switch its value, such as `quiet` for `true` or `no-quiet` for `false`.
+    /// Returns `None` if the value is `false` and the program has no flag to turn the switch off.
     fn switch_flag_name(&self) -> Option<String> {
         let FlagText::Switch(on) = self.value else { return None };
         match (on, self.dialect) {

@@ -72,7 +72,7 @@ choices! {
         Cleanup = "cleanup",
     }
 
-    /// Policy for how an agent's configuration may change across a restart without the agent losing its ID and tasks.
+    /// Policy that determines which configuration changes an agent accepts at a restart while keeping its ID and tasks.
     ReconfigurationPolicy {
         /// The configuration must stay the same.
         Equal = "equal",

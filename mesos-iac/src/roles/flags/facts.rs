@@ -67,12 +67,12 @@ pub struct Facts {
     pub(super) linux: bool,
 }
 
-/// Items of a list flag that only some versions accept. Each tuple holds the item, a range of versions, and the item's
-/// meaning in those versions.
+/// Version-dependent items of a flag whose value is a list. Each tuple holds an item, a range of versions, and the
+/// item's meaning in those versions.
 type VersionDependentItems = &'static [(&'static str, &'static str, ItemMeaning)];
 
-/// Meaning that an item of a list flag has in a range of versions. For example, `cgroups` in `--isolation` is a
-/// deprecated alias.
+/// Status of one item in a flag's comma-separated value, such as valid or deprecated. For example, the item `cgroups`
+/// of `--isolation` is a deprecated alias for `cgroups/cpu,cgroups/mem`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ItemMeaning {
     /// The item is valid.
@@ -160,14 +160,15 @@ impl Facts {
         self
     }
 
-    /// Sets the allowed words. Each entry pairs a version with the words that are allowed from that version on.
+    /// Restricts the flag's value to a fixed set of words. Each entry pairs a version with the words that are allowed
+    /// from that version on.
     pub(super) const fn choices(mut self, choices: &'static [(&'static str, &'static [&'static str])]) -> Self {
         self.choices = choices;
         self
     }
 
-    /// Sets the built-in items of a list flag. If a built-in item contains a `/`, like `cgroups/cpu`, the flag also
-    /// accepts unknown items without a `/` as names of Mesos modules.
+    /// Sets the built-in items that a list flag accepts. If any of them contains a `/`, like `cgroups/cpu`, validation
+    /// assumes that an unknown item without a `/` names a Mesos module, and accepts it unless it looks like a typo.
     pub(super) const fn members(mut self, members: &'static [&'static str]) -> Self {
         self.members = members;
         self
@@ -281,7 +282,8 @@ impl Facts {
             .is_some_and(|since: Version| since <= version)
     }
 
-    /// Returns the meaning of a list item in this version. Returns `None` if the item has no special meaning.
+    /// Returns the meaning that `item`, an element of this flag's list value, has in `version`. Returns `None` if
+    /// `special_items` has no entry for that item and version.
     pub(super) fn item_meaning(&self, item: &str, version: Version) -> Option<ItemMeaning> {
         let mut items = self.special_items.iter();
         let (_, _, meaning) = items.find(|(special, spans, _)| *special == item && Spans(spans).contains(version))?;
@@ -357,8 +359,8 @@ pub struct Span {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Presence {
     No,
-    /// The flag appears in the documentation of this version, or in the source code of a neighboring version. The
-    /// source code of this version was not checked.
+    /// The version probably has the flag. Its source code was not checked, but the flag appears in its documentation or
+    /// in the source code of a neighboring version.
     Likely,
     Yes,
 }
@@ -404,9 +406,9 @@ impl Spans {
             .any(|span| span.from <= version && span.before.is_none_or(|before| version < before))
     }
 
-    /// Estimates whether `version` has the flag that these ranges describe. The ranges were verified only for the
-    /// versions in `known`. For any other version, the result is derived from the nearest older and newer known
-    /// versions.
+    /// Estimates whether `version` lies in these ranges, which were verified only for the versions in `known`. For any
+    /// other version, checks the nearest older and the nearest newer known version. The result is `Yes` if both lie in
+    /// the ranges, `Likely` if one does, and `No` otherwise.
     pub(super) fn estimate_presence(self, version: Version, known: &[Version]) -> Presence {
         let below = known.iter().rev().find(|known| **known <= version);
         let above = known.iter().find(|known| **known >= version);

@@ -16,7 +16,8 @@ mod private {
 /// Command-line syntax of a program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
-    /// Syntax of Mesos: `--name=value`, `--name` and `--no-name`. Most values can also be read from a file.
+    /// Syntax of Mesos: `--name=value`, `--name` and `--no-name`. Most flags also accept `--name=file://PATH`, which
+    /// reads the value from a file.
     Mesos,
     /// Syntax of Scallop, the command-line library of Marathon and Chronos: `--name value` and `--name`. Some switches
     /// have a separate flag that turns them off.
@@ -126,7 +127,8 @@ const MESOS_VERSIONS: [Version; 65] = [
     v(1, 7, 2), v(1, 7, 3), v(1, 8, 0), v(1, 8, 1), v(1, 9, 0), v(1, 10, 0), v(1, 11, 0), v(1, 12, 0),
 ];
 
-/// Marathon releases that the flag table is based on. The last commit, which was never released, counts as 1.12.0.
+/// Marathon versions that the flag table is based on. 1.12.0 is not a release: it denotes the last commit in Marathon's
+/// repository.
 const MARATHON_VERSIONS: [Version; 8] = [
     v(0, 8, 2),
     v(0, 15, 3),
@@ -138,6 +140,6 @@ const MARATHON_VERSIONS: [Version; 8] = [
     v(1, 12, 0),
 ];
 
-/// Chronos version that the flag table is based on. The table covers only the last commit, which is newer than all
-/// releases and counts as 3.1.0.
+/// Chronos version that the flag table is based on. 3.1.0 is not a release: it denotes the last commit in the Chronos
+/// repository, which is newer than all releases.
 const CHRONOS_VERSIONS: [Version; 1] = [v(3, 1, 0)];

@@ -35,8 +35,8 @@ const TIME_UNITS: [(&str, u128); 8] = [
     ("weeks", 604_800_000_000_000),
 ];
 
-/// Common misspellings of time units, each paired with the spelling that Mesos accepts. A missing unit is corrected to
-/// `secs`.
+/// Common misspellings of time units, each paired with the spelling that Mesos accepts. The first entry suggests `secs`
+/// for a number without a unit.
 const TIME_UNIT_CORRECTIONS: [(&str, &str); 23] = [
     ("", "secs"),
     ("s", "secs"),

@@ -145,8 +145,8 @@ pub(super) const MASTER_RULES: Rules = Rules {
     },
 };
 
-/// Reports an error if the role sorter differs from the framework sorter. In versions that name the role sorter
-/// `user_sorter`, any value except `drf` is also an error.
+/// Reports an error if `--role_sorter` and `--framework_sorter` have different values. Older Mesos versions call the
+/// first flag `--user_sorter` and accept only `drf` for it, so any other value is an error there.
 fn reject_different_sorters(flags: &Settings<'_>, problems: &mut Problems) {
     let roles = flags.text_or_default("role_sorter");
     let frameworks = flags.text_or_default("framework_sorter");

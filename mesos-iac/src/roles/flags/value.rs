@@ -249,7 +249,7 @@ impl FlagValue for Secret<String> {
     }
 }
 
-/// Secret of the form `NAME:PASSWORD`. No user could log in if the colon is missing, so mesos-iac rejects such a value
+/// Secret of the form `NAME:PASSWORD`. A value without the colon would make every login fail, so mesos-iac rejects it
 /// before changing any host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NameAndPassword(Secret<String>);
@@ -268,7 +268,8 @@ impl FlagValue for NameAndPassword {
     }
 }
 
-/// Defines a duration type for flags of Marathon and Chronos, which expect a number without a unit.
+/// Defines a duration type that is written as a plain number, such as a number of seconds. Marathon and Chronos expect
+/// durations in this form.
 macro_rules! unitless_duration {
     ($(#[$doc:meta])* $name:ident, $nanoseconds:literal, $unit:literal) => {
         $(#[$doc])*

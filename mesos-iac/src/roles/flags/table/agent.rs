@@ -46,7 +46,8 @@ flags! {
         default("5secs");
     /// Authorizer to use: `local` or the name of a module.
     AUTHORIZER: String = "authorizer" in "1.0..", default("local");
-    /// Saves the state that the agent needs to recover its tasks after a restart. Always enabled since 0.22.
+    /// Saves the state that the agent needs to recover its tasks after a restart. Mesos 0.22 removed the flag and
+    /// always saves this state.
     CHECKPOINT: bool = "checkpoint" in "0.19..0.22", default("true");
     /// File with the principal and secret that the agent authenticates with.
     CREDENTIAL: FlagPath = "credential" in "0.19..";
@@ -98,7 +99,8 @@ flags! {
     QOS_CORRECTION_INTERVAL_MIN: MesosDuration = "qos_correction_interval_min" in "0.23..", default("0ns");
     /// Disables logging to standard error.
     QUIET: bool = "quiet" in "0.19..", default("false");
-    /// Policy for how the agent's configuration may change across a restart without the agent losing its ID and tasks.
+    /// Policy that determines which configuration changes the agent accepts at a restart while keeping its ID and
+    /// tasks.
     RECONFIGURATION_POLICY: ReconfigurationPolicy = "reconfiguration_policy" in "1.5..", default("equal");
     /// Handling of executors that are still running when the agent starts.
     RECOVER: Recover = "recover" in "0.19..", default("reconnect");
@@ -112,7 +114,8 @@ flags! {
     RESOURCE_MONITORING_INTERVAL: MesosDuration = "resource_monitoring_interval" in "0.19..0.26", default("1secs");
     /// Directory with the configuration of local resource providers.
     RESOURCE_PROVIDER_CONFIG_DIR: FlagPath = "resource_provider_config_dir" in "1.4..";
-    /// Resources that the agent offers. The agent detects the amount of any standard resource that is not listed.
+    /// Resources that the agent offers. If `cpus`, `mem`, `disk`, `gpus` or `ports` is not listed, the agent detects
+    /// that resource automatically.
     RESOURCES: Resources = "resources" in "0.19..";
     /// Directory for state that does not survive a reboot.
     RUNTIME_DIR: FlagPath = "runtime_dir" in "1.1..";
@@ -215,7 +218,8 @@ flags! {
     DOCKER_REMOVE_DELAY: MesosDuration = "docker_remove_delay" in "0.21..", default("6hrs");
     /// Socket of the Docker daemon.
     DOCKER_SOCKET: FlagPath = "docker_socket" in "0.23..", default("/var/run/docker.sock");
-    /// Time that a Docker container gets to stop before it is killed. Task kill policies supersede this flag.
+    /// Time that Docker waits for a container to stop before killing it. Prefer setting a kill policy on each task,
+    /// which supersedes this flag.
     DOCKER_STOP_TIMEOUT: MesosDuration = "docker_stop_timeout" in "0.21.1..", default("0ns");
     /// Directory that caches the layers of Docker images.
     DOCKER_STORE_DIR: FlagPath = "docker_store_dir" in "0.26..", default("/tmp/mesos/store/docker");
@@ -235,8 +239,8 @@ flags! {
     EXECUTOR_ENVIRONMENT_VARIABLES: Json = "executor_environment_variables" in "0.23..";
     /// Time limit for an executor to register before it is killed.
     EXECUTOR_REGISTRATION_TIMEOUT: MesosDuration = "executor_registration_timeout" in "0.19..", default("1mins");
-    /// Time between the reconnect messages that a restarted agent sends to an executor. By default, the agent sends
-    /// only one message to each executor.
+    /// Interval at which a restarted agent repeats its request that an executor reconnect. By default, the agent sends
+    /// the request only once.
     EXECUTOR_REREGISTRATION_RETRY_INTERVAL: MesosDuration =
         "executor_reregistration_retry_interval" in "1.1.3..1.2 1.2.2..1.3 1.3.1..";
     /// Time limit for executors to reconnect after the agent restarted.
@@ -261,7 +265,8 @@ flags! {
     GC_NON_EXECUTOR_CONTAINER_SANDBOXES: bool = "gc_non_executor_container_sandboxes" in "1.7..", default("false");
     /// Hadoop installation that the fetcher uses for HDFS URIs.
     HADOOP_HOME: String = "hadoop_home" in "0.19..", defaults(&[("0.19", Some("")), ("1.7", None)]);
-    /// Colon-separated list of host directories under which the agent creates the missing host paths of volumes.
+    /// Colon-separated list of directories on the host. If a volume's host path lies under one of them and does not
+    /// exist, the agent creates the path.
     HOST_PATH_VOLUME_FORCE_CREATION: String = "host_path_volume_force_creation" in "1.8..", linux();
     /// Uses the command executor that is based on the v1 HTTP API.
     HTTP_COMMAND_EXECUTOR: bool = "http_command_executor" in "1.0..", default("false");
@@ -395,7 +400,8 @@ flags! {
     INGRESS_RATE_PER_CPU: String = "ingress_rate_per_cpu" in "1.12..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
     /// IP address to listen on. Cannot be combined with [`IP_DISCOVERY_COMMAND`].
     IP: IpAddr = "ip" in "0.19..";
-    /// IPv6 address that containers on the host network publish. Cannot be combined with [`IP6_DISCOVERY_COMMAND`].
+    /// IPv6 address that the agent reports for containers that use the host's network. Cannot be combined with
+    /// [`IP6_DISCOVERY_COMMAND`].
     IP6: Ipv6Addr = "ip6" in "1.4..";
     /// Command that prints the IPv6 address. Cannot be combined with [`IP6`].
     IP6_DISCOVERY_COMMAND: String = "ip6_discovery_command" in "1.4..";

@@ -1,8 +1,8 @@
 //! Flags of Marathon.
 //!
 //! The documentation of each flag lists the Marathon versions that have the flag, as ranges. For example,
-//! `0.8.2..1.5.15` means from 0.8.2 up to but not including 1.5.15. The ranges are approximate, because only some
-//! releases were checked. The flag in the example may have been added before 0.8.2 or removed before 1.5.15.
+//! `0.8.2..1.5.15` means from 0.8.2 up to but not including 1.5.15. Only some releases were checked, so the bounds are
+//! approximate: that flag may have been added earlier than 0.8.2, and removed earlier than 1.5.15.
 
 use crate::roles::flags::{Facts, Flag, FlagPath, List, Marathon, Milliseconds, NameAndPassword, Seconds};
 use crate::roles::mesos::{MasterUrl, ZkUrl};
@@ -37,7 +37,8 @@ flags! {
     DEPRECATED_FEATURES: List = "deprecated_features" in "1.8.244..";
     /// Disables HTTP, so that only HTTPS is served.
     DISABLE_HTTP: bool = "disable_http" in "1.8.244..", default("false"), likely("0.0..1.8.244");
-    /// Time before an agent's maintenance window at which Marathon starts to decline that agent's offers.
+    /// Number of seconds before an agent's maintenance window during which Marathon already declines the agent's
+    /// resource offers.
     DRAINING_SECONDS: Seconds = "draining_seconds" in "1.5.15..", default("0");
     /// Optional features to enable.
     ENABLE_FEATURES: List = "enable_features" in "1.1.7..", deprecated("1.8.244");
@@ -116,7 +117,7 @@ flags! {
     /// Minimum time between updates of the offer constraints in Mesos.
     MIN_MESOS_OFFER_CONSTRAINTS_UPDATE_INTERVAL: Milliseconds =
         "min_mesos_offer_constraints_update_interval" in "1.12.0..", default("1000");
-    /// Determines whether a new top-level app group enforces its Mesos role on the apps that it contains.
+    /// Default for new top-level app groups: with `top`, the apps in such a group must use the group's Mesos role.
     NEW_GROUP_ENFORCE_ROLE: String = "new_group_enforce_role" in "1.10.26..", default("off"),
         choices(&[("1.10.26", &["off", "top"])]);
     /// Configuration file of the plugins.
@@ -132,7 +133,8 @@ flags! {
         defaults(&[("1.5.15", Some("false")), ("1.8.244", Some("true"))]);
     /// URL of the web interface.
     WEBUI_URL: String = "webui_url" in "0.8.2..";
-    /// ZooKeeper URL for the state and the leader election. Must contain a path, such as `/marathon`.
+    /// ZooKeeper URL that Marathon uses to store its state and elect a leader. Must contain a path, such as
+    /// `/marathon`.
     ZK: ZkUrl = "zk" in "0.8.2..", default("zk://localhost:2181/marathon");
     /// Compresses the state in ZooKeeper.
     ZK_COMPRESSION: bool = "zk_compression" in "0.15.3..", off("disable_zk_compression", "0.15.3"), default("true");
@@ -176,7 +178,7 @@ flags! {
     /// Serves the API with Akka HTTP.
     FEATURE_AKKA_HTTP_SERVICE_BACKEND: bool = "feature_akka_http_service_backend" in "1.5.15..1.8.244",
         default("false");
-    /// Batch size for Marathon's garbage collection: the number of stored root group versions to scan at a time.
+    /// Number of stored versions of the root app group that Marathon's garbage collection scans in one batch.
     GC_ACTOR_SCAN_BATCH_SIZE: i64 = "gc_actor_scan_batch_size" in "1.5.15..1.8.244", default("32");
     /// Number of threads of the group manager.
     GROUP_MANAGER_EXECUTION_CONTEXT_SIZE: i64 = "group_manager_execution_context_size" in "1.5.15..";
@@ -290,7 +292,8 @@ flags! {
     METRICS_HISTOGRAM_RESERVOIR_RESET_PERIODICALLY: bool =
         "metrics_histogram_reservoir_reset_periodically" in "1.8.244..",
         off("disable_metrics_histogram_reservoir_reset_periodically", "1.8.244"), default("true");
-    /// Number of chunks into which a histogram is divided: 0, or at least 2. The chunks are reset one at a time.
+    /// Number of chunks into which a histogram is divided, so that it can be reset one chunk at a time. Must be 0 or at
+    /// least 2.
     METRICS_HISTOGRAM_RESERVOIR_RESETTING_CHUNKS: i64 = "metrics_histogram_reservoir_resetting_chunks" in "1.8.244..",
         default("0"), min("0");
     /// Time between resets of histograms.
@@ -336,7 +339,8 @@ flags! {
         off("disable_revive_offers_for_new_apps", "0.15.3"), default("true");
     /// Number of times that Marathon repeats its request for Mesos to resume sending resource offers.
     REVIVE_OFFERS_REPETITIONS: i64 = "revive_offers_repetitions" in "0.15.3..1.10.26", default("3");
-    /// Time limit for storing the tasks that match an offer. Marathon launches the tasks after it has stored them.
+    /// Time limit for Marathon to save new tasks in its state store. Marathon saves tasks after matching them to a
+    /// resource offer and before launching them.
     SAVE_TASKS_TO_LAUNCH_TIMEOUT: Milliseconds = "save_tasks_to_launch_timeout" in "0.15.3..1.8.244", default("3000"),
         deprecated("1.5.15");
     /// Delay after the leader election before Marathon first checks the instance counts of apps.
@@ -351,7 +355,8 @@ flags! {
     SENTRY_TAGS: String = "sentry_tags" in "1.4.13..";
     /// Time between compactions, which delete old versions from Marathon's state store.
     STORAGE_COMPACTION_INTERVAL: Seconds = "storage_compaction_interval" in "1.8.244..", default("30");
-    /// Batch size for compacting Marathon's state store: the number of root group versions to scan at a time.
+    /// Number of stored versions of the root app group that Marathon scans in one batch when it compacts its state
+    /// store.
     STORAGE_COMPACTION_SCAN_BATCH_SIZE: i64 = "storage_compaction_scan_batch_size" in "1.8.244..", default("32");
     /// Number of threads for operations on Marathon's state store.
     STORAGE_EXECUTION_CONTEXT_SIZE: i64 = "storage_execution_context_size" in "1.5.15..";

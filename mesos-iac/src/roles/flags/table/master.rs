@@ -44,7 +44,8 @@ flags! {
     /// Requires agents to authenticate.
     AUTHENTICATE_AGENTS: bool = "authenticate_agents" in "1.0..", formerly("authenticate_slaves", "0.19..1.0"),
         alias("authenticate_slaves", "1.0.."), default("false");
-    /// Requires frameworks to authenticate. See [`AUTHENTICATE_HTTP_FRAMEWORKS`] for those that use the v1 HTTP API.
+    /// Requires frameworks to authenticate. For frameworks that use the v1 HTTP API, see
+    /// [`AUTHENTICATE_HTTP_FRAMEWORKS`].
     AUTHENTICATE_FRAMEWORKS: bool = "authenticate_frameworks" in "1.0..", formerly("authenticate", "0.19..1.0"),
         alias("authenticate", "1.0.."), default("false");
     /// Requires authentication from frameworks that use the v1 HTTP API.
@@ -149,13 +150,13 @@ flags! {
     PUBLISH_PER_FRAMEWORK_METRICS: bool = "publish_per_framework_metrics" in "1.8..", default("true");
     /// Disables logging to standard error.
     QUIET: bool = "quiet" in "0.19..", default("false");
-    /// Number of masters that must agree on a registry change. Must be a majority of all masters. Required if [`ZK`] is
-    /// set and the registry is a replicated log.
+    /// Number of masters that must agree on a change to the registry, in which they record their agents. Must be a
+    /// majority of all masters. Required if [`ZK`] is set and `--registry` is `replicated_log`.
     QUORUM: i64 = "quorum" in "0.19..";
     /// Limits on the rate of messages from frameworks, by principal.
     RATE_LIMITS: Json = "rate_limits" in "0.20..";
-    /// Maximum percentage of agents that the master may remove after a failover. If more agents fail to reregister, the
-    /// master exits instead of removing them.
+    /// Maximum percentage of agents that a newly elected master may remove because they did not reregister. If the
+    /// percentage is exceeded, the master exits instead of removing them.
     RECOVERY_AGENT_REMOVAL_LIMIT: Percent = "recovery_agent_removal_limit" in "1.0..",
         formerly("recovery_slave_removal_limit", "0.19..1.0"), alias("recovery_slave_removal_limit", "1.0.."),
         default("100%");
@@ -177,8 +178,8 @@ flags! {
     REGISTRY_STRICT: bool = "registry_strict" in "0.19..", default("false");
     /// Rejects agents without a fault domain.
     REQUIRE_AGENT_DOMAIN: bool = "require_agent_domain" in "1.5..", default("false");
-    /// Policy for sharing resources among roles. Must be the same as [`FRAMEWORK_SORTER`]. Under its old name
-    /// `--user_sorter`, the flag accepts only `drf`.
+    /// Policy for sharing resources among roles. Must be the same as [`FRAMEWORK_SORTER`]. Versions that know the flag
+    /// only as `--user_sorter` accept only `drf`.
     ROLE_SORTER: Sorter = "role_sorter" in "1.4.2..1.5 1.5.2..1.6 1.6.1..",
         formerly("user_sorter", "0.19..1.4.2 1.5..1.5.2 1.6..1.6.1"),
         alias("user_sorter", "1.4.2..1.5 1.5.2..1.6 1.6.1.."), default("drf");
@@ -190,8 +191,8 @@ flags! {
     VERSION: bool = "version" in "0.19..", default("false");
     /// Directory with the files of the web interface.
     WEBUI_DIR: FlagPath = "webui_dir" in "0.19..";
-    /// Weights of roles, such as `web=2,batch=1`. The master uses the flag only to initialize the registry. Later
-    /// changes require the HTTP API.
+    /// Weights that determine each role's share of the resources, such as `web=2,batch=1`. The master uses the flag
+    /// only when it initializes its registry. After that, change the weights through the HTTP API.
     WEIGHTS: String = "weights" in "0.19..";
     /// File that lists agents by host name. The master offers only the resources of these agents. By default, it offers
     /// the resources of all agents.

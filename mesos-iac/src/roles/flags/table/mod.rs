@@ -3,8 +3,9 @@
 /// Defines a typed constant for each flag, and a constant `ALL` that lists the metadata of all these flags.
 ///
 /// Each row has the form `CONSTANT: Type = "flag_name" in "versions", method(…), …;` and is preceded by a doc comment.
-/// `flag_name` is the newest name, and `versions` are the versions that use that name. Each `method` is a builder
-/// method of `Facts`. The macro appends this information to the documentation of the constant.
+/// `flag_name` is the flag's newest name, and `versions` are the versions that use that name. Each `method(…)` calls a
+/// builder method of `Facts`, such as `default("1")`. The macro appends the name, the versions and a sentence for each
+/// call to the doc comment.
 macro_rules! flags {
     ($program:ty; $(
         $(#[$doc:meta])*
@@ -25,8 +26,8 @@ macro_rules! flags {
     };
 }
 
-/// Expands to the time unit in a flag's documentation, such as `, in seconds`. The text is empty for types other than
-/// `Seconds` and `Milliseconds`.
+/// Expands to the text that states a flag's time unit in its documentation, such as `, in seconds` for the type
+/// `Seconds`. The text is empty for types other than `Seconds` and `Milliseconds`.
 macro_rules! unit {
     (Milliseconds) => {
         ", in milliseconds"
