@@ -1,5 +1,5 @@
-//! The servers of a web shop: load balancers, app servers and a database, with accounts, a firewall and backups. The
-//! same definition serves both production and staging.
+//! The servers of a web shop: load balancers, app servers and a database, with accounts, a firewall and backups.
+//! Production and staging are two environments of one definition.
 //!
 //! Try it with `DATABASE_PASSWORD=example cargo run --example web_shop -- apply --sandbox target/shop`.
 
@@ -15,7 +15,7 @@ const ADMINS: [(&str, &str); 2] = [
 /// Settings that environments can override.
 #[derive(Attributes)]
 #[attributes(prefix = "shop")]
-struct ShopSettings {
+struct Shop {
     /// Version of the app. Change it, review `plan` and run `apply` to upgrade the app servers.
     #[attr(default = "1.4.0")]
     release: String,
@@ -72,11 +72,9 @@ struct App;
 
 impl Declares for App {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let repository = apt_repository("shop")
-            .uri(&cx.get(ShopSettings::REPOSITORY)?)
-            .suite("./");
-        cx.add(repository.signed_by(cx.get(ShopSettings::REPOSITORY_KEY)?));
-        let app = cx.add(package("shop-app").version(cx.get(ShopSettings::RELEASE)?));
+        let repository = apt_repository("shop").uri(&cx.get(Shop::REPOSITORY)?).suite("./");
+        cx.add(repository.signed_by(cx.get(Shop::REPOSITORY_KEY)?));
+        let app = cx.add(package("shop-app").version(cx.get(Shop::RELEASE)?));
         let databases = cx.hosts_with::<Database>();
         let addresses: Vec<&str> = databases.iter().map(HostView::addr).collect::<Result<_>>()?;
         let password = SecretForm::EnvironmentFile.of(&Secret::from_env("DATABASE_PASSWORD"));
@@ -135,7 +133,7 @@ pub fn cluster() -> Result<Cluster> {
         .set(Machine::IMAGE, "debian-12")
         .separate_environments()
         .environment(attributes_of("production"))
-        .environment(attributes_of("staging").set(ShopSettings::RELEASE, "1.5.0"))
+        .environment(attributes_of("staging").set(Shop::RELEASE, "1.5.0"))
         .role(Base)
         .hosts(host("lb").addr("10.0.0.11").role(LoadBalancer))
         .hosts(hosts("app-[1-2]").addrs(["10.0.0.21", "10.0.0.22"]).role(App))

@@ -58,9 +58,8 @@ pub struct AuthorizedKeysBuilder {
 /// `--prune` keeps the keys.
 ///
 /// The home directory must exist. If `~/.ssh` is missing, it is created for the user with mode 0700. If
-/// `~/.ssh/authorized_keys` is missing, it is created for the user with mode
-/// 0600. An existing file keeps its owner, and all other users lose write permission. A symbolic link in the path is an
-/// error, unless root owns the link.
+/// `~/.ssh/authorized_keys` is missing, it is created for the user with mode 0600. An existing file keeps its owner,
+/// and all other users lose write permission. A symbolic link in the path is an error, unless root owns the link.
 pub fn authorized_keys<K: AsRef<str>>(user: &str, keys: impl IntoIterator<Item = K>) -> AuthorizedKeysBuilder {
     let mut lines = Vec::new();
     let mut deferred_error = DeferredError::default();

@@ -35,7 +35,7 @@ macro_rules! keys {
 }
 
 keys! {
-    /// Image from which the machine is created. The format depends on the provider.
+    /// Image that the machine starts from, in the terms of its provider.
     IMAGE: Key<String> = Key::new("machine.image");
     /// Minimum number of processors.
     CPUS: Key<u32> = Key::new("machine.cpus").default(|| 1);
@@ -47,13 +47,13 @@ keys! {
     DISK_GIB: Key<u32> = Key::new("machine.disk_gib");
     /// Size of each additional disk in GiB.
     DATA_DISKS_GIB: Key<Vec<u32>> = Key::new("machine.data_disks_gib").default(Vec::new);
-    /// Provider-specific volume type of the additional disks.
+    /// Volume type of the additional disks, in the terms of the provider.
     DISK_TYPE: Key<String> = Key::new("machine.disk_type");
     /// Places the machines of an appliance on different physical servers (anti-affinity).
     APART: Key<bool> = Key::new("machine.apart").default(|| false);
     /// Hardware address of the network card that gets the host's address.
     MAC: Key<String> = Key::new("machine.mac");
-    /// Public SSH keys that are authorized to log in. The keys of the user who runs `launch` are authorized as well.
+    /// Public SSH keys that may log in, in addition to the key files of the user who runs `launch`.
     LOGIN_KEYS: Key<Vec<String>> = Key::new("machine.login_keys").default(Vec::new);
     /// Name of the provider that creates the machine, or `none`. Defaults to the first provider.
     PROVIDER: Key<String> = Key::new("machine.provider");
