@@ -15,7 +15,7 @@ const RULES_DIRECTORY: &str = "/etc/mesos-iac-nftables";
 /// Name of the diff property for the table in the running kernel.
 const RUNNING_TABLE_PROPERTY: &str = "now";
 
-/// Name of the diff property for the link that enables the unit.
+/// Name of the diff property for the link that enables the systemd unit, which loads the table at boot.
 const AT_BOOT_PROPERTY: &str = "loaded at boot";
 
 /// An nftables table; see [`nftables_table()`].
@@ -23,7 +23,7 @@ const AT_BOOT_PROPERTY: &str = "loaded at boot";
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.nftables-table", key = table)]
 pub struct NftablesTable {
-    /// The family and the name, such as `inet filter`.
+    /// The table's address family and name, such as `inet filter`.
     table: String,
     /// The rule file, the systemd unit that loads it, and the drop-in for `nftables.service`. Empty if the table must
     /// not exist.
@@ -217,7 +217,7 @@ WantedBy=sysinit.target
         format!("/etc/systemd/system/nftables.service.d/mesos-iac-{table}.conf")
     }
 
-    /// Returns the link that enables the unit.
+    /// Returns the path of the symlink that enables the table's systemd unit.
     fn enabling_link(&self) -> Result<AbsPath> {
         let link = format!("/etc/systemd/system/sysinit.target.wants/{}", self.unit_name());
         Ok(AbsPath::new(link)?)
@@ -281,7 +281,7 @@ WantedBy=sysinit.target
     }
 }
 
-/// Creates the parent directory of `path` if that directory is missing.
+/// Creates the missing parent directories of `path`.
 fn create_parent(system: &dyn System, path: &AbsPath) -> Result<()> {
     if let Some(directory) = path.parent()
         && system.entry(&directory)?.is_none()

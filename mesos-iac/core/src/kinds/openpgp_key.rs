@@ -1,6 +1,6 @@
 use crate::model::{Content, ContentSource, Error, HostView, Result};
 
-/// An OpenPGP public key from a definition.
+/// An OpenPGP public key that a definition supplies as a signing key.
 pub(super) struct PublicKey {
     pub(super) content: Content,
     /// `true` if the key is ASCII-armored text, `false` if it is binary.

@@ -91,7 +91,8 @@ pub(super) struct Description {
 }
 
 impl Description {
-    /// Reads a file with the subcommand `x509` or `req`. Returns `None` if the file is invalid.
+    /// Reads a certificate (`subcommand` is `x509`) or a signing request (`req`). Returns `None` if the file is
+    /// invalid.
     pub(super) fn read(system: &dyn ReadSystem, subcommand: &str, path: &AbsPath) -> Result<Option<Self>> {
         let text = query(
             system,

@@ -49,7 +49,7 @@ pub fn package_upgrade() -> PackageUpgradeBuilder {
 }
 
 impl PackageUpgradeBuilder {
-    /// Keeps the installed version of a package. With zypper, the package must also be held.
+    /// Excludes a package from the upgrade. With zypper, the package must also be held.
     pub fn except(mut self, package: impl Into<String>) -> Self {
         self.0.except.push(package.into());
         self

@@ -5,7 +5,7 @@ use super::File;
 use super::file::path_digest;
 use crate::model::{Check, Converge as _, Diff, FileWrite, ReadSystem, Result, System};
 
-/// Adds the differences of a file to the merged diff.
+/// Checks `file`, and adds its differences to `diff`. Each property name is prefixed with the file's path.
 pub(super) fn compare(file: &File, diff: &mut Diff, system: &dyn ReadSystem) -> Result<()> {
     if let Check::Change(changes) = file.check(system)? {
         for change in changes.changes {

@@ -210,7 +210,7 @@ fn is_newer(installed: &str, release: &str) -> bool {
     order(installed) > order(release)
 }
 
-/// Returns the package and version of a metadata entry, such as `Flask-3.0.0.dist-info`.
+/// Extracts the package name and version from the name of a metadata entry, such as `Flask-3.0.0.dist-info`.
 fn parse_metadata_name(entry: &str) -> Option<(String, String)> {
     let stem = entry
         .strip_suffix(".dist-info")
@@ -254,7 +254,7 @@ fn parse_include(line: &str) -> Option<(&str, bool)> {
     found.next().filter(|(file, _)| !file.contains("://"))
 }
 
-/// The content of a requirements file and of the files that it includes.
+/// The digest and the packages of a requirements file, together with the files that it includes.
 struct Requirements {
     digest: String,
     packages: Vec<(String, Option<String>)>,

@@ -5,7 +5,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The group of all users.
+/// PostgreSQL's name for the group of all users.
 const PUBLIC: &str = "PUBLIC";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,31 +104,31 @@ pub fn postgres_privileges(user: impl Into<String>, database: impl Into<String>)
 impl PostgresPrivilegesBuilder {
     privilege_methods!();
 
-    /// Selects a schema.
+    /// Applies the privileges to a schema.
     pub fn on_schema(mut self, schema: impl Into<String>) -> Self {
         self.0.target = Target::Schema(schema.into());
         self
     }
 
-    /// Selects a table or view.
+    /// Applies the privileges to a table or view.
     pub fn on_table(mut self, schema: impl Into<String>, name: impl Into<String>) -> Self {
         self.0.target = Target::One(RelationKind::Table, schema.into(), name.into());
         self
     }
 
-    /// Selects a sequence.
+    /// Applies the privileges to a sequence.
     pub fn on_sequence(mut self, schema: impl Into<String>, name: impl Into<String>) -> Self {
         self.0.target = Target::One(RelationKind::Sequence, schema.into(), name.into());
         self
     }
 
-    /// Selects all tables and views that a schema has at the time of the run.
+    /// Applies the privileges to all tables and views that a schema has at the time of the run.
     pub fn on_all_tables(mut self, schema: impl Into<String>) -> Self {
         self.0.target = Target::All(RelationKind::Table, schema.into());
         self
     }
 
-    /// Selects all sequences that a schema has at the time of the run.
+    /// Applies the privileges to all sequences that a schema has at the time of the run.
     pub fn on_all_sequences(mut self, schema: impl Into<String>) -> Self {
         self.0.target = Target::All(RelationKind::Sequence, schema.into());
         self

@@ -72,7 +72,7 @@ pub struct PrivateKeyBuilder {
 /// # }
 /// ```
 ///
-/// The key has no passphrase. It defaults to ECDSA with the curve P-256, and to mode 0600.
+/// The key has no passphrase. By default, it uses ECDSA with the curve P-256, and its file has mode 0600.
 ///
 /// An existing file is never replaced. The resource fails if the file is not a key, or if the key does not use the
 /// declared algorithm. To rotate a key, rename the old file or declare another path. Neither `--prune` nor a revert by

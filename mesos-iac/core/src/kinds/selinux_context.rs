@@ -58,7 +58,7 @@ impl SelinuxContextBuilder {
         self
     }
 
-    /// Ensures that no local rule has this expression.
+    /// Ensures that no local rule exists for this path pattern.
     pub const fn absent(mut self) -> Self {
         self.present = false;
         self

@@ -63,7 +63,8 @@ fn replace_line(content: &[u8], is_own: &dyn Fn(&str) -> bool, mut new: Option<&
     edited
 }
 
-/// Sets or removes one line of a file that other programs or users also edit.
+/// Replaces the lines of a file that match `is_own` with the line `new`, or removes them if `new` is `None`. Keeps all
+/// other lines, because other programs or users also edit the file.
 pub(super) fn set_line(
     system: &dyn System,
     path: &str,

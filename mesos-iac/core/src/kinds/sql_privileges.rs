@@ -143,7 +143,7 @@ impl Privileges {
         Ok((grant, revoke))
     }
 
-    /// Returns one change for each privilege that differs.
+    /// Compares the declared privileges with `held`. The diff has one change for each privilege that differs.
     pub(super) fn compare(&self, held: &HeldPrivileges) -> Result<Diff> {
         let (grant, revoke) = self.resolve_grants_and_revokes(held)?;
         let mut diff = Diff::new();

@@ -206,12 +206,12 @@ fn read_source_entry(path: &Path, metadata: &fs::Metadata) -> Result<Entry> {
 }
 
 impl SynchronizedDirectory {
-    /// Returns whether the source has an entry for this path.
+    /// Returns whether the source directory has an entry that is copied to `path` on the host.
     pub(crate) fn contains(&self, path: &AbsPath) -> bool {
         tree::relative_name(path, &self.path).is_some_and(|name| name.is_empty() || self.entries.contains_key(name))
     }
 
-    /// Returns whether the source has a regular file for this path.
+    /// Returns whether the source directory has a regular file that is copied to `path` on the host.
     pub(crate) fn has_file(&self, path: &AbsPath) -> bool {
         let entry = tree::relative_name(path, &self.path).and_then(|name| self.entries.get(name));
         matches!(entry, Some(Entry::File { .. }))

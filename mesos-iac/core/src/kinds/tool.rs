@@ -1,4 +1,4 @@
-//! Helpers for the kinds that run Git, pip, npm or Compose.
+//! Helpers for the resource kinds that run an external tool: Git, pip, npm or Compose.
 
 use super::builder::{DeferredError, validate_account_name, validate_time_limit};
 use crate::model::{
@@ -112,9 +112,9 @@ macro_rules! version_methods {
 }
 pub(super) use version_methods;
 
-/// A command of a tool, together with the private data that is passed to the command.
+/// A prepared command of an external tool, with its private data, such as environment variables.
 pub(super) struct ToolCall {
-    /// Short name for errors, such as `git fetch`.
+    /// Short name of the command in error messages, such as `git fetch`.
     name: String,
     pub(super) invocation: Invocation,
     pub(super) data: PrivateData,

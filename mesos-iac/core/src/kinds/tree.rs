@@ -26,7 +26,7 @@ pub(super) struct SourceItem {
     /// Path relative to the root of the tree. Empty for the root itself.
     pub(super) name: String,
     pub(super) node: Node,
-    /// The default mode of a new entry.
+    /// Mode that the item gets when it is created, unless a mode is declared.
     pub(super) mode: Mode,
 }
 
@@ -481,7 +481,7 @@ pub(super) fn creates_top(diff: &Diff) -> bool {
     diff.change("type").is_some_and(|change| change.from == Shown::Absent)
 }
 
-/// Returns the effects of a resource that owns a tree.
+/// Returns the effects of a resource that manages the tree at `top`.
 pub(super) fn owner_effects(top: &AbsPath, options: &TreeOptions, existing: ExistingEntryPolicy) -> Effects {
     let entries = (existing == ExistingEntryPolicy::Remove).then(|| Effect::Entries(top.clone()));
     let effects = options.effects().write(Effect::Path(top.clone()));

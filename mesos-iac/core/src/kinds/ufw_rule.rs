@@ -79,17 +79,17 @@ pub fn ufw_rule() -> UfwRuleBuilder {
 }
 
 impl UfwRuleBuilder {
-    /// Accepts the connections.
+    /// Accepts the connections that match the rule.
     pub fn allow(self) -> Self {
         self.set_action("allow")
     }
 
-    /// Drops the connections without a reply.
+    /// Drops the matching connections without a reply.
     pub fn deny(self) -> Self {
         self.set_action("deny")
     }
 
-    /// Refuses the connections with an error.
+    /// Refuses the matching connections, and replies with an error.
     pub fn reject(self) -> Self {
         self.set_action("reject")
     }

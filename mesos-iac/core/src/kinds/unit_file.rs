@@ -19,7 +19,7 @@ pub struct UnitFileBuilder {
 
 /// Ensures that a systemd unit file or drop-in exists. Declares the [`File`] `/etc/systemd/system/NAME`.
 ///
-/// A name without a suffix means a `.service`.
+/// A name without a suffix gets the suffix `.service`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -74,7 +74,7 @@ impl Declare for VolumeGroupBuilder {
     }
 }
 
-/// Validates the name of a group or volume.
+/// Validates the name of a volume group or logical volume.
 pub(super) fn check_lvm_name(label: &str, name: &str) -> Result<()> {
     check_word(label, name, "+_.-")
 }

@@ -236,7 +236,7 @@ impl Declare for YumRepositoryBuilder {
 }
 
 impl YumRepository {
-    /// Returns the name.
+    /// Returns the name of the repository.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
