@@ -84,7 +84,7 @@ impl Declares for Server {
     }
 }
 
-/// A host that looks up users in the directory.
+/// A host that looks up users on the LDAP servers.
 #[derive(Role, Clone)]
 #[role(name = "directory-member")]
 struct DirectoryMember;

@@ -18,7 +18,7 @@ struct JoinConfig {
 
 impl Endpoint for JoinConfig {}
 
-/// The control plane.
+/// A k3s server, which runs the control plane.
 #[derive(Role, Clone)]
 #[role(name = "k3s-server")]
 struct Server;

@@ -13,7 +13,7 @@ const REPLICA_DATA_DIR: &str = "/var/lib/postgresql/15/replica";
 const PASSWORD_FILE: &str = "/var/lib/postgresql/15/main/replicator.password";
 const PG_HBA_CONF: &str = "local all all peer\nhostssl replication replicator samenet scram-sha-256\n";
 
-/// The data that a replica needs to connect.
+/// Address and credentials that a replica needs to connect to the primary.
 #[derive(Debug, Clone)]
 struct PrimaryEndpoint {
     address: String,

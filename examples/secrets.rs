@@ -30,7 +30,7 @@ struct AppSettings {
 )))]
 struct Application;
 
-/// Builds the cluster. The host `proxy` does not use the secret and never receives it.
+/// Builds the cluster. The host `proxy` does not use the database password and never receives it.
 ///
 /// # Errors
 /// The definition is invalid.

@@ -6,7 +6,7 @@
 use mesos_iac::machines::{Heat, Machine};
 use mesos_iac::prelude::*;
 
-/// Accounts with their SSH keys.
+/// User names and public SSH keys of the administrators.
 const ADMINS: [(&str, &str); 2] = [
     ("anna", include_str!("templates/anna.pub")),
     ("ben", include_str!("templates/ben.pub")),
@@ -65,7 +65,7 @@ struct NftablesConf {
     ports: Vec<u16>,
 }
 
-/// The app, from the shop's own apt repository.
+/// A server that installs the app from the shop's apt repository and runs it.
 #[derive(Role, Clone)]
 #[role(name = "app-server")]
 struct App;

@@ -13,7 +13,7 @@ use mesos_iac::prelude::*;
 use nginx::{Site, Upstream};
 use postgresql::{Account, Database};
 
-/// The account that deploys the shop, and the shop's static files.
+/// A role that creates the shop's static files and the user `deploy`.
 #[derive(Role, Clone)]
 #[role(name = "shop")]
 #[resource(user("deploy"))]

@@ -27,7 +27,7 @@ pub struct Settings {
     sites: Vec<Site>,
 }
 
-/// A group of servers.
+/// A group of backend servers that nginx can proxy requests to.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Upstream {

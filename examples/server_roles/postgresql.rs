@@ -27,7 +27,7 @@ pub struct Settings {
     databases: Vec<Database>,
 }
 
-/// A user of the server.
+/// A PostgreSQL user.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Account {
@@ -53,7 +53,7 @@ pub struct Database {
     pub name: String,
     /// User who owns the database.
     pub owner: String,
-    /// Locale, which the host must have. Defaults to `C.UTF-8`.
+    /// Locale of the database. It must be installed on the host. Defaults to `C.UTF-8`.
     pub locale: Option<String>,
     /// Extensions to install, such as `pg_trgm`.
     pub extensions: Vec<String>,

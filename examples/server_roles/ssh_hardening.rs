@@ -16,10 +16,10 @@ use mesos_iac::prelude::*;
 #[derive(Attributes)]
 #[attributes(prefix = "ssh")]
 pub struct Settings {
-    /// Ports of the server.
+    /// Ports that the SSH server listens on.
     #[attr(default = [22])]
     ports: Vec<u16>,
-    /// Addresses of the server. Defaults to all addresses.
+    /// Addresses that the SSH server listens on. Defaults to all addresses.
     #[attr(default = Vec::new())]
     listen_addresses: Vec<String>,
     /// Value of `PermitRootLogin`, such as `prohibit-password`.

@@ -10,7 +10,7 @@ pub(crate) struct CallingCrate {
 }
 
 impl CallingCrate {
-    /// Reads the environment variables that Cargo sets for the compiler.
+    /// Reads the crate's name and directory from the environment variables that Cargo sets.
     pub(crate) fn from_env() -> Self {
         let name = env::var("CARGO_CRATE_NAME")
             .or_else(|_| env::var("CARGO_PKG_NAME").map(|name| name.replace('-', "_")))

@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 
 type BenchResult<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Number of files that each program writes.
+/// Number of files that mesos-iac and `cf-agent` each write.
 const FILE_COUNT: usize = 1000;
 
 /// Number of measurements for each program.

@@ -116,7 +116,7 @@ struct TemplateFile {
 struct Loader<'a> {
     span: Span,
     dirs: &'a [PathBuf],
-    /// The template itself, followed by its includes in the order of their first use.
+    /// The main template, followed by its includes in the order of their first use.
     files: Vec<TemplateFile>,
     has_errors: bool,
 }

@@ -142,7 +142,7 @@ fn make_analyzable(text: &str) -> String {
     apply_edits(&with_arguments, edits)
 }
 
-/// Replacement of the bytes from `start` to `end`.
+/// A text edit that replaces the bytes from `start` to `end`.
 struct Edit {
     start: usize,
     end: usize,

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// Time between two checks of whether the confirmation has arrived.
+/// Interval at which the guard process checks whether the run has been confirmed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Maximum number of attempts to revert the changes of a run.

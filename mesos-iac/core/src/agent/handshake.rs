@@ -3,7 +3,7 @@ use crate::model::registry;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 
-/// Version of the protocol.
+/// Version of the protocol between controller and agent.
 pub const PROTOCOL: u32 = 2;
 
 /// Marker that an agent prints before its first frame. The controller skips all earlier output, such as login banners.

@@ -94,7 +94,7 @@ impl PendingReports {
         }
     }
 
-    /// Stores the report for the next run.
+    /// Stores the report of this run, so that the next run can send it to the controller.
     pub(super) fn save(mut self) {
         self.shorten_if_too_long();
         if !self.events.is_empty() {

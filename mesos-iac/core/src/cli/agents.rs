@@ -80,7 +80,7 @@ fn warn_about_source_mismatch(agent: &AgentProgram, consequence: &str) {
     ));
 }
 
-/// Finds the kinds-only agents that have all required kinds, in the order of preference.
+/// Finds the kinds-only agents that support all required resource kinds, in order of preference.
 fn find_agents_with_kinds(own: &Path, kinds: &BTreeSet<&str>) -> impl Iterator<Item = PathBuf> {
     let agents = agent_paths(own).into_iter();
     agents.filter(|agent| agent.is_file() && has_kinds(agent, kinds))

@@ -113,7 +113,7 @@ fn select_lab_hosts(lab: &Lab, cluster: &Cluster, patterns: &HostPatterns) -> Re
     Ok(names.into_iter().collect())
 }
 
-/// Origin of a host's image.
+/// Source of a lab host's image: an existing image, or a recipe for building one.
 enum ImageSource {
     Ready(Image),
     Recipe(Recipe),

@@ -64,7 +64,7 @@ struct ApprovalArguments {
     yes: bool,
 }
 
-/// Runs `launch`.
+/// Runs `launch`: creates the machines of the hosts through their providers, and waits until logins succeed.
 pub(in super::super) fn launch(
     terminal: &Terminal<'_>,
     cluster: &Cluster,
@@ -109,7 +109,7 @@ pub(in super::super) fn launch(
     lab.within(|| wait_for_logins(terminal, &cluster, &mut store, &arguments))?
 }
 
-/// Runs `terminate`.
+/// Runs `terminate`: destroys launched machines and their disks.
 pub(in super::super) fn terminate(
     terminal: &Terminal<'_>,
     cluster: &Cluster,
