@@ -78,7 +78,7 @@ pub(crate) fn join_relative_path(parent: &str, name: &str) -> String {
     }
 }
 
-/// An entry of a tree.
+/// A file, directory or other entry in a directory tree.
 pub(crate) struct TreeEntry {
     /// The path relative to the top directory of the tree.
     pub(crate) name: String,

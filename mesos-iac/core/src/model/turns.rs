@@ -61,7 +61,7 @@ pub(crate) enum Health {
     Stopped,
 }
 
-/// A message from the turn scheduler to a host.
+/// A reply to a host from the scheduler, which assigns the turns in rolling updates.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum TurnReply {
     /// Asks the host to wait out the pause between two batches of the given role. The scheduler has no clock, so it

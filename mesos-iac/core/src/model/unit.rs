@@ -1,4 +1,4 @@
-//! Units of a service manager.
+//! The state of systemd units, and the actions that can be performed on them.
 
 use crate::words::AbsPath;
 use serde::{Deserialize, Serialize};
@@ -42,7 +42,7 @@ pub struct UnitDetails {
     pub fails_condition: bool,
     /// The socket, timer and path units that start this unit.
     pub triggers: Vec<String>,
-    /// The units that pull in this unit when they start, such as `multi-user.target`.
+    /// The units, such as `multi-user.target`, that pull in this unit when they start.
     pub dependents: Vec<String>,
     /// Set if the unit file has `[Install]` settings for `systemctl enable`.
     pub can_enable: bool,
@@ -66,11 +66,11 @@ pub enum UnitAction {
     QueueStart,
     /// Queue a stop without waiting for it. This also cancels a queued start.
     QueueStop,
-    /// Start and wait.
+    /// Start the unit and wait until it has started.
     Start,
-    /// Stop and wait.
+    /// Stop the unit and wait until it has stopped.
     Stop,
-    /// Restart and wait. A stopped unit is started.
+    /// Restart the unit and wait for the restart to finish. A stopped unit is started.
     Restart,
     /// Make the unit read its configuration again.
     Reload,

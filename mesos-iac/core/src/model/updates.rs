@@ -38,7 +38,7 @@ impl HostUpdates {
 pub(crate) struct RoleUpdate {
     /// Qualified name of the role.
     pub(crate) role: String,
-    /// Environment of the host, if the cluster separates environments.
+    /// Environment of the host. `None` if the cluster does not separate environments, or if they share this role.
     pub(crate) environment: Option<String>,
     pub(crate) group: Option<String>,
     /// Roles whose rolling updates must finish before this one starts. If this role follows B, and B follows A, the set

@@ -77,7 +77,7 @@ impl<T: AttributeValue> AttributeValue for Secret<T> {
     label = "expected `{T}`, or text that parses as `{T}`"
 )]
 pub trait IntoValue<T> {
-    /// Converts the argument to a `T`.
+    /// Converts this value to a `T`.
     ///
     /// # Errors
     /// Returns an error message if the text can't be parsed as `T`.
@@ -195,7 +195,7 @@ impl Value {
         self.0.type_name()
     }
 
-    /// Converts the value to JSON. A secret is represented by its source.
+    /// Converts the value to JSON. A secret is represented by its source, such as an environment variable's name.
     ///
     /// # Errors
     /// The value can't be serialized to JSON.
@@ -222,7 +222,7 @@ impl PartialEq for Value {
 }
 
 impl fmt::Display for Value {
-    /// Formats the value as on the command line. A secret is shown as its source.
+    /// Formats the value as on the command line. A secret is shown as its source, such as `env:TOKEN`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.to_json() {
             Ok(json) => write_json(&json, f),

@@ -80,7 +80,7 @@ pub struct Scheduled {
 pub struct ScheduledHost {
     /// The index of the host in the cluster.
     pub host: usize,
-    /// The workloads as resources, in dependency order.
+    /// The resources that deploy the workloads, in dependency order.
     pub entries: Vec<Entry>,
     /// The resource that removes workloads which are no longer defined.
     pub leftovers: Option<Entry>,
@@ -95,9 +95,9 @@ pub struct DeployedWorkload {
     pub name: String,
     /// The number of instances, if specified.
     pub instances: Option<u32>,
-    /// The request body. Secrets are represented by their sources.
+    /// The JSON body that is sent to the scheduler. For a secret, it holds the source instead of the value.
     pub json: Json,
-    /// The location of the declaration.
+    /// The location of the workload's declaration.
     pub at: Location,
 }
 
@@ -116,7 +116,7 @@ pub struct Deployment {
 /// The catalog that deploys workloads from one host.
 #[derive(Debug, Clone, PartialEq)]
 pub struct DeploymentCatalog {
-    /// The workloads as resources.
+    /// The catalog with the resources that deploy the workloads.
     pub catalog: Catalog,
     /// The resource that removes workloads which are no longer defined.
     pub leftovers: Option<Entry>,

@@ -20,7 +20,7 @@ pub struct Difference {
 }
 
 impl Difference {
-    /// Formats the difference.
+    /// Formats the difference as lines of text: the resource ID, the planned change, and the change needed now.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let mut lines = vec![self.id.to_string(), "planned:".to_owned()];

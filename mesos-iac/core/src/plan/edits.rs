@@ -9,7 +9,7 @@ use std::collections::HashMap;
 /// The content of a file after the earlier entries of the plan are applied.
 pub(super) enum PlannedContent<'c> {
     Known(Vec<u8>),
-    /// The content is unknown, because the plan cannot predict the result of this entry.
+    /// The content is unknown, because the plan cannot predict the result of the entry with this ID.
     Unknown(&'c ResourceId),
 }
 

@@ -19,7 +19,7 @@ pub(crate) struct Locations<'c> {
 }
 
 impl<'c> Locations<'c> {
-    /// Creates an empty set of locations.
+    /// Creates an instance for `catalog` with no real paths recorded yet.
     pub(crate) fn new(catalog: &'c Catalog) -> Self {
         let directories = |entry: &'c Entry| {
             let reads = entry.resource.behavior().effects().reads.into_iter();

@@ -5,10 +5,10 @@ use crate::model::{Catalog, Entry, Ledger, LedgerRecord, OwedRefresh, ReadSystem
 use crate::words::{ResourceId, join_list};
 use std::collections::HashMap;
 
-/// Result of [`evaluate_refreshes`].
+/// The updates to the pending refreshes that [`evaluate_refreshes`] finds necessary.
 #[derive(Default)]
 pub(crate) struct RefreshEvaluation {
-    /// Journal records that cancel the refreshes that are no longer needed.
+    /// Journal records that cancel unneeded refreshes, or restore refreshes whose records were damaged.
     pub(crate) records: Vec<LedgerRecord>,
     /// Pending refreshes that a reboot has made unnecessary.
     pub(crate) satisfied: Vec<(ResourceId, OwedRefresh)>,

@@ -29,7 +29,7 @@ pub(super) struct Predictions<'c> {
     /// Entries that a run would try to change. The attempt triggers the refreshes of their subscribers, even if the
     /// change fails.
     tried: HashSet<&'c ResourceId>,
-    /// Differences of entries that would change or might change.
+    /// Diff of each entry that would change or might change.
     pub(super) changes: BTreeMap<&'c ResourceId, Diff>,
 }
 

@@ -1,4 +1,4 @@
-//! Plans wait steps and commands that never count as changes.
+//! Plans two special kinds of resource: wait steps, and commands that never count as changes.
 
 use super::types::{Because, Doubt, Planned};
 use crate::model::{Check, Diff, Entry, Result, Step};

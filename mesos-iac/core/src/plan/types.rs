@@ -102,7 +102,7 @@ pub enum Because {
     Waits {
         /// Time limit of the wait.
         timeout: HumanDuration,
-        /// Description of the expected answer and of the current answer.
+        /// Description of the answer that the wait's check expects, and of the last answer that it received.
         answer: String,
     },
     /// The host has no package lists yet.

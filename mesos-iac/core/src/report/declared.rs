@@ -17,7 +17,7 @@ impl Declared {
         Self::default()
     }
 
-    /// Adds the resources of a host.
+    /// Records where each resource of a host is declared.
     #[must_use]
     pub fn host(mut self, name: &HostName, provenance: &Provenance) -> Self {
         let declared = provenance.declared.iter();

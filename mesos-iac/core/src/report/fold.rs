@@ -20,7 +20,7 @@ pub(super) struct Line {
 pub(super) struct FoldedLine {
     pub(super) line: Line,
     pub(super) hosts: Vec<HostName>,
-    /// Longest duration on any of the hosts.
+    /// Longest time that the reported work took on any of the hosts.
     pub(super) milliseconds: u64,
 }
 

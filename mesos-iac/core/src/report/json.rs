@@ -34,7 +34,7 @@ impl<W: Write> JsonReporter<W> {
         Self { overview, ..self }
     }
 
-    /// Writes the first line, which contains the format version.
+    /// Writes the header line with the format version, unless it was already written.
     fn write_header_once(&mut self) -> io::Result<()> {
         if self.begun {
             return Ok(());

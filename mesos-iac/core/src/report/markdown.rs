@@ -73,7 +73,7 @@ pub fn write_markdown(out: &mut dyn Write, cluster: &str, plans: &[(HostName, Pl
     Ok(())
 }
 
-/// Formats text as code, with all markup escaped.
+/// Wraps text in an HTML `<code>` element, and escapes `&`, `<` and `>` in the text.
 pub(super) fn format_as_code(text: &str) -> String {
     let text = crate::words::visible(text);
     let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");

@@ -50,13 +50,13 @@ impl Paint {
         self.apply_ansi_style("36", text)
     }
 
-    /// Dims secondary information.
+    /// Dims text, for secondary information.
     #[must_use]
     pub fn dim(self, text: &str) -> String {
         self.apply_ansi_style("2", text)
     }
 
-    /// Emphasizes headings.
+    /// Makes text bold, for headings.
     #[must_use]
     pub fn bold(self, text: &str) -> String {
         self.apply_ansi_style("1", text)

@@ -43,7 +43,7 @@ pub struct RunReporter<W> {
 /// Maximum width of the column with host names, in characters.
 const MAX_HOST_COLUMN_WIDTH: usize = 40;
 
-/// The current phase of a host.
+/// A host's current phase of work or current wait, with the timing of its progress messages.
 struct Phase {
     name: String,
     started: Instant,

@@ -1,4 +1,4 @@
-//! Human-readable output of `status`, `pending` and `orphans`.
+//! Human-readable output of the commands `status`, `pending` and `orphans`.
 
 use super::paint::Paint;
 use crate::model::{ChangeCause, Ownership};

@@ -32,7 +32,7 @@ pub(super) fn replace_atomically(path: &Path, content: &[u8]) -> Result<(), Stat
     })
 }
 
-/// Maximum number of copies of a damaged file.
+/// Maximum number of backup copies that are kept of a damaged file.
 const MAX_DAMAGED_COPIES: usize = 9;
 
 /// Copies a damaged file to the first unused name among `NAME.damaged`, `NAME.damaged-2` and so on. Does nothing if an

@@ -17,7 +17,7 @@ pub enum StateError {
     /// cannot be applied.
     #[error("cannot apply the plan: an unconfirmed run by {} must be reverted first", visible(.0))]
     UndoDue(String),
-    /// The run no longer awaits confirmation.
+    /// The run cannot be confirmed, because it no longer awaits confirmation.
     #[error("cannot confirm the run: it was already reverted")]
     NotWaiting,
     /// The state belongs to another cluster, host or machine.

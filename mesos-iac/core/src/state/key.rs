@@ -25,7 +25,7 @@ impl HostKey {
         Ok(disk::read(&directory.join(KEY_FILE))?.map(Self))
     }
 
-    /// Creates the key unless it exists. The caller must hold the lock.
+    /// Creates the key unless it exists. The caller must hold the host's lock.
     ///
     /// # Errors
     /// The key can't be written.

@@ -47,7 +47,7 @@ impl<E> KeptReport<E> {
     }
 }
 
-/// The stored reports of a host.
+/// The undelivered run reports that are stored on a host.
 #[derive(Debug, Clone)]
 pub struct Reports {
     directory: PathBuf,

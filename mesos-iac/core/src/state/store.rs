@@ -145,7 +145,7 @@ impl Store {
         }
     }
 
-    /// Returns the managed resources and pending refreshes.
+    /// Returns the ledger, which lists the managed resources and pending refreshes.
     #[must_use]
     pub const fn ledger(&self) -> &Ledger {
         &self.ledger

@@ -40,7 +40,7 @@ impl KnownSecrets {
         value.ok_or_else(|| SystemError::NoSecret(secret.clone()))
     }
 
-    /// Replaces all secret values in a text with their names.
+    /// Replaces each secret value in `text` with the name of its secret.
     pub(super) fn redacted(&self, text: String) -> String {
         let SecretsState { values, redactor } = &mut *self.lock();
         redactor.get_or_insert_with(|| Redactor::new(values)).text(text)

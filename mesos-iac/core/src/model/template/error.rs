@@ -11,7 +11,7 @@ pub enum TemplateError {
     Render {
         /// The name of the template that contains the error. This may be an included template.
         template: String,
-        /// The line, starting at 1, if known.
+        /// The line number of the error, starting at 1, if known.
         line: Option<usize>,
         /// The cause of the error. For an included template, it also lists the locations of the `include` tags.
         why: String,
@@ -23,7 +23,7 @@ pub enum TemplateError {
     SecretTransformed {
         /// The name of the template.
         template: String,
-        /// The line, starting at 1, if known.
+        /// The line number of the operation, starting at 1, if known.
         line: Option<usize>,
         /// A description of the operation and of the secret that it was applied to.
         why: String,
@@ -33,7 +33,7 @@ pub enum TemplateError {
     TooLarge {
         /// The name of the template.
         template: String,
-        /// The line, starting at 1, if known.
+        /// The number of the line at which the limit was exceeded, if known. The first line is 1.
         line: Option<usize>,
         /// A description of the exceeded limit.
         why: String,

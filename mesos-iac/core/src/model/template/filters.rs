@@ -1,4 +1,4 @@
-//! minijinja's filters, tests and functions, wrapped so that they cannot inspect secrets.
+//! Wrappers around minijinja's filters, tests and functions that keep templates from inspecting secrets.
 
 use super::environment::GuardSlot;
 use super::error::StopReason;
@@ -126,7 +126,7 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
 /// Checks that a filter call neither inspects a secret nor exceeds a size limit.
 ///
 /// # Errors
-/// The filter would process a secret or exceed a limit.
+/// The filter would inspect a secret or exceed a limit.
 fn check_filter_call(guard: &Guard, name: &str, state: &mut State<'_, '_>, arguments: &[Value]) -> Result<(), Error> {
     guard.check_namespace_size()?;
     if filter_call_exceeds_limits(name, arguments) {

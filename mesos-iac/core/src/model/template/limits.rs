@@ -122,7 +122,7 @@ fn keyword_argument(arguments: &[Value], name: &str) -> Option<Value> {
     named.peek::<Option<Value>>(name).ok()?
 }
 
-/// Returns the length of a text in bytes, or 0 for other values.
+/// Returns the length of a string or byte string in bytes, or 0 for other values.
 pub(super) fn text_length(value: &Value) -> usize {
     match value.kind() {
         ValueKind::String | ValueKind::Bytes => value.as_bytes().map_or(0, <[u8]>::len),

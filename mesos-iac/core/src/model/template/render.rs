@@ -97,7 +97,7 @@ pub(super) fn render(
     Ok(content)
 }
 
-/// Renders a template. `values` must not contain secrets.
+/// Renders a template with the variables in `values`, which must not contain secrets.
 ///
 /// # Errors
 /// The template fails or exceeds a limit.

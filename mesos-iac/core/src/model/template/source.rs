@@ -6,7 +6,7 @@ use serde::Serialize;
 /// A template with the templates that it includes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TemplateSource {
-    /// The name, for error messages.
+    /// The template's name, as shown in error messages.
     pub name: &'static str,
     /// The source text of the template.
     pub text: &'static str,
@@ -36,7 +36,7 @@ impl TemplateSource {
     note = "add `#[derive(Template)] #[template(\"file.j2\")]`"
 )]
 pub trait Template {
-    /// The template.
+    /// The template that uses this struct's fields as variables.
     const SOURCE: TemplateSource;
 
     /// Returns the template's variables: the name and JSON value of each field of the struct.
@@ -58,11 +58,11 @@ pub trait Template {
 /// `template!("zk.j2", Lab)`.
 #[derive(Debug, Clone, Copy)]
 pub struct AttributeTemplate {
-    /// The template.
+    /// The template's name, text and included templates.
     pub source: TemplateSource,
     /// The names of the attributes that the template uses.
     pub fields: &'static [&'static str],
-    /// Reads an attribute of a host.
+    /// The function that reads a host's attribute by name and returns it as JSON.
     pub field: fn(&HostView<'_>, &str) -> Result<serde_json::Value>,
 }
 
@@ -98,7 +98,7 @@ pub fn template_value<T: Serialize + ?Sized>(field: &str, value: &T) -> Result<s
 /// this registry.
 #[derive(Debug, Clone)]
 pub struct TemplateRegistration {
-    /// The template.
+    /// The registered template.
     pub source: TemplateSource,
     /// The names of the template's variables.
     pub fields: &'static [&'static str],

@@ -4,7 +4,7 @@ use super::TemplateSource;
 use minijinja::Value;
 use std::collections::BTreeSet;
 
-/// The maximum number of test values of each type (strings and numbers).
+/// The maximum number of stand-ins (test values that replace a secret) of each type: string or number.
 const MAX_STAND_INS: usize = 100;
 
 /// Returns test strings to substitute for a secret, in order to detect whether the template compares the secret with
