@@ -13,7 +13,7 @@ use crate::words::HostName;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Options of a run that concern more than one host, or differ between hosts.
+/// Options that coordinate the hosts of a run, or that differ between hosts.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RunSettings {
     pub(crate) turns: TurnOptions,

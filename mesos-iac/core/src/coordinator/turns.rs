@@ -25,7 +25,7 @@ pub(crate) struct TurnOptions {
     /// Number of unavailable hosts per role to ignore when checking how many hosts of the role may be unavailable at
     /// once (`--allow-down`).
     pub(crate) allowed_down: usize,
-    /// Number of batches after which the run grants no more turns.
+    /// Number of batches after which the rolling updates pause, so that no further host is updated.
     pub(crate) pause_after: Option<usize>,
 }
 

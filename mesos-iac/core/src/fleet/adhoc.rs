@@ -20,7 +20,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(15);
 pub struct CommandResult {
     /// Name of the host.
     pub host: HostName,
-    /// Output and exit status.
+    /// Output and exit status of the command, or the error that prevented or interrupted it.
     pub result: Result<Captured, HostError>,
     /// True if the command was stopped because it timed out.
     pub timed_out: bool,

@@ -44,7 +44,7 @@ pub enum HostError {
     /// The agent could not be uploaded.
     #[error("cannot upload the mesos-iac agent: {0}")]
     Upload(String),
-    /// The upload made no progress within the response timeout.
+    /// The upload of the agent made no progress within the response timeout.
     #[error("cannot upload the mesos-iac agent: no progress for {0}")]
     Stalled(HumanDuration),
     /// The connection ended before the run was complete.

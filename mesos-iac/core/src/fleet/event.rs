@@ -33,7 +33,7 @@ pub enum FleetEvent {
         /// Event that occurred on the host.
         event: Event,
     },
-    /// A heartbeat, sent every few seconds during a run.
+    /// A heartbeat from the agent on a host, sent every few seconds during a run.
     HostAlive {
         /// Name of the host.
         host: HostName,

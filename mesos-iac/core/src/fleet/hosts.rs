@@ -59,7 +59,7 @@ pub struct FleetOptions {
 pub struct HostTask {
     /// Name of the host in the definition.
     pub host: HostName,
-    /// Address and login.
+    /// SSH address and login of the host.
     pub target: Target,
     /// CPU architecture that the definition declares for the host.
     pub arch: Option<Arch>,
@@ -72,7 +72,7 @@ pub struct HostTask {
 /// The data needed to confirm a run that uses `--confirm`.
 #[derive(Clone)]
 pub struct Confirmation {
-    /// Encoded requests for the agent.
+    /// Encoded requests that tell the agent to confirm the run.
     pub requests: Vec<u8>,
     /// Time limit for the confirmation. After this time, the host reverts the run.
     pub within: Duration,

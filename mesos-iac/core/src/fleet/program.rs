@@ -43,7 +43,7 @@ pub enum ProgramError {
         /// Reason why the executable is not supported.
         why: ElfError,
     },
-    /// No agent supports the architecture.
+    /// No agent supports the host's architecture.
     #[error("no mesos-iac agent for {arch} (available: {})", .have.join(", "))]
     NoneFor {
         /// Architecture of the host.

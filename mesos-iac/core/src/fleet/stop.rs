@@ -16,7 +16,7 @@ pub struct Stop {
     /// Broadcasts `true` when the hosts must stop, either on request or after a failure.
     sender: watch::Sender<bool>,
     is_requested: Control,
-    /// Hosts whose failure does not stop the run.
+    /// Supporting (unselected) hosts. A failure on these hosts does not stop the run.
     supporting: Arc<BTreeSet<HostName>>,
     pub(super) is_fail_fast: bool,
     first_failed: Arc<OnceLock<HostName>>,

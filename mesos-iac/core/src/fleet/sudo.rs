@@ -1,4 +1,4 @@
-//! Hints for the error messages of `sudo` and `doas`.
+//! Provides hints that tell the user how to fix errors from `sudo` and `doas`.
 
 /// Fragments of `sudo` error messages, in lower case, each with a hint for the user. The first match wins.
 const HINTS: [(&str, &str); 9] = [

@@ -267,7 +267,8 @@ impl<'a> ImportState<'a> {
         }
     }
 
-    /// Finds the target of a section in the cluster. Returns `None` if the target is ignored.
+    /// Finds the part of the cluster to which the variables in `section` apply. Returns `None` if that target is
+    /// ignored.
     fn find_owner(&self, section: &TargetVariables<'a>) -> Result<Option<ImportTarget<'a>>, Problem> {
         let unknown = |message: String| Problem::new(Code::UnknownName, message).at("found", section.at.clone());
         let (name, kind) = match section.target {

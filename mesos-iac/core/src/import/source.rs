@@ -5,7 +5,7 @@ use crate::words::{HostName, Location};
 use std::io::{self, Read as _};
 use std::path::Path;
 
-/// Maximum size of a file.
+/// Maximum size of an imported file in bytes.
 pub(super) const MAX_BYTES: usize = 64 << 20;
 /// Maximum number of hosts in an inventory or a table.
 pub(super) const MAX_HOSTS: usize = 100_000;

@@ -22,7 +22,7 @@ const DATABASE_DIRECTORIES: [&str; 4] = [
 
 const DEFAULT_PRIORITY: i32 = 50;
 
-/// Names of the diff properties.
+/// Name of the diff property that shows whether the path is registered as an alternative.
 const REGISTERED_PROPERTY: &str = "registered";
 const MODE_PROPERTY: &str = "mode";
 const SELECTED_PROPERTY: &str = "selected";

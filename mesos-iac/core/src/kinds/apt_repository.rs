@@ -31,7 +31,7 @@ pub struct AptRepository {
     /// and none otherwise. An absent repository lists both possible files (`.asc` and `.gpg`), so that either one is
     /// removed.
     keys: Vec<File>,
-    /// The key file that another resource or package provides.
+    /// Path of the signing key, if another resource or a package provides the key file.
     signed_by: Option<AbsPath>,
     /// File name prefixes that apt uses for the repository's package lists.
     lists: Vec<String>,

@@ -28,7 +28,7 @@ impl DeferredError {
     }
 }
 
-/// Validates a time limit or an interval.
+/// Checks that a time limit or an interval is between 1 millisecond and 24 hours.
 pub(super) fn validate_time_limit(noun: &str, duration: Duration) -> Result<HumanDuration> {
     match (Duration::from_millis(1)..=Duration::from_secs(24 * 3600)).contains(&duration) {
         true => Ok(HumanDuration(duration)),

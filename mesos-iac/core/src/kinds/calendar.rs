@@ -156,7 +156,7 @@ fn parse_whole_number(text: &str) -> Option<u32> {
 mod tests {
     use super::*;
 
-    /// Uses the examples from `systemd.time(7)`.
+    /// Checks that the example schedules from `systemd.time(7)` are accepted.
     #[test]
     fn accepts_documented_schedules() {
         for times in [

@@ -45,7 +45,7 @@ pub struct TableHost {
 }
 
 impl TableHost {
-    /// Returns the name of the appliance.
+    /// Returns the name in the host's `APPLIANCE` cell, or `None` if the cell is blank.
     #[must_use]
     pub fn appliance(&self) -> Option<&str> {
         cell_text(&self.variables, "appliance")
