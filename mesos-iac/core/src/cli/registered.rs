@@ -114,7 +114,7 @@ impl<'a> CommandCx<'a> {
     /// Builds the cluster and applies `--set` and `--inputs`.
     ///
     /// # Errors
-    /// The definition or an input is invalid, or the program has no definition.
+    /// The definition or an input is invalid, or the program defines no cluster.
     pub fn cluster(self) -> Result<Cluster, CommandError> {
         (self.define)().map_err(CommandError)
     }
@@ -128,7 +128,7 @@ pub struct CommandOutput {
     pub text: String,
     /// Text for standard error.
     pub remarks: String,
-    /// One of the constants in [`exit_code`].
+    /// Exit code of the program: one of the constants in [`exit_code`].
     pub exit_code: u8,
 }
 

@@ -103,7 +103,7 @@ pub(super) fn stop_on_interrupt(mode: Mode) -> Stop {
     stop
 }
 
-/// A request, its target hosts, and their secrets.
+/// Run that is ready to execute: its request, its target hosts, and the secrets of those hosts.
 pub(super) struct HostRun<'r> {
     pub(super) session: &'r Session<'r>,
     pub(super) target: &'r TargetArguments,

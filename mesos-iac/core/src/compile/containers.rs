@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 /// Role or stage: a group of resources that dependencies can refer to as a whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Container {
-    /// Role, by its index on the host.
+    /// Role, identified by its index among the host's roles.
     Role(usize),
-    /// Stage, by its index on the host.
+    /// Stage, identified by its index among the host's stages.
     Stage(usize),
 }
 

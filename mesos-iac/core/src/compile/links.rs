@@ -3,7 +3,7 @@ use crate::model::{Code, Effect, Problem, Problems, short_role_name};
 use crate::words::{AbsPath, HostName};
 use std::collections::HashMap;
 
-/// Maximum number of nested links, as on Linux.
+/// Maximum number of symbolic links to follow in one path. Linux has the same limit.
 const MAX_NESTED_LINKS: usize = 40;
 
 /// Finds conflicts caused by the symbolic links in the definition. A link can make two declared paths refer to the same

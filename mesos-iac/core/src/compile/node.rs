@@ -16,7 +16,7 @@ pub(super) struct Node {
     pub(super) anchor: Option<AnchorLabel>,
 }
 
-/// Description of an anchor in messages.
+/// Texts that describe an anchor (a node that only orders other nodes) in error messages.
 pub(super) struct AnchorLabel {
     /// Name of the anchor in error messages about cycles. `None` hides the anchor in these messages.
     pub(super) called: Option<String>,

@@ -103,7 +103,7 @@ pub struct TurnResult {
 }
 
 impl TurnResult {
-    /// Creates the result for a role.
+    /// Creates the result of a turn in the rolling update of `role`.
     #[must_use]
     pub fn new(role: impl Into<String>, outcome: TurnOutcome) -> Self {
         Self {
@@ -135,7 +135,7 @@ pub struct PlannedTurn {
     pub role: String,
     /// Number of the batch, starting at 1.
     pub batch: usize,
-    /// The batch is a canary: it must succeed before larger batches start.
+    /// True if the batch is a canary, which must succeed before larger batches start.
     pub is_canary: bool,
     /// True if the host is the leader. The leader is updated last.
     pub is_leader: bool,

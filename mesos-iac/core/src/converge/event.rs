@@ -55,7 +55,7 @@ pub enum Event {
     OrphanFinished {
         /// The resource.
         id: ResourceId,
-        /// Origin of the resource: created by a run, or adopted.
+        /// Origin of the resource, such as created by a run or adopted.
         ownership: Ownership,
         /// The result.
         outcome: OrphanOutcome,
@@ -95,12 +95,12 @@ pub enum Event {
         /// still be reverted.
         is_complete: bool,
     },
-    /// The turn of the host ended, or will not start in this run.
+    /// The host's turn in a rolling update ended, or will not start in this run.
     TurnFinished(TurnResult),
     /// Prediction of the batch in which `apply` would update this host during a rolling update. Sent only when
     /// planning.
     TurnPlanned(PlannedTurn),
-    /// The host drained another host, or kept a drain that an earlier run left in place.
+    /// The host drained another host (took it out of service), or kept a drain that an earlier run left in place.
     DrainStarted(Drain),
     /// The host ended a drain. If this event is missing, the other host stays drained.
     DrainFinished(Drain),

@@ -9,7 +9,7 @@ use crate::words::{AbsPath, ResourceId};
 use std::collections::HashMap;
 use std::time::Duration;
 
-/// The real path of each resource, as far as the run knows it.
+/// The real path of each resource (with symbolic links resolved), as far as the run knows it.
 ///
 /// All paths are resolved at the start of the run, as they are when planning. Each path is resolved again just before
 /// its resource is checked, because a change in between, such as a package installation, may have created a symbolic

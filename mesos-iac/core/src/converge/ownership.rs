@@ -63,7 +63,7 @@ impl<'c> Run<'c, '_> {
         }]);
     }
 
-    /// Calls [`Self::forget_unmade_change`] if the change has failed.
+    /// If the change has failed, stops managing its resource under the conditions of [`Self::forget_unmade_change`].
     pub(super) fn forget_failed_change(&mut self, change: &Change<'c>, result: &Result<()>) {
         // `Unknowable` means that the system, such as a sandbox, cannot tell whether the change would succeed. Do not
         // count that as a failure.

@@ -53,7 +53,7 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
 /// Message for an orphan that is kept because the saved plan does not include its removal.
 const NOT_PLANNED_MESSAGE: &str = "its removal is not part of the plan";
 
-/// Removes an orphan, or stops managing it if there is nothing to remove.
+/// Removes an orphan, or only stops managing it if the orphan is already gone or must stay on the host.
 fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed: bool) -> OrphanOutcome {
     if orphan.ownership == Ownership::Adopted {
         return OrphanOutcome::Released("it existed before mesos-iac managed it".to_owned());

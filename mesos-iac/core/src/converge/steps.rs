@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 /// Maximum time that the run sleeps before it checks again for a stop request and for other work.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 
-/// A step whose dependencies have finished.
+/// An unfinished step, such as a wait or a reboot, whose dependencies have finished.
 pub(super) struct PendingStep<'c> {
     index: usize,
     entry: &'c Entry,
@@ -39,7 +39,8 @@ impl PendingStep<'_> {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Moves the resources that are steps to the queue of steps. Returns the other resources.
+    /// Moves the steps among `resources`, such as waits and reboots, to the queue of steps. Returns the other
+    /// resources.
     pub(super) fn queue_steps(&mut self, mut resources: Vec<(usize, &'c Entry)>) -> Vec<(usize, &'c Entry)> {
         resources.retain(|&(index, entry)| match entry.resource.behavior().step() {
             None | Some(Step::EveryApply { is_change: true }) => true,

@@ -27,7 +27,7 @@ pub(super) struct RunValues<'c> {
     awaited: Vec<(usize, &'c Entry, &'c ValueRef)>,
     /// Digests of the values that the saved plan relies on.
     approved: HashMap<&'c ResourceId, &'c str>,
-    /// Entries whose delayed refresh was already attempted.
+    /// Entries whose refresh was already attempted, although that refresh normally waits for the end of the run.
     pub(super) refreshed_early: HashSet<&'c ResourceId>,
 }
 

@@ -45,7 +45,7 @@ enum Status {
     /// The host is ready to work, and waits for one of the `--parallel` slots.
     Queued,
     Working,
-    /// The host has given up its slot, and waits for a message.
+    /// The host has given up its `--parallel` slot, and waits for a message.
     Waiting,
     Ended,
 }
