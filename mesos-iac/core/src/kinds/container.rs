@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Diff property that requests the restart of a running container.
+/// Name of the diff property that requests the restart of a running container.
 const RESTARTED_PROPERTY: &str = "restarted";
 
 /// A Docker or Podman container; see [`container()`].
@@ -121,7 +121,7 @@ impl ContainerBuilder {
         self
     }
 
-    /// Publishes a port on the host, as `[ADDRESS:]HOST_PORT:PORT[/udp]`.
+    /// Publishes a container port on the host. The format is `[ADDRESS:]HOST_PORT:PORT[/udp]`.
     #[doc(alias = "port")]
     pub fn publish(self, port: impl Into<String>) -> Self {
         self.add_option_value("ports", port)
@@ -133,7 +133,7 @@ impl ContainerBuilder {
         self.add_option_value("volumes", volume)
     }
 
-    /// Mounts all volumes of another container, as `NAME[:ro]`.
+    /// Mounts all volumes of another container. The format is `NAME[:ro]`.
     pub fn volumes_from(self, container: impl Into<String>) -> Self {
         self.add_option_value("volumes from", container)
     }
@@ -159,7 +159,7 @@ impl ContainerBuilder {
         self.set_option("restart retries", [count.to_string()])
     }
 
-    /// Sets the user in the container, as `USER[:GROUP]`.
+    /// Sets the user that the container runs as. The format is `USER[:GROUP]`.
     pub fn user(self, user: impl Into<String>) -> Self {
         self.set_option("user", [user])
     }
@@ -174,7 +174,7 @@ impl ContainerBuilder {
         self.set_option("hostname", [name])
     }
 
-    /// Sets a label.
+    /// Sets a label on the container.
     pub fn label(self, name: &str, value: &str) -> Self {
         self.set_entry("labels", name, value)
     }
@@ -554,7 +554,7 @@ impl Container {
         restart_sidecars(system, &self.engine, &self.name)
     }
 
-    /// Waits until the started container has reached its goal.
+    /// Waits until the started container has reached its `Goal`. Fails if it misses that goal.
     fn wait_for_goal(&self, system: &dyn ReadSystem) -> Result<()> {
         let verdict = self.goal().wait_for_verdict(system, &self.engine, &self.name)?;
         verdict.map_err(|problem| Error::message(format!("the container {} {problem}", self.key)))

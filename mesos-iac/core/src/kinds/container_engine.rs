@@ -28,10 +28,10 @@ pub(super) struct Engine {
 
 /// A request to the API of the engine.
 pub(super) struct Request<'a> {
-    /// Method and target, such as `POST /volumes/create`.
+    /// HTTP method and path, such as `POST /volumes/create`.
     pub(super) line: String,
     pub(super) body: Option<&'a Value>,
-    /// Value of the header `X-Registry-Auth`.
+    /// Encoded registry credentials, sent in the header `X-Registry-Auth`.
     pub(super) login: Option<&'a str>,
 }
 
@@ -150,7 +150,7 @@ impl Engine {
         self.send(system, &Request::new(format!("DELETE {target}")))
     }
 
-    /// Returns the details of the container with this name.
+    /// Returns the details of the container with this name, or `None` if it does not exist.
     pub(super) fn inspect(&self, system: &dyn ReadSystem, name: &str) -> Result<Option<Value>> {
         // The API also accepts the start of a container ID, so the name `db` could find a container whose ID starts
         // with `db`. Check the name of the result.

@@ -14,7 +14,7 @@ use std::net::IpAddr;
 /// defaults, which would show up as differences.
 pub(super) const DECLARATION_LABEL: &str = "mesos-iac.declaration";
 
-/// The resource limits that Docker and Podman accept.
+/// Space-separated names of the resource limits that Docker and Podman accept.
 const ULIMIT_NAMES: &str =
     "core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack";
 
@@ -319,7 +319,7 @@ fn parse_as_billionths(number: &str) -> Option<u64> {
     format!("{:.0}", number * 1e9).parse().ok()
 }
 
-/// A published port.
+/// A container port that is published on the host.
 #[derive(Debug, PartialEq)]
 pub(super) struct Port<'a> {
     /// Address on the host, or empty for all addresses.
@@ -365,7 +365,7 @@ fn parse_ulimit(limit: &str) -> Option<Value> {
     (is_known && is_ordered).then(|| json!({ "Name": name, "Soft": soft, "Hard": hard }))
 }
 
-/// Parses `FIELD=JSON`.
+/// Parses `FIELD=JSON` into the name of a `HostConfig` field and its value.
 fn parse_host_config_entry(setting: &str) -> Option<(&str, Value)> {
     let (field, json) = setting.split_once('=')?;
     Some((field, serde_json::from_str(json).ok().filter(|_| is_word(field, ""))?))

@@ -10,12 +10,13 @@ use super::container_watch::is_running;
 use crate::model::{Diff, ReadSystem, Result, System};
 use serde_json::Value;
 
-/// Returns the ID or name of a sidecar's parent, read from the given `HostConfig` field.
+/// Returns the ID or name of the parent container whose namespace `sidecar` joins. `field` is the `HostConfig` field
+/// for that namespace.
 fn parent_reference<'c>(sidecar: &'c Value, field: &str) -> Option<&'c str> {
     json_text(&sidecar["HostConfig"][field]).strip_prefix("container:")
 }
 
-/// Adds a difference for each parent that was recreated after the sidecar was created.
+/// Adds a difference for each parent container that was recreated after `sidecar` was created.
 pub(super) fn compare_parents(
     system: &dyn ReadSystem,
     engine: &Engine,

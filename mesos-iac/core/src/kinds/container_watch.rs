@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 /// Time for which a container must keep running before its start counts as successful.
 const MIN_RUNNING_TIME: Duration = Duration::from_millis(500);
 
-/// Time between two requests to the engine.
+/// Time between two requests for the state of a container.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The state that a started container must reach.

@@ -140,7 +140,7 @@ fn reject_overlap(path: &AbsPath, from: &AbsPath) -> Result<()> {
 }
 
 impl CopiedPath {
-    /// Returns whether the copy keeps existing content.
+    /// Returns whether files that already exist at the destination keep their content.
     pub(crate) fn keeps_existing_content(&self) -> bool {
         self.existing == ExistingEntryPolicy::Keep
     }

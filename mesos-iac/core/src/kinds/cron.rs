@@ -43,7 +43,7 @@ pub struct CronJobBuilder {
 /// # }
 /// ```
 ///
-/// Does not install cron or start its daemon. On rpm hosts, the package is `cronie`.
+/// This resource does not install cron or start its daemon. On rpm hosts, the cron package is named `cronie`.
 pub fn cron_job(name: impl Into<String>) -> CronJobBuilder {
     CronJobBuilder {
         name: name.into(),

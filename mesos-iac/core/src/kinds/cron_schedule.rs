@@ -32,7 +32,7 @@ const FIELDS: [Field; 5] = [
     },
 ];
 
-/// Shortcuts that replace all five fields.
+/// Shortcuts that can replace the five time fields of a schedule.
 const SHORTCUTS: [&str; 8] = [
     "@reboot",
     "@yearly",

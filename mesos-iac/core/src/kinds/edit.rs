@@ -283,7 +283,7 @@ impl Edit {
         ))
     }
 
-    /// Compares the given content of the file with the desired state.
+    /// Compares `current`, the content of the file, with the result of this edit.
     pub(crate) fn compare(&self, current: Option<&[u8]>, system: &dyn ReadSystem) -> Result<Check> {
         let Some(EditResult { mut diff, .. }) = self.apply_to_content(current, system)? else {
             return Ok(Check::NoChange);

@@ -73,7 +73,7 @@ const SHARED_DIRECTORIES: [&str; 51] = [
     "/var/spool",
 ];
 
-/// Selects the entries that are kept in an exclusive directory.
+/// The rules that select which entries an exclusive directory keeps. All other entries are removed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Exclusive {
@@ -100,7 +100,7 @@ impl Exclusive {
         })
     }
 
-    /// Returns a copy that also keeps the managed entries of `directory`.
+    /// Returns a copy of these rules that also keeps the managed entries of `directory`.
     pub(super) fn with_owned(&self, directory: &AbsPath, paths: &OwnedPaths) -> Self {
         Self {
             keeping: self.keeping.clone(),
@@ -154,7 +154,7 @@ pub(super) fn removed_paths(directory: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
     names.filter_map(|name| directory.join(name).ok()).collect()
 }
 
-/// Removes the entries in the diff. Entries that were created after the check are kept.
+/// Removes the entries that `diff` lists. Entries that were created after the check are kept.
 pub(super) fn remove_listed_entries(directory: &AbsPath, diff: &Diff, system: &dyn System) -> Result<()> {
     for path in removed_paths(directory, diff) {
         system.remove(&path)?;

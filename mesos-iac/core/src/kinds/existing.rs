@@ -1,4 +1,4 @@
-//! Rules for paths where a link or an entry of another type already exists.
+//! Rules for managed paths that are already occupied by a link or by an entry of the wrong type.
 
 use crate::model::{PathAttributes, PathChange, PathKind, ReadSystem, Result, System, SystemError};
 use crate::words::{AbsPath, Mode};
@@ -16,7 +16,7 @@ const VOLATILE_DIRECTORIES: [&str; 3] = ["/run", "/var/run", "/var/lock"];
 /// Mount points of the kernel's virtual file systems.
 const KERNEL_DIRECTORIES: [&str; 3] = ["/dev", "/proc", "/sys"];
 
-/// Returns whether a path is within one of the directories.
+/// Returns whether `path` is below one of `directories`.
 fn is_below_any(path: &AbsPath, directories: &[&str]) -> bool {
     let is_below = |directory: &&str| {
         let rest = path.as_str().strip_prefix(*directory);

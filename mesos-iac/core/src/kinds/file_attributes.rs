@@ -66,12 +66,12 @@ pub fn file_attributes(path: impl Into<String>) -> FileAttributesBuilder {
 }
 
 impl FileAttributesBuilder {
-    /// Prevents all changes, even by root (`i`).
+    /// Prevents all changes, even by root (`chattr +i`).
     pub fn immutable(self) -> Self {
         self.with("i")
     }
 
-    /// Allows only appending (`a`).
+    /// Allows only appending (`chattr +a`).
     pub fn append_only(self) -> Self {
         self.with("a")
     }
@@ -126,7 +126,7 @@ impl Declare for FileAttributesBuilder {
 }
 
 impl FileAttributes {
-    /// Returns the flag, the name and the desired state of each managed attribute.
+    /// Returns the kernel flag, the name and the desired state of each managed attribute.
     fn managed_attributes(&self) -> impl Iterator<Item = (u32, &'static str, bool)> {
         let attributes = ATTRIBUTES.into_iter();
         attributes.filter_map(|(letter, flag, name)| Some((flag, name, *self.letters.get(&letter)?)))

@@ -76,13 +76,13 @@ impl FileCapabilitiesBuilder {
         self
     }
 
-    /// Adds capabilities that a process gets only if its parent can pass them on (`i`).
+    /// Adds capabilities that a process gets only if its parent can pass them on (the `setcap` flag `i`).
     pub fn inheritable(mut self, names: impl IntoIterator<Item: AsRef<str>>) -> Self {
         self.inheritable |= self.parse_capabilities(names);
         self
     }
 
-    /// Omits the flag `e`, for a program that activates its capabilities itself.
+    /// Omits the `setcap` flag `e` (effective). Use this for a program that activates its capabilities itself.
     pub const fn not_effective(mut self) -> Self {
         self.is_effective = false;
         self

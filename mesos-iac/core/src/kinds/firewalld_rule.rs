@@ -22,7 +22,7 @@ const PERMANENT_PROPERTY: &str = "permanent";
 /// Name of a diff property that is set if some ports of the declared range were already open before the change.
 const ALREADY_OPEN_PROPERTY: &str = "open ports";
 
-/// An entry in a zone of firewalld; see [`firewalld_rule()`].
+/// An entry in a firewalld zone, such as an open port; see [`firewalld_rule()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.firewalld-rule", key = name)]
@@ -128,7 +128,7 @@ impl FirewalldRuleBuilder {
         self
     }
 
-    /// Ensures that the zone does not have the entry.
+    /// Ensures that the zone does not have the declared entry, such as a port or service.
     pub const fn absent(mut self) -> Self {
         self.present = false;
         self

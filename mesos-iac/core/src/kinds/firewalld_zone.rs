@@ -34,7 +34,7 @@ pub struct FirewalldZoneBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a zone of firewalld exists with the given target.
+/// Ensures that a firewalld zone exists with the given target, which is the action for packets that match no rule.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -174,7 +174,7 @@ pub(super) fn prerequisites() -> Effects {
         .read_if(AbsPath::new("/etc/firewalld").ok().map(Effect::Tree))
 }
 
-/// Returns the resource that reloads firewalld after a revert has restored its files.
+/// Returns the resource that reloads firewalld after a revert has restored firewalld's configuration files.
 pub(super) fn reload_resource() -> Box<dyn Resource> {
     Box::new(FirewallReload {
         unit: Some(UNIT.to_owned()),

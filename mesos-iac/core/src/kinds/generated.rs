@@ -6,7 +6,7 @@ use super::existing::require_lasting_target;
 use super::file::resolve_location;
 use crate::model::{Check, Converge as _, Diff, FileWrite, PathChange, ReadSystem, Result, System};
 
-/// The diff properties that can be fixed without generating new content.
+/// Names of the diff properties whose differences can be fixed without generating new content.
 const ATTRIBUTE_PROPERTIES: [&str; 4] = ["mode", "owner", "group", "real path"];
 
 /// Adds the differences in owner, group and mode to `diff`. The caller has already put the differences in content into

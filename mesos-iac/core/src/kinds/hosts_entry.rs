@@ -196,7 +196,7 @@ fn strip_comment(line: &[u8]) -> &[u8] {
     &line[..memchr::memchr(b'#', line).unwrap_or(line.len())]
 }
 
-/// Returns the address and the names of a line.
+/// Splits a line of `/etc/hosts` into its address and its names. Ignores any comment.
 fn split_fields(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     let words = strip_comment(line).split(u8::is_ascii_whitespace);
     words.filter(|word| !word.is_empty())

@@ -51,7 +51,7 @@ struct RequestGuard {
 
 /// The state of the server, according to the response to a guard request.
 struct GuardResult {
-    /// True if the change is needed.
+    /// True if the request that changes the server must be sent.
     is_due: bool,
     /// True if the server has an object at the URL of the guard.
     exists: bool,
@@ -150,7 +150,7 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Verifies the server with the certificates in a PEM file on the host.
+    /// Verifies the server against the CA certificates in a PEM file on the host.
     pub fn ca_certificate(mut self, path: &str) -> Self {
         self.request.ca_certificate = self.deferred_error.catch(AbsPath::new(path));
         self
@@ -175,7 +175,7 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Adds an expected status; the default is any of 200-299.
+    /// Adds an expected status code. By default, any status of 200-299 is expected.
     pub fn status(mut self, status: u16) -> Self {
         self.request.statuses.push(status);
         self
@@ -188,7 +188,7 @@ impl HttpRequestBuilder {
         self
     }
 
-    /// Sets the time limit of one request, which defaults to 30 seconds.
+    /// Sets the time limit of each request. Defaults to 30 seconds.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         let timeout = self.deferred_error.catch(validate_time_limit("time limit", timeout));
         self.request.timeout = timeout.unwrap_or(self.request.timeout);
@@ -351,7 +351,7 @@ impl HttpRequest {
         guard.chain([&self.request]).chain(&self.undo)
     }
 
-    /// Returns whether the guard allows the change.
+    /// Sends the guard request, if there is one, and returns whether the change is needed.
     fn is_due(&self, system: &dyn ReadSystem) -> Result<bool> {
         Ok(self.ask_guard(system)?.is_due)
     }

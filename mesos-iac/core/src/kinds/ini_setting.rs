@@ -211,7 +211,7 @@ impl Setting {
         Ok(())
     }
 
-    /// Appends the section header, and returns the line index that follows the header.
+    /// Appends the section header, and returns the index of the line after it.
     fn add_section(&self, lines: &mut Lines<'_>) -> usize {
         if lines.iter().next_back().is_some_and(|last| !last.is_empty()) {
             lines.insert(lines.len(), b"");

@@ -7,7 +7,7 @@ use super::{
 use crate::model::Kind as _;
 use crate::words::ResourceId;
 
-/// Returns the reason why pruning keeps an orphaned resource that cannot be undone.
+/// Returns the reason why pruning keeps an orphaned resource instead of undoing its changes.
 pub(crate) fn reason_to_keep(id: &ResourceId) -> &'static str {
     match id.kind.as_str() {
         Archive::KIND => "its directory may hold data; remove it with `directory(…).absent().recursive()`",

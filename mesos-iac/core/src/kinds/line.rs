@@ -68,7 +68,7 @@ impl LineBuilder {
     create_method!();
     verify_method!();
 
-    /// Ensures that no line matches the pattern, or that no line equals the content.
+    /// Removes all lines that match the pattern or, without a pattern, all lines that equal the content.
     pub const fn absent(mut self) -> Self {
         self.options.absent = true;
         self

@@ -15,7 +15,7 @@ const LOCALE_GEN: &str = "/etc/locale.gen";
 const DEBIAN_LOCALE_FILE: &str = "/etc/default/locale";
 const SYSTEMD_LOCALE_FILE: &str = "/etc/locale.conf";
 
-/// Name of the diff property that shows whether the locale is compiled.
+/// Name of the diff property that shows whether the locale has been generated.
 const GENERATED_PROPERTY: &str = "generated";
 
 /// A locale; see [`locale()`].

@@ -11,7 +11,7 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// Name of the diff property for the mounted file system.
+/// Name of the diff property that shows which source is mounted.
 const MOUNTED_PROPERTY: &str = "mounted";
 
 /// Name of the diff property for the options of the mounted file system.
