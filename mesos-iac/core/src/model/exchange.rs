@@ -63,7 +63,7 @@ pub(crate) struct RunExtras {
     /// True if this is a supporting host (see `is_supporting`) and the selected hosts plan before they apply. This host
     /// must then plan first too.
     pub(crate) plans_first: bool,
-    /// Set if the catalog contains a reboot.
+    /// True if the run applies a catalog that contains a reboot.
     pub(crate) may_reboot: bool,
 }
 
@@ -145,7 +145,7 @@ pub(crate) enum CoordinatorMessage {
     Detached,
     /// The reply to [`HostMessage::TestConnection`]. The message count in [`HostMessage::Waiting`] excludes this reply.
     ConnectionTested(Result<(), String>),
-    /// All remaining hosts are waiting, so none can continue. The text lists their names.
+    /// All remaining hosts are waiting, so none can continue. Holds the names of these hosts.
     Deadlock(String),
 }
 

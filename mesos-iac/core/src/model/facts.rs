@@ -132,13 +132,13 @@ impl fmt::Display for Os {
 pub struct Arch(pub String);
 
 impl Arch {
-    /// 64-bit x86.
+    /// Returns the 64-bit x86 architecture.
     #[must_use]
     pub fn x86_64() -> Self {
         Self("x86_64".into())
     }
 
-    /// 64-bit ARM.
+    /// Returns the 64-bit ARM architecture.
     #[must_use]
     pub fn aarch64() -> Self {
         Self("aarch64".into())

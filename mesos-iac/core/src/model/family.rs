@@ -63,7 +63,7 @@ impl Os {
     }
 }
 
-/// A value that depends on the family of a host; see [`by_family`].
+/// A value that depends on the distribution family of a host; see [`by_family`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use = "pass it to `cx.pick` to get the value for a host"]
 pub struct ByFamily<T> {

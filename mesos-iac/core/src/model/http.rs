@@ -24,11 +24,11 @@ pub struct HttpQuestion {
 /// The method of an HTTP request that changes state on the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HttpChange {
-    /// POST.
+    /// The `POST` method.
     Post,
-    /// PUT.
+    /// The `PUT` method.
     Put,
-    /// DELETE.
+    /// The `DELETE` method.
     Delete,
 }
 
@@ -55,6 +55,6 @@ impl fmt::Display for HttpChange {
 pub struct HttpAnswer {
     /// The status code, such as 200.
     pub status: u16,
-    /// The body after decoding.
+    /// The response body, with any chunked transfer encoding removed.
     pub body: Vec<u8>,
 }

@@ -29,7 +29,7 @@ pub struct InputValue {
     pub origin: String,
 }
 
-/// An untyped value.
+/// An input value that is not yet converted to the type of its attribute.
 #[derive(Debug, Clone, PartialEq)]
 pub enum RawValue {
     /// Text from the command line.
@@ -38,7 +38,7 @@ pub enum RawValue {
     Data(Json),
 }
 
-/// Values for the hosts that match a pattern.
+/// Connection settings and attribute values for the hosts that match a pattern.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct HostInput {
     /// The host name or pattern that selects the hosts.
@@ -137,7 +137,7 @@ impl Cluster {
         })
     }
 
-    /// Parses and checks a section. Returns `None` if its pattern is invalid.
+    /// Parses and checks a `[host.…]` section. Returns `None` if its host pattern is invalid.
     fn parse_section<'a>(&self, input: &'a HostInput, problems: &mut Problems) -> Option<HostSection<'a>> {
         let origin = input.place();
         let pattern = match HostPattern::new(&input.pattern) {

@@ -15,9 +15,9 @@ pub struct Invocation {
     pub command: CommandLine,
     /// The working directory. Defaults to the root directory.
     pub directory: Option<AbsPath>,
-    /// The user. Defaults to root.
+    /// The user who runs the command. Defaults to root.
     pub user: Option<String>,
-    /// The variables that are added to a minimal environment.
+    /// The environment variables that the command gets in addition to a minimal default set.
     pub environment: BTreeMap<String, String>,
     /// The time limit, after which the command and its child processes are killed.
     pub time_out: HumanDuration,
@@ -41,7 +41,7 @@ impl Invocation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Probe {
-    /// The command.
+    /// The command that answers the question.
     pub invocation: Invocation,
     /// True if the definition declares that the command changes nothing. A plan runs only such probes.
     pub read_only: bool,

@@ -2,7 +2,7 @@ use super::{AttributeValue, HostView, Result};
 use std::fmt;
 use std::marker::PhantomData;
 
-/// The name of an attribute with its type.
+/// A key that identifies an attribute by name. `T` is the type of the attribute's value.
 ///
 /// Most keys come from `#[derive(Attributes)]`. A handwritten key is a constant:
 ///
@@ -79,7 +79,7 @@ impl<T> Key<T> {
         self.name
     }
 
-    /// Returns the default value.
+    /// Returns the default value, or `None` if the key has no default or creating the default fails.
     #[must_use]
     pub fn default_value(self) -> Option<T> {
         match self.default? {

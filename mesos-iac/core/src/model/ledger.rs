@@ -34,10 +34,10 @@ pub struct OwnedResource {
     pub inverse: Option<Inverse>,
 }
 
-/// The origin of a managed resource.
+/// The origin of a managed resource, which decides whether pruning may remove it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ownership {
-    /// A run created the object, so pruning may remove it.
+    /// A run created the resource's object on the host, so pruning may remove it.
     Created,
     /// The object existed before it was managed, so pruning never removes it.
     Adopted,
@@ -262,7 +262,7 @@ pub enum LedgerRecord {
         id: ResourceId,
         /// The ownership to record if the resource is not managed yet.
         ownership: Ownership,
-        /// The position in the catalog.
+        /// The position of the resource in the catalog.
         place: usize,
         /// The resource that undoes this one during pruning. Only set if the change creates the resource.
         inverse: Option<Inverse>,
@@ -309,7 +309,7 @@ pub enum LedgerRecord {
         desired: String,
         /// The ownership to record if the resource is not managed yet.
         ownership: Ownership,
-        /// The position in the catalog.
+        /// The position of the resource in the catalog.
         place: usize,
     },
     /// A resource is no longer managed, because pruning removed it or the user ran the `forget` command.
@@ -398,7 +398,7 @@ pub struct Orphan {
 pub struct Inverse(String);
 
 impl Inverse {
-    /// Returns the inverse of an entry, or `None` if its kind has none.
+    /// Returns the resource that undoes `entry`, or `None` if its kind does not support removal.
     #[must_use]
     pub fn of(entry: &Entry) -> Option<Self> {
         let inverse = entry.resource.behavior().inverse()?;

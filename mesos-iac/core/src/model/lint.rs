@@ -6,7 +6,7 @@ use std::fmt;
 /// A check for a definition that compiles but would cause trouble later. For example, a lint can report an even number
 /// of masters or a well-known password.
 ///
-/// `check` runs all lints on the compiled catalogs before any host is changed.
+/// The `check` command runs all lints on the compiled catalogs before any host is changed.
 ///
 /// ```
 /// use mesos_iac::{Level, Lint};
@@ -53,7 +53,7 @@ impl fmt::Display for Level {
 /// An occurrence of the problem that a [`Lint`] detects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// The lint.
+    /// The lint that detected the problem.
     pub lint: &'static Lint,
     /// The message, the locations and a hint.
     pub problem: Problem,

@@ -18,7 +18,7 @@ pub struct OwnedPaths {
 }
 
 impl OwnedPaths {
-    /// Collects the owned and provided paths from the effects of several resources.
+    /// Collects the paths that resources own or provide, according to their `effects`.
     #[must_use]
     pub fn of<'e>(effects: impl IntoIterator<Item = &'e Effects>) -> Self {
         let path = |effect: &Effect| match effect {

@@ -137,12 +137,12 @@ pub enum PackageMaintenance<'a> {
     Upgrade {
         /// The packages that keep their versions.
         except: &'a [String],
-        /// Set if the upgrade may remove packages to resolve conflicts.
+        /// True if the upgrade may remove packages to resolve conflicts.
         allows_removals: bool,
     },
     /// Removes the packages that were installed as dependencies and are no longer needed.
     Autoremove {
-        /// Set if the configuration files of the packages are removed too.
+        /// True if the configuration files of the packages are removed too.
         purges: bool,
     },
 }

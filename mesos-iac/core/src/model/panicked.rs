@@ -9,7 +9,7 @@ use std::sync::Once;
 pub(crate) struct CaughtPanic {
     /// The panic message.
     pub(crate) message: String,
-    /// The location, if known.
+    /// The source location of the panic, if known.
     pub(crate) at: Option<Location>,
 }
 
@@ -23,7 +23,7 @@ impl fmt::Display for CaughtPanic {
 }
 
 thread_local! {
-    /// Set while `catch_panic` is running on this thread.
+    /// True while `catch_panic` is running on this thread.
     static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
     /// The location of the last panic.
     static PANIC_LOCATION: RefCell<Option<Location>> = const { RefCell::new(None) };

@@ -7,7 +7,7 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The state of compilation: the results of each phase for all hosts.
+/// The state of a cluster's compilation: the roles and endpoints found so far for all hosts.
 pub struct World<'w> {
     pub(crate) cluster: &'w Cluster,
     pub(crate) roles: Vec<Vec<RoleInstance>>,

@@ -32,10 +32,10 @@ pub struct Declaration {
     pub also: Vec<(Location, String)>,
 }
 
-/// A resource or block skipped by a condition.
+/// A resource or `when` block that was skipped because its condition did not hold.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct LeftOut {
-    /// The resource. `None` for a whole block.
+    /// The skipped resource. `None` if a whole block was skipped.
     pub resource: Option<ResourceId>,
     /// The condition that did not hold.
     pub condition: String,
@@ -50,9 +50,9 @@ pub struct LeftOut {
 /// An automatic dependency that was dropped because it would close a cycle.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct DroppedEdge {
-    /// The dependent resource.
+    /// The resource from which the dependency was dropped.
     pub of: ResourceId,
-    /// The dropped dependency and its reason.
+    /// The dropped dependency, with the reason why it was added.
     pub edge: Edge,
     /// The chain of dependencies that leads from `edge.on` back to `of`, including both. The dropped dependency would
     /// have turned this chain into a cycle.

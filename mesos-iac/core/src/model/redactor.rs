@@ -219,7 +219,7 @@ fn escaped_spellings(text: &str) -> BTreeSet<String> {
     spellings
 }
 
-/// Expands a range to character boundaries.
+/// Expands a byte range of `text` to the nearest character boundaries.
 fn align_to_characters(text: &str, range: Range<usize>) -> Range<usize> {
     let (mut start, mut end) = (range.start, range.end);
     while !text.is_char_boundary(start) {

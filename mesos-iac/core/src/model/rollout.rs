@@ -10,7 +10,7 @@ pub struct Rollout {
     pub order: RolloutOrder,
     /// The maximum number of hosts that may be down at once, including hosts that were down before the update.
     pub max_down: MaxDown,
-    /// The health check that all hosts of the role must pass before the next one is changed.
+    /// The health check that all hosts of the role must pass before the next host is changed.
     pub gate: Gate,
 }
 

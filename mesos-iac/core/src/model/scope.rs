@@ -7,7 +7,7 @@ use std::fmt;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Scope {
-    /// The default of the key.
+    /// The attribute's default value.
     Default,
     /// The whole cluster.
     Global,
@@ -110,7 +110,7 @@ impl Assignments {
         Self(Vec::new())
     }
 
-    /// Sets an attribute.
+    /// Appends an assignment, which overrides earlier ones for the same attribute.
     pub fn push(&mut self, assignment: Assignment) {
         self.0.push(assignment);
     }

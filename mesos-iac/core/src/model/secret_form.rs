@@ -168,7 +168,7 @@ impl fmt::Display for SecretForm {
 /// A secret with the formats in which its value is written. The formats are applied in order. Created by
 /// [`SecretForm::of`].
 ///
-/// Use it as the content of a file or as a field of a template.
+/// Use a `FormedSecret` as the content of a file or as a field of a template.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FormedSecret {
@@ -186,7 +186,7 @@ impl FormedSecret {
         self
     }
 
-    /// Returns the source of the value.
+    /// Returns the source of the secret's value.
     #[must_use]
     pub const fn source(&self) -> &SecretSource {
         self.secret.source()

@@ -15,7 +15,7 @@ type Slot = Arc<OnceLock<Result<Arc<dyn Any + Send + Sync>>>>;
 #[derive(Default)]
 pub struct SharedAnswers {
     slots: Mutex<HashMap<(TypeId, String), Slot>>,
-    /// Set if a check has run a guard command that may have changed the host.
+    /// True if a check has run a guard command that may have changed the host.
     may_be_stale: AtomicBool,
 }
 

@@ -15,7 +15,7 @@ pub enum Step {
     },
     /// The resource is applied in every run by design, so its check always reports a difference.
     EveryApply {
-        /// Set if applying the resource counts as a change.
+        /// True if applying the resource counts as a change.
         is_change: bool,
     },
     /// The controller reboots the host. Only the resource that `reboot()` creates supports this step.

@@ -102,7 +102,7 @@ pub struct FileWrite<'a> {
     pub verify: Option<&'a CommandLine>,
 }
 
-/// The owner, group and mode of a path. `None` keeps the current value.
+/// The owner, group and mode of a path. A field that is `None` keeps the current value.
 ///
 /// New paths default to owner root, group root, and mode 0644 for files or 0755 for directories.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -153,7 +153,7 @@ pub enum PathChange {
     Unpack,
 }
 
-/// The changes to a user account. `None` keeps the current value.
+/// The changes to a user account. A field that is `None` keeps the current value.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccountChange {
     /// The numeric user id.
@@ -168,9 +168,9 @@ pub struct AccountChange {
     pub shell: Option<AbsPath>,
     /// The complete list of supplementary groups.
     pub groups: Option<Vec<String>>,
-    /// Creates a system account. Ignored for existing users.
+    /// True if a new user gets a system account. Ignored for existing users.
     pub system: bool,
-    /// Creates the home directory. Ignored for existing users.
+    /// True if the home directory of a new user is created. Ignored for existing users.
     pub create_home: bool,
 }
 
@@ -575,7 +575,7 @@ pub trait FileDraft: Send {
     fn place(self: Box<Self>) -> Result<()>;
 }
 
-/// The interface to change a machine.
+/// The interface for changing a machine.
 pub trait System: ReadSystem {
     /// Creates a file or replaces its content atomically.
     ///
@@ -605,7 +605,7 @@ pub trait System: ReadSystem {
         Ok(())
     }
 
-    /// Flushes all drafts and earlier changes to disk, so that they survive a power failure.
+    /// Flushes all files written by `draft_file` and all earlier changes to disk, so that they survive a power failure.
     ///
     /// # Errors
     /// Writing failed.

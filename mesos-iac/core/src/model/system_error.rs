@@ -75,7 +75,7 @@ pub enum SystemError {
         /// The time limit.
         after: HumanDuration,
     },
-    /// An HTTP request without a valid response.
+    /// An HTTP request that got no valid response.
     #[error("no valid response from http://{address}{target}: {why}")]
     Http {
         /// The address of the server.
@@ -118,7 +118,7 @@ pub enum SystemError {
     Unsupported {
         /// The missing tool or feature, such as `dpkg`.
         what: String,
-        /// The reason why the tool or feature is needed.
+        /// The reason why the tool or feature is unavailable, or why it is needed.
         why: String,
     },
     /// A secret without a value in this run.

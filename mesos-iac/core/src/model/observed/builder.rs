@@ -8,7 +8,7 @@ use crate::words::{AbsPath, HumanDuration, ValueRef, check_account_name, visible
 use std::marker::PhantomData;
 use std::time::Duration;
 
-/// Default time limit of an observed command.
+/// Default time limit of a command that an observation runs.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Description of a value that a host reads during a run. Pass it to `cx.observe`. Created by [`content_of`],
