@@ -28,7 +28,7 @@ pub enum LabError {
         /// Reason why the value is invalid, or the expected form of the value.
         reason: String,
     },
-    /// The lab cannot assign a host's declared address.
+    /// The lab cannot give a host its declared address. The fields are the host, the address and the reason.
     #[error("{0} cannot have the address {1} in the lab: {2}")]
     Address(HostName, IpAddr, String),
     /// A host declares an address that an existing host already uses, for example because the host was renamed in the
@@ -53,7 +53,7 @@ pub enum LabError {
     Failed {
         /// Description of the failure.
         problem: String,
-        /// Last lines of the output.
+        /// Last lines that the failed command, build or host printed.
         output: String,
     },
     /// The kernel refused to mount the overlay file system of a host.

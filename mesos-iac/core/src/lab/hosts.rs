@@ -408,7 +408,7 @@ impl Lab {
         self.change_hosts(hosts, |host| host.set_connected(is_connected))
     }
 
-    /// Creates the login key, unless it exists. [`Lab::up`] also does this.
+    /// Creates the lab's SSH login key, unless the key exists. [`Lab::up`] also creates the key.
     ///
     /// # Errors
     /// `ssh-keygen` fails.

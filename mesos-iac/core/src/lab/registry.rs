@@ -107,7 +107,7 @@ impl HostSpec {
             .port(host.ssh_port().unwrap_or(22))
     }
 
-    /// Sets the address.
+    /// Sets the host's address in the lab's network.
     pub fn address(mut self, address: IpAddr) -> Self {
         self.member.address = Some(address);
         self

@@ -8,7 +8,7 @@ use std::ptr;
 /// The findings that all rules report for a cluster, sorted by level, lint and host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Findings {
-    /// Findings to report.
+    /// Findings that no `.allow(…)` call suppresses.
     pub found: Vec<Finding>,
     /// Findings that an `.allow(…)` call suppresses.
     pub allowed: Vec<Allowed>,
@@ -17,7 +17,7 @@ pub struct Findings {
 /// A finding that an `.allow(…)` call suppresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Allowed {
-    /// The finding.
+    /// The suppressed finding.
     pub finding: Finding,
     /// The `.allow(…)` call that suppresses the finding.
     pub by: Allowance,

@@ -43,7 +43,7 @@ pub use findings::{Allowed, Findings, UNUSED_ALLOWANCE, check};
 pub use look::{LintCx, LintHost, RenderedFile};
 pub use rules::*;
 
-/// Checks a cluster for one or more lints. Registered with [`lint_rule!`](crate::lint_rule).
+/// A function that checks a cluster for one or more lints. Register a rule with [`lint_rule!`](crate::lint_rule).
 #[derive(Debug, Clone, Copy)]
 pub struct Rule {
     /// Lints that the rule can report.

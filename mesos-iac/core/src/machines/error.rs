@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MachineError {
-    /// The definition or the machine directory is invalid.
+    /// The definition is invalid, or the directory that stores the state of the machines is invalid.
     #[error("{message}")]
     Invalid {
         /// Error message that names the invalid value, the problem and the expected value.
@@ -16,7 +16,7 @@ pub enum MachineError {
         /// Next step for the user.
         hint: String,
     },
-    /// A tool failed, or its output is invalid.
+    /// An external tool, such as Terraform, failed or printed invalid output.
     #[error("{message}")]
     Tool {
         /// Error message that names the command and the problem.

@@ -79,7 +79,7 @@ impl Heat {
         self
     }
 
-    /// Sets the existing network that the router connects to. Defaults to `public`.
+    /// Selects the existing external network to which the stack's router connects. Defaults to `public`.
     pub fn external_network(mut self, name: impl Into<String>) -> Self {
         self.external_network = name.into();
         self

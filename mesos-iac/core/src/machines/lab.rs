@@ -21,7 +21,7 @@ pub struct LabHosts {
     options: Vec<String>,
 }
 
-/// A row of `lab list`.
+/// One row in the output of `lab list`.
 #[derive(Deserialize)]
 struct ListedHost {
     host: HostName,

@@ -124,7 +124,8 @@ pub(super) struct Subnet {
     pub(super) prefix: u32,
     pub(super) gateway: Ipv4Addr,
     pub(super) name_servers: Vec<String>,
-    /// Unavailable addresses in ascending order, including both ends of the range.
+    /// Unavailable addresses in ascending order: the network address, the gateway, the declared addresses of machines,
+    /// and the broadcast address.
     taken: Vec<u32>,
 }
 

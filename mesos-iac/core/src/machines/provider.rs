@@ -32,7 +32,7 @@ pub trait Provider: Send + Sync + 'static {
     /// The provider cannot create one of the machines.
     fn files(&self, request: &Request) -> Result<Files>;
 
-    /// Returns one line for each change that the tool would make.
+    /// Returns one line for each change that the provider's external tool would make.
     ///
     /// # Errors
     /// The tool fails.
@@ -93,7 +93,7 @@ pub struct Request {
     /// `true` if at least one machine from an earlier `launch` with this provider was fully created and has not been
     /// terminated.
     pub(super) has_launched: bool,
-    /// Shell command that starts this cluster program with the same inputs.
+    /// Shell command that starts this cluster program again, with the inputs of the current invocation.
     pub(super) own_command: String,
 }
 

@@ -24,7 +24,7 @@ const ID_FILE: &str = "machines.id";
 /// were lost.
 const LAUNCHED_MARKER: &str = "launched";
 
-/// A machine that exists, or that a provider may have started to create.
+/// The stored state of one machine. The machine exists, or a provider may have started to create it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Record {
     pub(super) spec: MachineSpec,
@@ -77,7 +77,7 @@ struct RecordsFile<M> {
 pub(crate) struct ProgramInvocation<'a> {
     /// Parent directory of the cluster's machine directory.
     pub(crate) parent: &'a Path,
-    /// Shell command that starts this cluster program with the same inputs.
+    /// Shell command that starts this cluster program again, with the inputs of the current invocation.
     pub(crate) command: String,
 }
 

@@ -14,7 +14,7 @@ use std::path::{Component, Path, PathBuf};
 
 type Result<T, E = DirectoryError> = std::result::Result<T, E>;
 
-/// Error from locking, verifying or exporting a directory of packages.
+/// Error from creating the lock file of a package directory, or from verifying or exporting the directory.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DirectoryError {
     #[error("cannot read {0}: {1}")]

@@ -181,7 +181,7 @@ impl fmt::Display for LockedPackage {
     }
 }
 
-/// The parts of `[EPOCH:]VERSION[-RELEASE]`.
+/// The parts of an rpm version, which has the form `[EPOCH:]VERSION[-RELEASE]`.
 pub(super) struct RpmVersion<'t> {
     pub(super) epoch: Option<&'t str>,
     pub(super) version: &'t str,

@@ -12,7 +12,7 @@ pub struct Appliance {
     pub(crate) settings: AttributeSettings,
 }
 
-/// Declares an appliance.
+/// Declares an appliance, which is a named type of host with its roles and attributes.
 #[track_caller]
 pub fn appliance(name: impl Into<String>) -> Appliance {
     Appliance {

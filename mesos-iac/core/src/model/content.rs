@@ -216,7 +216,7 @@ impl fmt::Display for Content {
     label = "expected text, bytes, a `Secret`, `template!(…)`, or a value that derives `Template`"
 )]
 pub trait IntoContent {
-    /// Converts the argument to content, or to a template that is rendered for each host.
+    /// Converts this value to content, or to a template that is rendered for each host.
     fn into_content(self) -> ContentSource;
 }
 

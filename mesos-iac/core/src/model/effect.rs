@@ -79,7 +79,7 @@ impl fmt::Display for Effect {
     }
 }
 
-/// The effects of a resource on a host.
+/// The parts of a host that one resource reads, owns or provides.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Effects {
     /// The parts of the host that the resource needs. If another resource creates one of them, the run applies the

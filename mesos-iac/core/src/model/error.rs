@@ -30,7 +30,7 @@ pub enum Error {
     /// An invalid host pattern.
     #[error(transparent)]
     Pattern(#[from] PatternError),
-    /// An invalid mode.
+    /// An invalid file mode.
     #[error(transparent)]
     Mode(#[from] ModeError),
     /// An invalid digest.
