@@ -13,7 +13,7 @@ macro_rules! module {
             #[derive(Attributes)]
             #[attributes(prefix = "site")]
             pub(super) struct Site {
-                /// Number of sites.
+                /// Number whose type differs between the modules that this macro generates.
                 #[attr(default = 1)]
                 number: $number,
             }

@@ -33,7 +33,7 @@ fn build_server(server: HaProxyServerBuilder) -> Result<HaProxyServer, String> {
     Ok(servers.next().unwrap().1.clone())
 }
 
-/// HAProxy with the servers `app/a` and `broken/a`. All its sockets are in one directory.
+/// A running HAProxy with the servers `app/a` and `broken/a`. All its sockets are in one directory.
 struct Balancer {
     _process: HaproxyProcess,
     directory: TempDir,

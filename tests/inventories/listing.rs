@@ -3,7 +3,7 @@
 use mesos_iac::import::ansible::Inventory;
 use serde_json::{Value, json};
 
-/// Lists the variables of each host, and the hosts of each non-empty group.
+/// Returns JSON that lists the variables of each host and the hosts of each non-empty group.
 pub(crate) fn inventory_to_json(inventory: &Inventory) -> Value {
     let mut listing = json!({ "hosts": {}, "groups": {} });
     for host in inventory.hosts() {

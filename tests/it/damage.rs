@@ -76,7 +76,7 @@ fn open_store(state: &Path) -> Store {
     Store::open(state, &identity, &Takeover::default(), "anna@here").unwrap()
 }
 
-/// Returns the reported refreshes with their outcomes.
+/// Describes each refresh in `events` with its outcome, such as `restart service[zookeeper]: done`.
 fn refreshes(events: &[Event]) -> Vec<String> {
     let reported = events.iter().filter_map(|event| match event {
         Event::RefreshFinished {

@@ -12,7 +12,7 @@ use std::time::Duration;
 /// Way in which the fake server responds to requests.
 #[derive(Debug, Clone, Default)]
 pub(crate) enum Behavior {
-    /// Responds as documented.
+    /// Responds as Marathon's API documentation describes.
     #[default]
     Normal,
     /// Rejects all changes, because the deployment with this ID locks the app.
@@ -37,7 +37,7 @@ pub(crate) enum Behavior {
     RedirectTo(String),
     /// Starts deployments that never finish.
     Stuck,
-    /// Accepts a change, but overwrites the app's `cpus` when the deployment finishes.
+    /// Simulates a rollback: accepts a change, but overwrites the app's `cpus` when the deployment finishes.
     RollsBack,
 }
 

@@ -305,7 +305,8 @@ fn read_step_files(system: &FakeSystem, count: usize) -> Vec<(Option<String>, Op
     (0..count).map(files).collect()
 }
 
-/// Expected outcomes, computed independently of the scheduler.
+/// Numbers of the steps that are expected to fail, be skipped or change. They are computed independently of the
+/// scheduler.
 struct Expected {
     failed: BTreeSet<usize>,
     skipped: BTreeSet<usize>,

@@ -55,14 +55,14 @@ impl AgentView {
         self
     }
 
-    /// Adds an attribute with a value in the syntax of Mesos.
+    /// Adds an attribute. `value` uses the syntax of Mesos, such as `r1`, `10.5` or `[10-20]`.
     #[must_use]
     pub fn attribute(mut self, name: impl Into<String>, value: &str) -> Self {
         self.attributes.push((name.into(), normalize_attribute_value(value)));
         self
     }
 
-    /// Sets the fault domain.
+    /// Sets the agent's fault domain, which consists of a region and a zone.
     #[must_use]
     pub fn domain(mut self, region: impl Into<String>, zone: impl Into<String>) -> Self {
         (self.region, self.zone) = (Some(region.into()), Some(zone.into()));

@@ -137,7 +137,7 @@ pub(super) struct Requirements<'a> {
     pub(super) location: &'a Location,
     pub(super) constraints: &'a [Constraint],
     pub(super) instances: u64,
-    /// Resources that each instance needs.
+    /// Name and amount of each Mesos resource that one instance needs.
     pub(super) amounts: Vec<(&'static str, f64)>,
 }
 

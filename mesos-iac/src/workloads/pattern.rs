@@ -17,7 +17,7 @@ pub struct Pattern {
     compiled: Option<Regex>,
 }
 
-/// Result of matching a value.
+/// Result of matching a value against a pattern.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Match {
     /// The value matches.

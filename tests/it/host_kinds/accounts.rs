@@ -1,4 +1,4 @@
-//! Tests of group memberships, SSH keys, passwords and sudo rules. They need no real host.
+//! Tests of group memberships, SSH keys, passwords and sudo rules. These tests need no real host.
 
 use crate::compile::{compile, compile_errors};
 use mesos_iac::converge::{ConvergeOptions, converge};

@@ -1,4 +1,4 @@
-//! Tests of Git checkouts, Python packages and npm packages. They need no real host.
+//! Tests of Git checkouts, Python packages and npm packages. These tests need no real host.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;

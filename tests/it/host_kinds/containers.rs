@@ -1,4 +1,4 @@
-//! Tests of Docker and Podman resources. They need no real host.
+//! Tests of Docker and Podman resources. These tests need no real host.
 
 use super::code::{assert_rejected, assert_runs_on_simulated_hosts};
 use crate::compile::{compile, compile_errors, edges};

@@ -1,4 +1,4 @@
-//! Tests of PostgreSQL and MySQL resources. They need no real host.
+//! Tests of PostgreSQL and MySQL resources. These tests need no real host.
 
 use crate::compile::{compile, compile_errors, order};
 use mesos_iac::Ledger;

@@ -147,7 +147,7 @@ impl ZooKeeper {
         self
     }
 
-    /// Sets the layout for hosts of the given Linux families.
+    /// Sets the installation layout (paths, packages, service and user) for hosts of the given Linux families.
     pub fn layout_on(mut self, families: impl AsRef<[Family]>, layout: ZooKeeperLayout) -> Self {
         self.layouts = self.layouts.on(families, layout);
         self
@@ -173,7 +173,7 @@ impl ZooKeeper {
         self
     }
 
-    /// Installs no Java, because the host already has it or another role installs it.
+    /// Skips the installation of Java. Use this if the host already has Java or another role installs it.
     pub fn java_is_present(mut self) -> Self {
         self.java = self.java.otherwise(None);
         self
@@ -499,7 +499,7 @@ struct ZooCfg<'a> {
     servers: Vec<String>,
 }
 
-/// Options of the Java VM, in the format of the package's start script.
+/// Template for the Java VM options, in the format that the package's start script reads.
 #[derive(Template)]
 #[template("zookeeper_java.j2")]
 struct JavaOptions {

@@ -65,7 +65,7 @@ impl JobContainer {
         self
     }
 
-    /// Connects the container to a bridge on the agent.
+    /// Connects the container to a bridge network on the agent.
     #[must_use]
     pub const fn bridge(mut self) -> Self {
         self.network = "BRIDGE";
@@ -255,7 +255,7 @@ impl Job {
         self
     }
 
-    /// Sets the container.
+    /// Sets the Docker container in which the command runs.
     pub fn container(mut self, container: JobContainer) -> Self {
         self.container = Some(container);
         self

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A Marathon app: a program of which Marathon keeps a number of instances running.
+/// A Marathon app: a program that Marathon keeps running in a given number of instances.
 ///
 /// When the app already exists in Marathon, deploying it replaces these settings: command, arguments, container,
 /// network, environment, labels, constraints, checks, dependencies and files to fetch. For example, a label that is not
@@ -222,7 +222,7 @@ impl App {
         self
     }
 
-    /// Sets the container.
+    /// Sets the container in which the app runs.
     pub fn container(mut self, container: Container) -> Self {
         self.container = Some(container);
         self

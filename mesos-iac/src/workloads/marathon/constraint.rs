@@ -292,7 +292,7 @@ impl Constraint {
         self.operator
     }
 
-    /// Returns the value that the field is compared with.
+    /// Returns the operator's argument, if any, such as the pattern of `LIKE` or the limit of `MAX_PER`.
     #[must_use]
     pub fn value(&self) -> Option<&str> {
         self.value.as_deref()

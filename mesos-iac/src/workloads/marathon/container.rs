@@ -25,7 +25,7 @@ pub enum Network {
     /// Network of the agent.
     #[default]
     Host,
-    /// Bridge on the agent.
+    /// Bridge network on the agent.
     Bridge,
     /// Network with this name. Requires Marathon 1.2 or later.
     Named(String),
@@ -109,7 +109,7 @@ impl Container {
         self
     }
 
-    /// Connects the container to a bridge on the agent.
+    /// Connects the container to a bridge network on the agent.
     #[must_use]
     pub fn bridge(self) -> Self {
         self.network(Network::Bridge)

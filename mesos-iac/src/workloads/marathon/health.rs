@@ -3,7 +3,7 @@ use serde_json::{Value as Json, json};
 
 /// Health check of an app, performed by Marathon or Mesos.
 ///
-/// If a timing or limit is not set here, a deployment keeps its current value in Marathon.
+/// If a timing or limit is not set here, it keeps its current value in Marathon when the app is deployed.
 #[derive(Debug, Clone, PartialEq)]
 pub struct HealthCheck {
     pub(super) protocol: HealthProtocol,
