@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-/// Key of the [`Options`] in the configuration file.
+/// JSON key under which the configuration file stores the [`Options`].
 const OPTIONS_KEY: &str = "options";
 
 /// Version of the configuration format that this release reads and writes. See [`BridgeConfig::format`].

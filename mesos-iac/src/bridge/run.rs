@@ -22,7 +22,7 @@ pub struct Done {
     /// `true` if the run changed the configuration, or reloaded HAProxy to load a configuration that an earlier run had
     /// installed.
     pub has_changed: bool,
-    /// Address of the Marathon whose response was used.
+    /// Address of the Marathon server whose response the run used.
     pub by: SocketAddr,
     /// Number of service ports that HAProxy serves.
     pub services: usize,

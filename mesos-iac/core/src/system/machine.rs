@@ -6,7 +6,7 @@ use crate::words::{AbsPath, CommandLine};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Version of the serialized format.
+/// Version of the format in which a `Machine` is serialized.
 pub(super) const MACHINE_FORMAT: u32 = 1;
 
 /// Placeholder that is recorded as the version if a package is requested without a version.
@@ -23,7 +23,7 @@ pub struct Machine {
     pub format: u32,
     /// Installed packages and their versions.
     pub packages: BTreeMap<String, String>,
-    /// Units that were changed.
+    /// State of each unit that was changed, by unit name.
     pub units: BTreeMap<String, UnitState>,
     /// User accounts by name.
     pub users: BTreeMap<String, Account>,

@@ -92,7 +92,7 @@ impl FakeHost {
         }
     }
 
-    /// Creates a host and applies the catalog once.
+    /// Creates a simulated host and applies the catalog of `host` to it once.
     #[must_use]
     pub fn converged(host: &CompiledHost) -> Self {
         let mut fake = Self::new(host);

@@ -18,13 +18,13 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The message `SSH_AGENTC_REQUEST_IDENTITIES`: its length, then its type (draft-ietf-sshm-ssh-agent, section 3.4).
 const LIST_REQUEST: [u8; 5] = [0, 0, 0, 1, 11];
-/// Message type of the agent's reply with its keys, `SSH_AGENT_IDENTITIES_ANSWER`.
+/// Message type `SSH_AGENT_IDENTITIES_ANSWER`: the reply in which the agent lists its keys.
 const LIST_ANSWER_TYPE: u8 = 12;
 
 /// Returns the number of keys that the agent holds.
 ///
 /// # Errors
-/// The reason why the agent cannot be used.
+/// The agent cannot be used. The error text gives the reason.
 pub(super) async fn count_keys(socket: &Path) -> Result<u32, String> {
     match tokio::time::timeout(RESPONSE_TIMEOUT, request_key_count(socket)).await {
         Ok(Ok(count)) => Ok(count),

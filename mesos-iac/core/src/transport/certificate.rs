@@ -12,7 +12,7 @@ use base64::prelude::BASE64_STANDARD;
 /// Suffix of certificate type names, as in `ssh-ed25519-cert-v01@openssh.com`.
 const CERTIFICATE_SUFFIX: &[u8] = b"-cert-v01@openssh.com";
 
-/// A user certificate.
+/// An OpenSSH certificate for a user's login key.
 pub(super) struct Certificate {
     /// Text of the certificate file.
     pub(super) text: String,

@@ -237,13 +237,13 @@ struct ChannelGuardInner {
 
 /// The transport's side of a [`Channel`].
 pub(super) struct TransportEnds {
-    /// Input written by the caller.
+    /// Standard input that the caller has written for the command.
     pub(super) input: tokio::io::DuplexStream,
-    /// Standard output for the caller.
+    /// Sender that passes the command's standard output to the caller.
     pub(super) stdout: OutputSender,
-    /// Standard error for the caller.
+    /// Sender that passes the command's standard error to the caller.
     pub(super) stderr: OutputSender,
-    /// Exit status for the caller.
+    /// Sender that passes the command's exit status to the caller.
     pub(super) exit: oneshot::Sender<Result<ExitStatus, TransportError>>,
     /// Resolves when the caller has dropped all parts of the channel.
     pub(super) abandoned: oneshot::Receiver<()>,

@@ -38,7 +38,7 @@ pub enum TransportError {
         host: String,
         /// Address of the host.
         address: String,
-        /// Error of the resolver.
+        /// Error message from the name lookup.
         why: String,
     },
     /// The TCP connection failed.
@@ -104,7 +104,7 @@ pub enum TransportError {
         endpoint: String,
         /// Step that was in progress.
         stage: Stage,
-        /// Connection timeout.
+        /// Time limit that expired.
         after: Duration,
     },
     /// The OpenSSH client exited before it could connect. Used if no other variant describes the cause.
@@ -112,7 +112,7 @@ pub enum TransportError {
     OpenSsh {
         /// Name of the host in the definition.
         host: String,
-        /// Path of the client.
+        /// Path of the `ssh` program.
         program: PathBuf,
         /// Last line that the client printed.
         why: String,
@@ -194,7 +194,7 @@ pub enum HostKeyError {
 /// An attempt to log in with one credential.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
-    /// Credential: a file, or a key of the SSH agent.
+    /// Credential that was tried: the path of a file, or a description of a key in the SSH agent.
     pub with: String,
     /// Result of the attempt, or the reason why the credential was not used.
     pub outcome: String,
@@ -259,7 +259,7 @@ impl TransportError {
         }
     }
 
-    /// Returns a hint that tells the user how to fix the error, if there is one.
+    /// Returns a hint that tells the user how to fix the error, or `None` if the error has no hint.
     #[must_use]
     pub fn hint(&self) -> Option<String> {
         Some(match self {

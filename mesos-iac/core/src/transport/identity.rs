@@ -14,7 +14,7 @@ pub(super) struct Identity {
     pub(super) path: PathBuf,
     /// Public key in wire format, if known. Identifies the key in the SSH agent.
     pub(super) public: Option<Vec<u8>>,
-    /// Certificate for this key, read from the file `KEY-cert.pub` next to it.
+    /// Certificate for this key, read from `KEY-cert.pub`, where `KEY` is the path of the key file.
     pub(super) certificate: Option<Certificate>,
     /// Private key for libssh2, or the reason why the file cannot be used.
     pub(super) private: Result<String, String>,
@@ -32,7 +32,7 @@ impl Identity {
 /// Reads private key files. An unusable file is not an error here, because the SSH agent or another file may provide a
 /// key.
 ///
-/// Blocks on disk access.
+/// This function blocks while it reads from disk.
 pub(super) fn read(paths: &[PathBuf]) -> Vec<Identity> {
     paths
         .iter()

@@ -1,4 +1,4 @@
-//! Known-hosts files, and the verification of host keys against them.
+//! Reads known-hosts files and verifies host keys against them.
 //!
 //! The format is that of OpenSSH (`sshd(8)`, "`SSH_KNOWN_HOSTS` FILE FORMAT"). The parser of libssh2 is not used: it
 //! supports no patterns, treats a revoked key as unknown, and rejects a whole file if one line is invalid.
@@ -79,7 +79,7 @@ pub enum KnownHostsError {
     },
 }
 
-/// A known key of a host.
+/// A host key from a known-hosts file, with the location of its line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
     /// Host key.
@@ -110,7 +110,7 @@ pub struct HostRecords {
     searched: Vec<PathBuf>,
 }
 
-/// A name under which a host may be listed.
+/// A name under which a known-hosts file may list a host.
 struct LookupName {
     text: String,
     is_address: bool,
@@ -120,7 +120,7 @@ struct LookupName {
 impl KnownHosts {
     /// Reads the files. Missing files count as empty.
     ///
-    /// Blocks on disk access: use `spawn_blocking` on the SSH thread.
+    /// This function blocks while it reads from disk. On the SSH thread, call it through `spawn_blocking`.
     ///
     /// # Errors
     /// [`KnownHostsError::Unreadable`] if a file exists but cannot be read.

@@ -16,7 +16,7 @@ pub(super) enum Marker {
     CertAuthority,
     /// A key that must be rejected.
     Revoked,
-    /// A marker that this version does not know.
+    /// A marker other than `@cert-authority` and `@revoked`.
     Unknown,
 }
 
@@ -101,7 +101,7 @@ impl<'a> Line<'a> {
     /// Parses the key.
     ///
     /// # Errors
-    /// The reason why the key is invalid.
+    /// The key is missing or invalid. The error text gives the reason.
     pub(super) fn parse_key(&self) -> Result<LineKey, &'static str> {
         let (key_type, rest) = split_first_word(self.key);
         let (base64, _comment) = split_first_word(rest);

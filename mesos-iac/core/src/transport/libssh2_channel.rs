@@ -214,7 +214,7 @@ impl ChannelDriver {
         .await
     }
 
-    /// Sends the input of the caller, followed by end-of-file.
+    /// Forwards the caller's input to the server, then sends end-of-file.
     async fn forward_input(&self, mut stream: AsyncStream<Wire>, mut input: DuplexStream) {
         let mut buffer = vec![0; CHUNK_BYTES];
         loop {

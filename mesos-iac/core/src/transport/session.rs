@@ -9,7 +9,7 @@ use super::target::{Method, SshOptions, Target};
 
 /// A session in which commands can be run on a host.
 pub enum Session {
-    /// An open connection inside this process.
+    /// An open SSH connection that uses libssh2 inside this process.
     Libssh2(Libssh2Session),
     /// A session that starts the user's OpenSSH client for each command.
     OpenSsh(OpenSshSession),
@@ -28,7 +28,8 @@ impl Session {
         Self::connect_via_route(method, &Route::direct(target, options)).await
     }
 
-    /// Connects to the host of a route. The OpenSSH client finds the jump hosts itself.
+    /// Connects to the final host of a route. The OpenSSH client ignores the route's jump hosts and looks them up in
+    /// `ssh_config` itself.
     pub(crate) async fn connect_via_route(method: Method, route: &Route) -> Result<Self, TransportError> {
         Ok(match method {
             Method::Libssh2 => route.connect().await?,

@@ -39,14 +39,14 @@ pub struct SshOptions {
     pub openssh_program: PathBuf,
     /// Configuration file that the OpenSSH client reads instead of the user's and the system's `ssh_config`.
     pub openssh_config: Option<PathBuf>,
-    /// Requires a new connection, even if OpenSSH could share an existing one.
+    /// `true` if a new connection is required, even if OpenSSH could share an existing one.
     pub fresh_connection: bool,
 }
 
 /// Keys that may be used to log in.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum LoginKeys {
-    /// The key files and all keys of the SSH agent.
+    /// The keys in the configured key files, and all keys of the SSH agent.
     #[default]
     All,
     /// Only the keys of the configured key files. The SSH agent is used only if it holds one of these keys.

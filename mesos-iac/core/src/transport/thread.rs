@@ -19,7 +19,7 @@ pub enum SshThreadError {
     /// The thread or its runtime could not be created.
     #[error("cannot start the SSH thread: {0}")]
     Start(#[from] std::io::Error),
-    /// The future panicked.
+    /// The future that ran on the SSH thread panicked.
     #[error("the SSH thread panicked: {0}")]
     Panicked(String),
 }

@@ -28,9 +28,9 @@ pub struct HostPattern {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum PatternPart {
     Literal(String),
-    /// Ranges of numbers.
+    /// Numbers and ranges in brackets, such as `[1,3-5]`.
     Numbers(Vec<NumberRange>),
-    /// A character class.
+    /// A shell-style character class, such as `[a-z]`, which matches one character.
     Class {
         negated: bool,
         ranges: Vec<(char, char)>,
@@ -299,7 +299,7 @@ fn parse_character_class(inside: &str) -> Result<PatternPart, String> {
     Ok(PatternPart::Class { negated, ranges })
 }
 
-/// Returns whether the parts match the whole text.
+/// Returns whether the `parts` of a pattern match all of `text`.
 ///
 /// The function does not backtrack. It goes through the parts once, and tracks all prefixes of the text that the parts
 /// so far can match. The running time is therefore bounded by the pattern length times the text length, even with many

@@ -20,7 +20,8 @@ pub(crate) const OBSERVED_VALUE_PREFIX: &str = "the observed value";
 pub enum SecretSource {
     /// An environment variable of the cluster program.
     Environment(String),
-    /// A file on the machine that runs the cluster program. One trailing newline is removed.
+    /// A file on the machine that runs the cluster program. The secret is the file's content, without one trailing
+    /// newline.
     File(String),
     /// A command that prints the secret. The command runs on the same machine as the cluster program. One trailing
     /// newline is removed.
@@ -38,7 +39,7 @@ impl SecretSource {
         }
     }
 
-    /// Returns whether the value must not appear in any output.
+    /// Returns whether the value from this source must be hidden in all output.
     pub(crate) fn is_secret(&self) -> bool {
         self.as_observed_value().is_none_or(|value| value.is_secret)
     }

@@ -11,7 +11,7 @@ pub struct ValueRef {
     pub host: HostName,
     /// Name of the value, unique on that host.
     pub name: String,
-    /// Set if plans and reports must hide the value.
+    /// `true` if plans and reports must hide the value.
     pub is_secret: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Reads the state of units from files, for hosts that aren't running.
+//! Reads the state of systemd units from their files, for hosts that aren't running.
 
 use super::convert::path;
 use super::root::{Root, TrailingLink};

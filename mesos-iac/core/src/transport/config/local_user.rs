@@ -14,7 +14,7 @@ pub struct LocalUser {
 }
 
 impl LocalUser {
-    /// Creates a user. `variable` returns the value of an environment variable.
+    /// Creates a description of the local user. `variable` is a function that looks up an environment variable.
     pub fn new(name: impl Into<String>, home: Option<PathBuf>, variable: fn(&str) -> Option<String>) -> Self {
         Self {
             name: name.into(),

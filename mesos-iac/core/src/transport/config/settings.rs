@@ -149,7 +149,7 @@ impl<'c> Settings<'c> {
         Ok(())
     }
 
-    /// Evaluates the criteria of a `Match` line. Never runs a command.
+    /// Evaluates the criteria of a `Match` line. Never runs the command of a `Match exec`.
     fn evaluate_match_line(&mut self, line: &'c Line) -> Result<BlockMatch<'c>, SshConfigError> {
         let mut applies = BlockMatch::Yes;
         let mut words = line.arguments.iter().map(String::as_str).filter(|word| *word != "=");
