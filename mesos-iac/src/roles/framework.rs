@@ -122,7 +122,7 @@ pub(super) struct Framework<'a> {
     pub(super) title: &'static str,
     pub(super) version: Version,
     pub(super) placement: &'a InstallSettings,
-    /// Path of the program.
+    /// Path of the framework's executable.
     pub(super) program: String,
     pub(super) port: u16,
 }
@@ -144,7 +144,7 @@ impl Framework<'_> {
         format!("/etc/default/{}", self.name)
     }
 
-    /// Checks the port, the path of the program and the init system.
+    /// Validates the framework's port, executable path and init system.
     pub(super) fn check(&self) -> Result<()> {
         let title = self.title;
         if self.placement.generates_unit() && self.placement.init != Init::Systemd {

@@ -17,7 +17,7 @@ pub(super) struct Rules {
 
 /// A flag that is set, with its value and the source location that set it.
 pub(super) struct Setting {
-    /// Name of the flag in the latest version. Rules look up flags by this name.
+    /// Name of the flag in the program's latest version. Rules look up flags by this name.
     pub(super) identity: String,
     /// Name of the flag in the version that is being validated.
     pub(super) name: String,

@@ -34,7 +34,7 @@ fn check_scheduler_reachability(cx: &LintCx<'_>) {
     }
 }
 
-/// Returns the names of the schedulers on a host.
+/// Returns the names of the Mesos schedulers that run on a host: Marathon, Chronos, both or neither.
 fn scheduler_names(host: &LintHost<'_>) -> Vec<&'static str> {
     let has_chronos = match host.get::<Service>("chronos") {
         Some(service) => service.is_running() == Some(true),

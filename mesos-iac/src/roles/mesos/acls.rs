@@ -78,7 +78,7 @@ pub enum Entities {
 }
 
 impl Entities {
-    /// Matches the given names.
+    /// Creates a set that matches the given names.
     #[must_use]
     pub fn some<N: Into<String>>(names: impl IntoIterator<Item = N>) -> Self {
         Self::Some(names.into_iter().map(Into::into).collect())
@@ -109,7 +109,7 @@ impl Default for Acls {
 }
 
 impl Acls {
-    /// Creates a list without rules, which allows everything.
+    /// Creates access control lists that have no rules and therefore allow everything.
     #[must_use]
     pub fn new() -> Self {
         Self::default()

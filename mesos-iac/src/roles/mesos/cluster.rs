@@ -42,7 +42,7 @@ pub struct Mesos {
     http_login: Option<Credential>,
 }
 
-/// The ZooKeeper that a cluster uses.
+/// Location of the ZooKeeper ensemble that a Mesos cluster uses.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum ZooKeeperLocation {
     /// Name of an ensemble in this definition.
@@ -171,7 +171,7 @@ impl Mesos {
         MesosControl::new(self.clone())
     }
 
-    /// Returns the version.
+    /// Returns the Mesos version.
     #[must_use]
     pub const fn version(&self) -> Version {
         self.version
@@ -224,7 +224,7 @@ impl Mesos {
         }
     }
 
-    /// Returns the masters of this cluster that are part of the definition.
+    /// Returns the masters that the definition declares for this Mesos cluster.
     pub(super) fn masters(&self, cx: &Cx<'_>) -> Vec<MesosMasterAt> {
         let election = self.election_key();
         let masters = cx.endpoints::<MesosMasterAt>().into_iter().map(|(_, master)| master);
@@ -289,7 +289,7 @@ impl Mesos {
     }
 }
 
-/// Converts an error to a [`Problem`] whose code is `InvalidValue`.
+/// Converts an error to a list with one [`Problem`], whose code is `InvalidValue`.
 pub(in crate::roles) fn invalid_value(error: impl std::fmt::Display) -> Problems {
     Problems::from(Problem::new(Code::InvalidValue, error.to_string()))
 }

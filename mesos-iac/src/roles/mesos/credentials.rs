@@ -117,7 +117,7 @@ impl Credentials {
         Ok(self)
     }
 
-    /// Returns the principals in order.
+    /// Returns the principals in the order in which they were added.
     pub fn principals(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(Credential::principal)
     }

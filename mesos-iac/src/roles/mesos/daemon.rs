@@ -53,7 +53,7 @@ pub(super) struct DaemonSetup<'a> {
     pub(super) unit: Vec<(String, String, String)>,
     /// Program that prints the agent's address. Only used for Mesos versions without `--ip_discovery_command`.
     pub(super) address_program: Option<&'static str>,
-    /// Resources that must be applied before the files of the daemon change.
+    /// mesos-iac resources that must be applied before the daemon's files change.
     pub(super) gate: Vec<Dependency>,
 }
 

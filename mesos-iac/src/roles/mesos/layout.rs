@@ -26,7 +26,7 @@ pub struct MesosLayout {
     pub(super) source: Source,
 }
 
-/// Files from which a daemon reads its flags.
+/// Place in which a daemon's flags are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FlagStorage {
     /// A directory with one file per flag. The script `mesos-init-wrapper` converts the files to arguments.

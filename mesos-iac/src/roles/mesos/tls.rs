@@ -45,7 +45,7 @@ pub struct Tls {
 /// Method of comparing the name in a certificate with the host name of the peer. Requires Mesos 1.10.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HostnameValidation {
-    /// Libprocess compares the names. Versions before 1.10 always use this method.
+    /// Mesos' own library, libprocess, compares the names. Versions before 1.10 always use this method.
     Legacy,
     /// OpenSSL compares the names.
     OpenSsl,

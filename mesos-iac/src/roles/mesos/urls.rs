@@ -93,7 +93,7 @@ impl ZkUrl {
     /// URL. mesos-iac checks this rule later, when it reads the secret's value.
     ///
     /// # Errors
-    /// The user is empty or contains `:`, `@`, `/` or white space.
+    /// The user is empty or contains `:`, `@`, `/`, white space or control characters.
     pub fn credentials(mut self, user: impl Into<String>, password: Secret) -> Result<Self, GrammarError> {
         let user = user.into();
         let is_invalid = |c: char| matches!(c, ':' | '@' | '/') || c.is_whitespace() || c.is_control();

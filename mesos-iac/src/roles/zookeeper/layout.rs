@@ -22,7 +22,7 @@ pub struct ZooKeeperLayout {
     pub init: Option<(Vec<String>, String)>,
 }
 
-/// File from which a ZooKeeper package reads its Java VM options.
+/// Place from which a ZooKeeper package reads its Java VM options, including the heap size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum HeapIn {

@@ -163,7 +163,7 @@ flags! {
     CONTAINER_LOGGER: String = "container_logger" in "0.27..";
     /// Executable of the external containerizer, which was removed in 1.1.
     CONTAINERIZER_PATH: FlagPath = "containerizer_path" in "0.19..1.1";
-    /// Containerizers, in the order in which they are tried. `external` is accepted before 1.1.
+    /// Containerizers, in the order in which the agent tries them. The value `external` is accepted only before 1.1.
     CONTAINERIZERS: List = "containerizers" in "0.20..", default("mesos"), members(&["mesos", "docker"]),
         special_items(&[("external", "0.20..1.1", ItemMeaning::Member),
             ("external", "1.1..", ItemMeaning::Removed(EXTERNAL_CONTAINERIZER_REMOVED))]);
@@ -243,7 +243,7 @@ flags! {
     /// the request only once.
     EXECUTOR_REREGISTRATION_RETRY_INTERVAL: MesosDuration =
         "executor_reregistration_retry_interval" in "1.1.3..1.2 1.2.2..1.3 1.3.1..";
-    /// Time limit for executors to reconnect after the agent restarted.
+    /// Time limit for executors to reconnect after the agent restarts.
     EXECUTOR_REREGISTRATION_TIMEOUT: MesosDuration =
         "executor_reregistration_timeout" in "1.1.3..1.2 1.2.2..1.3 1.3.1..", default("2secs"), max("15secs");
     /// Time limit for an executor to shut down before it is killed.
@@ -261,7 +261,7 @@ flags! {
     GC_DELAY: MesosDuration = "gc_delay" in "0.19..", default("1weeks");
     /// Fraction of the disk to keep free. With less free space, sandboxes are deleted before [`GC_DELAY`] has passed.
     GC_DISK_HEADROOM: f64 = "gc_disk_headroom" in "0.22..", default("0.1"), min("0.0"), max("1.0");
-    /// Also garbage-collects the sandboxes of nested and standalone containers.
+    /// Includes the sandboxes of nested and standalone containers in garbage collection.
     GC_NON_EXECUTOR_CONTAINER_SANDBOXES: bool = "gc_non_executor_container_sandboxes" in "1.7..", default("false");
     /// Hadoop installation that the fetcher uses for HDFS URIs.
     HADOOP_HOME: String = "hadoop_home" in "0.19..", defaults(&[("0.19", Some("")), ("1.7", None)]);
@@ -312,7 +312,7 @@ flags! {
     PERF_INTERVAL: MesosDuration = "perf_interval" in "0.20..", default("1mins"), linux();
     /// Image provisioners. Replaced by [`IMAGE_PROVIDERS`].
     PROVISIONERS: List = "provisioners" in "0.24..0.25";
-    /// Runs containers with revocable CPUs at a low priority.
+    /// Gives a low CPU priority to containers that use revocable CPUs.
     REVOCABLE_CPU_LOW_PRIORITY: bool = "revocable_cpu_low_priority" in "0.23..", default("true"), linux();
     /// Path of the sandbox inside containers.
     SANDBOX_DIRECTORY: FlagPath = "sandbox_directory" in "0.24..", formerly("docker_sandbox_directory", "0.20..0.24"),
@@ -445,7 +445,7 @@ flags! {
     /// Collects a summary of socket statistics for each container.
     NETWORK_ENABLE_SOCKET_STATISTICS_SUMMARY: bool = "network_enable_socket_statistics_summary" in "0.22..",
         default("false"), needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
-    /// Speed of the network link. Detected by default.
+    /// Speed of the network link. By default, the agent detects the speed.
     NETWORK_LINK_SPEED: Bytes = "network_link_speed" in "1.12..", needs_build("ENABLE_PORT_MAPPING_ISOLATOR");
     /// Time between measurements of the traffic rate.
     NETWORK_RATE_STATISTICS_INTERVAL: MesosDuration = "network_rate_statistics_interval" in "1.12..",

@@ -87,7 +87,7 @@ flags! {
     /// Declines resource offers from agents that have a maintenance window.
     MAINTENANCE_MODE: bool = "maintenance_mode" in "1.8.244..", off("disable_maintenance_mode", "1.8.244"),
         default("true");
-    /// Time limit for operations of the state store.
+    /// Time limit for operations on Marathon's state store.
     MARATHON_STORE_TIMEOUT: Milliseconds = "marathon_store_timeout" in "0.8.2..1.4.13",
         defaults(&[("0.8.2", Some("2000")), ("0.15.3", None)]), deprecated("0.15.3");
     /// Address of the masters: a ZooKeeper URL, `host:port` or `http://host:port`. Required.
@@ -114,7 +114,7 @@ flags! {
     MESOS_ROLE: String = "mesos_role" in "0.8.2..", default("*");
     /// User account under which the tasks run.
     MESOS_USER: String = "mesos_user" in "0.8.2..";
-    /// Minimum time between updates of the offer constraints in Mesos.
+    /// Minimum time between two updates of the offer constraints that Marathon sends to Mesos.
     MIN_MESOS_OFFER_CONSTRAINTS_UPDATE_INTERVAL: Milliseconds =
         "min_mesos_offer_constraints_update_interval" in "1.12.0..", default("1000");
     /// Default for new top-level app groups: with `top`, the apps in such a group must use the group's Mesos role.
@@ -136,7 +136,7 @@ flags! {
     /// ZooKeeper URL that Marathon uses to store its state and elect a leader. Must contain a path, such as
     /// `/marathon`.
     ZK: ZkUrl = "zk" in "0.8.2..", default("zk://localhost:2181/marathon");
-    /// Compresses the state in ZooKeeper.
+    /// Compresses the state that Marathon stores in ZooKeeper.
     ZK_COMPRESSION: bool = "zk_compression" in "0.15.3..", off("disable_zk_compression", "0.15.3"), default("true");
     /// Minimum size in bytes at which Marathon compresses data before storing it in ZooKeeper.
     ZK_COMPRESSION_THRESHOLD: i64 = "zk_compression_threshold" in "0.15.3..", default("65536"), min("0");
@@ -160,7 +160,7 @@ flags! {
 
     /// Number of threads that collect information about apps for the API.
     APP_INFO_MODULE_EXECUTION_CONTEXT_SIZE: i64 = "app_info_module_execution_context_size" in "1.5.15..";
-    /// Number of threads of the service that provides information about apps and groups.
+    /// Number of threads that Marathon uses to provide information about apps and groups.
     DEFAULT_INFO_SERVICE_EXECUTION_CONTEXT_SIZE: i64 = "default_info_service_execution_context_size" in "1.5.15..";
     /// Timeout for requests to the deployment manager.
     DEPLOYMENT_MANAGER_REQUEST_TIMEOUT: Milliseconds = "deployment_manager_request_timeout" in "1.5.15..",
@@ -242,13 +242,13 @@ flags! {
     /// Maximum number of health checks that Marathon itself runs concurrently.
     MAX_CONCURRENT_MARATHON_HEALTH_CHECKS: i64 = "max_concurrent_marathon_health_checks" in "1.5.15..",
         default("256");
-    /// Maximum number of instances to launch for one offer.
+    /// Maximum number of task instances to launch for one resource offer.
     MAX_INSTANCES_PER_OFFER: i64 = "max_instances_per_offer" in "1.4.13..", default("5");
-    /// Maximum number of offers to match in parallel.
+    /// Maximum number of resource offers to match with apps in parallel.
     MAX_PARALLEL_OFFERS: i64 = "max_parallel_offers" in "1.5.15..";
     /// Maximum number of status updates to process in parallel.
     MAX_PARALLEL_STATUS_UPDATES: i64 = "max_parallel_status_updates" in "0.15.3..", default("20");
-    /// Maximum number of queued offers.
+    /// Maximum number of queued resource offers.
     MAX_QUEUED_OFFERS: i64 = "max_queued_offers" in "1.5.15..", default("1024");
     /// Maximum number of queued updates of groups.
     MAX_QUEUED_ROOT_GROUP_UPDATES: i64 = "max_queued_root_group_updates" in "0.15.3..", default("500");
@@ -256,10 +256,10 @@ flags! {
     MAX_QUEUED_STATUS_UPDATES: i64 = "max_queued_status_updates" in "0.15.3..", default("10000");
     /// Maximum number of concurrent deployments.
     MAX_RUNNING_DEPLOYMENTS: i64 = "max_running_deployments" in "1.5.15..", default("100");
-    /// Maximum number of tasks to launch for one offer.
+    /// Maximum number of tasks to launch for one resource offer.
     MAX_TASKS_PER_OFFER: i64 = "max_tasks_per_offer" in "0.8.2..1.5.15",
         defaults(&[("0.8.2", Some("1")), ("0.15.3", Some("100")), ("1.1.7", Some("5"))]);
-    /// Maximum number of tasks to launch for one batch of offers.
+    /// Maximum number of tasks to launch for one batch of resource offers.
     MAX_TASKS_PER_OFFER_CYCLE: i64 = "max_tasks_per_offer_cycle" in "0.8.2..1.4.13", default("1000");
     /// Number of missed heartbeats after which the connection to Mesos counts as lost.
     MESOS_HEARTBEAT_FAILURE_THRESHOLD: i64 = "mesos_heartbeat_failure_threshold" in "1.1.7..", default("5");
@@ -320,7 +320,7 @@ flags! {
     /// Minimum time between two requests for Mesos to resume sending resource offers.
     MIN_REVIVE_OFFERS_INTERVAL: Milliseconds = "min_revive_offers_interval" in "0.15.3..",
         defaults(&[("0.15.3", Some("5000")), ("1.8.244", Some("30000")), ("1.10.26", Some("5000"))]);
-    /// Time limit for matching an offer with apps.
+    /// Time limit for matching a resource offer with apps.
     OFFER_MATCHING_TIMEOUT: Milliseconds = "offer_matching_timeout" in "0.15.3..",
         defaults(&[("0.15.3", Some("1000")), ("1.5.15", Some("3000"))]);
     /// Time limit for a newly elected leader to initialize its components.
@@ -360,7 +360,7 @@ flags! {
     STORAGE_COMPACTION_SCAN_BATCH_SIZE: i64 = "storage_compaction_scan_batch_size" in "1.8.244..", default("32");
     /// Number of threads for operations on Marathon's state store.
     STORAGE_EXECUTION_CONTEXT_SIZE: i64 = "storage_execution_context_size" in "1.5.15..";
-    /// Caches the state in memory.
+    /// Caches Marathon's stored state in memory.
     STORE_CACHE: bool = "store_cache" in "0.15.3..", off("disable_store_cache", "0.15.3"), default("true");
     /// Time limit for the first status update of a launched task.
     TASK_LAUNCH_CONFIRM_TIMEOUT: Milliseconds = "task_launch_confirm_timeout" in "0.15.3..", default("300000");
@@ -369,7 +369,7 @@ flags! {
         default("3000");
     /// Time limit for a launched task to start running.
     TASK_LAUNCH_TIMEOUT: Milliseconds = "task_launch_timeout" in "0.8.2..", default("300000");
-    /// Time before a lost task is removed from the state.
+    /// Time before Marathon removes a lost task from its state.
     TASK_LOST_EXPUNGE_GC: Milliseconds = "task_lost_expunge_gc" in "1.1.7..1.8.244",
         defaults(&[("1.1.7", Some("86400000")), ("1.4.13", Some("75000"))]), deprecated("1.4.13");
     /// Delay after the leader election before Marathon first removes lost tasks from its state.

@@ -99,7 +99,7 @@ flags! {
     IP: IpAddr = "ip" in "0.19..";
     /// Command that prints the IP address to listen on. Cannot be combined with [`IP`].
     IP_DISCOVERY_COMMAND: String = "ip_discovery_command" in "0.24..";
-    /// Initializes the replicated log of the registry at the first start.
+    /// Initializes the replicated log, which stores the registry of agents, when the master first starts.
     LOG_AUTO_INITIALIZE: bool = "log_auto_initialize" in "0.19..", default("true");
     /// Directory for log files. If not set, the master logs only to standard error.
     LOG_DIR: FlagPath = "log_dir" in "0.19..";
@@ -153,7 +153,7 @@ flags! {
     /// Number of masters that must agree on a change to the registry, in which they record their agents. Must be a
     /// majority of all masters. Required if [`ZK`] is set and `--registry` is `replicated_log`.
     QUORUM: i64 = "quorum" in "0.19..";
-    /// Limits on the rate of messages from frameworks, by principal.
+    /// Rate limits for messages from frameworks, set for each principal.
     RATE_LIMITS: Json = "rate_limits" in "0.20..";
     /// Maximum percentage of agents that a newly elected master may remove because they did not reregister. If the
     /// percentage is exceeded, the master exits instead of removing them.
@@ -197,7 +197,8 @@ flags! {
     /// File that lists agents by host name. The master offers only the resources of these agents. By default, it offers
     /// the resources of all agents.
     WHITELIST: FlagPath = "whitelist" in "0.19..", defaults(&[("0.19", Some("*")), ("0.22", None)]);
-    /// Directory for the replicated log. Required unless the registry is kept in memory.
+    /// Directory for the replicated log, which stores the registry of agents. Required unless the registry is kept in
+    /// memory.
     WORK_DIR: FlagPath = "work_dir" in "0.19..";
     /// ZooKeeper URL for the leader election. With `file://PATH`, the master reads the URL from a file.
     ZK: ZkUrl = "zk" in "0.19..";

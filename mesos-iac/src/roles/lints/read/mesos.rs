@@ -37,7 +37,7 @@ pub(crate) struct Setting<'c> {
     /// Origin of the value, for lint messages. Examples are `/etc/mesos-master/quorum` and `` `IP` in
     /// /etc/default/mesos ``.
     pub(crate) source: String,
-    /// Resource that contains the setting, or `None` for a default of the package.
+    /// Resource that contains the setting, or `None` if the value is the package's default.
     pub(crate) id: Option<&'c ResourceId>,
     pub(crate) channel: FlagChannel,
 }
@@ -48,7 +48,7 @@ pub(crate) enum FlagChannel {
     CommandLine,
     /// An environment variable that the start script creates from a flag file.
     ExportedFile,
-    /// An environment variable, which the command line overrides.
+    /// An environment variable. A flag on the command line overrides it.
     Environment,
 }
 
@@ -85,7 +85,7 @@ impl Daemon {
         }
     }
 
-    /// Returns the start script arguments that select this daemon, such as `slave` or `agent`.
+    /// Returns the arguments that make the start script run this daemon, such as `slave` or `agent`.
     pub(crate) const fn script_arguments(self) -> &'static [&'static str] {
         match self {
             Self::Master => &["master"],
