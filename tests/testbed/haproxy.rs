@@ -29,10 +29,10 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 /// duration of the update itself.
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// Host that serves apps by port.
+/// Host on which HAProxy routes requests to apps by port.
 const BY_PORT_HOST: &str = STAGE[8];
 
-/// Host that routes requests to apps by their `Host` header.
+/// Host on which HAProxy routes each request to an app by the request's `Host` header.
 const BY_NAME_HOST: &str = STAGE[9];
 
 /// Simulates Marathon or its tasks until the process is killed.

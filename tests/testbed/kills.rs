@@ -72,7 +72,7 @@ impl<'b> Victim<'b> {
             .with_options(["--set", &format!("kills.edition={}", self.edition)])
     }
 
-    /// Applies the next edition without interruption, and returns the duration of that run.
+    /// Applies the next version (`edition`) of the definition without interruption, and returns the run's duration.
     fn measure_run(&mut self) -> Duration {
         let program = self.program_for_next_edition();
         let began = Instant::now();

@@ -179,7 +179,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
     )
 }
 
-/// Creates an archive of the application and returns its SHA-256 digest.
+/// Creates `/srv/app.tgz`, an archive with a test application, and returns the archive's SHA-256 digest.
 fn create_application_archive(suite: &Suite, host: &str, edition: &str) -> String {
     let script = format!(
         "set -e; rm -rf /srv/app-1; mkdir -p /srv/app-1/bin

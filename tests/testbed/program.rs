@@ -70,7 +70,7 @@ impl<'b> Program<'b> {
         self
     }
 
-    /// Lets the program upload itself as the agent.
+    /// Unsets the separate agent executable, so that the program uploads itself as the agent.
     pub(crate) fn without_agent(mut self) -> Self {
         self.agent = None;
         self

@@ -26,7 +26,7 @@ pub(crate) const STAGE: [&str; 10] = [
     "stage-0", "stage-1", "stage-2", "stage-3", "stage-4", "stage-5", "stage-6", "stage-7", "stage-8", "stage-9",
 ];
 
-/// Transports that tests compare, each with its login user.
+/// SSH transports that the tests use, each paired with its login user.
 pub(crate) const TRANSPORTS: [(&str, &str); 2] = [("libssh2", "root"), ("openssh", "deploy")];
 
 pub(crate) struct Suite {

@@ -1,7 +1,7 @@
 //! Tests the compiler messages for invalid definitions and derives. The full text of each message is compared, so the
 //! test depends on the rustc version.
 
-/// Release of rustc that produced the expected messages.
+/// Release of rustc that produced the expected compiler messages.
 const RUSTC: &str = "1.95";
 
 #[test]

@@ -35,7 +35,7 @@ const POOL: &str = "/var/lib/mesos-iac-mirrors/site/packages";
 const OLD: &str = "2.4.57-5";
 const NEW: &str = "2.4.57-8";
 
-/// A directory of packages on this machine.
+/// A directory of package files on the machine that runs the tests.
 struct PackageDirectory<'h> {
     host: &'h Host<'h>,
     path: PathBuf,
@@ -70,7 +70,7 @@ impl<'h> PackageDirectory<'h> {
         packages
     }
 
-    /// Runs a subcommand of `mirror`, and returns its standard error.
+    /// Runs a subcommand of `mirror` on this directory, and returns its standard error.
     fn run_mirror_command(&self, words: &[&str], status: i32) -> String {
         let output = Command::new(self.program("").file)
             .arg("mirror")

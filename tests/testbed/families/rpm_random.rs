@@ -20,7 +20,7 @@ pub(crate) const TESTS: &[Test] = &[
 
 /// Number of random catalogs to apply with each package manager.
 const CATALOG_COUNT: usize = 10;
-/// Number of runs to kill.
+/// Number of runs to kill during a package transaction.
 const KILL_COUNT: usize = 25;
 
 /// Resources to choose from. A random catalog contains one entry from each row.

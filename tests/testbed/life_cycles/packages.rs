@@ -49,7 +49,7 @@ publish() (
 )
 "#;
 
-/// Removes the test packages and the ledger, resets the repository, and runs a script.
+/// Removes the test packages and the state of mesos-iac, recreates the test apt repository, and runs `script`.
 fn reset_and_run(host: &Host<'_>, script: &str) {
     host.sh(&format!(
         "{SHELL_FUNCTIONS}

@@ -233,7 +233,7 @@ fn timer_of_disabled_service_is_stopped(host: &Host<'_>) {
     assert!(!host.succeeds("systemctl is-active timed timed.timer || systemctl is-enabled timed.timer"));
 }
 
-/// Imitates Ubuntu, where a generator derives the port of `ssh.socket` from `sshd_config`.
+/// This test imitates Ubuntu, where a systemd generator derives the port of `ssh.socket` from `sshd_config`.
 fn socket_listens_on_changed_port(host: &Host<'_>) {
     install_packaged_unit(host, "ported.service", "[Service]\\nExecStart=/bin/sleep 1000\\n");
     install_packaged_unit(host, "ported.socket", "[Socket]\\nListenStream=7100\\n");
