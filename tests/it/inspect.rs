@@ -136,7 +136,7 @@ fn compile_host(files: usize) -> mesos_iac::CompiledHost {
     cluster.build().unwrap().compile().unwrap().hosts.remove(0)
 }
 
-/// Returns the report of a plan in text form.
+/// Renders a plan as the text report that the user sees.
 fn render_report(view: View, plan: plan::Plan) -> String {
     let mut out = Vec::new();
     let host = HostName::new("one").unwrap();

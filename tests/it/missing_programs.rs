@@ -1,4 +1,4 @@
-//! Tests resources that need a program before the host has it installed.
+//! Tests resources that need a program that is not installed yet.
 
 use crate::compile::compile;
 use mesos_iac::Ledger;

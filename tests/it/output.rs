@@ -1,4 +1,4 @@
-//! Snapshots of the complete output of each command.
+//! Compares the complete output of each command with a snapshot.
 
 use crate::support::{Lab, assert_snapshot};
 

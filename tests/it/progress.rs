@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::process::Command;
 
-/// Runs the program in sandboxes. The arguments are separated by spaces.
+/// Runs the lab's program with `--sandbox hosts`. Splits `arguments` at spaces.
 pub(crate) fn run(lab: &Lab, arguments: &str) -> ProgramOutput {
     lab.run(&arguments.split(' ').chain(["--sandbox", "hosts"]).collect::<Vec<_>>())
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 const EDITED_FILE: &str = "/etc/hosts";
 const PASSWORD: &str = r"hunter\1$2";
 
-/// Returns the catalog of a role with these declarations.
+/// Compiles a role that adds these declarations, and returns its catalog.
 macro_rules! catalog {
     ($($declaration:expr),*) => {
         &compile(move |cx| { let _ = &cx; $(cx.add($declaration);)* }).hosts[0].catalog

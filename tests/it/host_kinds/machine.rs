@@ -31,7 +31,7 @@ fn fake_kernel(files: &[(&str, &str)], commands: &[&str]) -> FakeSystem {
         .fold(system, |system, line| system.with_command(line.split(' '), 0))
 }
 
-/// Applies a recipe. Returns the host and the commands that ran.
+/// Applies a recipe to a fake host. Returns that host and the commands that it ran.
 fn apply(system: FakeSystem, recipe: Recipe) -> (FakeHost, Vec<String>) {
     let mut host = FakeHost::with_system(system);
     host.converge(&compile(recipe).hosts[0]);

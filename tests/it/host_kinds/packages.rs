@@ -10,7 +10,7 @@ use std::time::Duration;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Returns the planned result of the last resource.
+/// Plans a recipe on `system`, and returns the planned result of its last resource.
 fn plan_last_resource(recipe: fn(&mut Cx<'_>), system: &FakeSystem) -> Planned {
     let compiled = compile(recipe);
     let mut plan = plan(&compiled.hosts[0].catalog, &PlanningSystem(system), &Ledger::default());

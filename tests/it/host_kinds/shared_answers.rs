@@ -81,7 +81,7 @@ fn started_programs(system: &FakeSystem) -> Vec<String> {
     programs
 }
 
-/// Applies a definition, and returns the number of changes.
+/// Applies a recipe, asserts that the run succeeds, and returns the number of changed resources.
 fn apply(system: &FakeSystem, recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> usize {
     let catalog = &compile(recipe).hosts[0].catalog;
     let (mut events, options) = (Vec::new(), ConvergeOptions::default());

@@ -61,7 +61,7 @@ fn plan_resource(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Planne
     resources.find(|found| found.id.to_string() == id).unwrap().planned
 }
 
-/// Returns the planned changes as `property: from -> to`.
+/// Returns the planned changes of the resource `id`, each as `property: from -> to`.
 #[track_caller]
 fn planned_changes(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Vec<String> {
     match plan_resource(catalog, system, id) {

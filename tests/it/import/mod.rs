@@ -126,7 +126,8 @@ fn assert_every_value_is_reported(conversion: &Conversion, name: &str, text: &st
     assert_eq!(found, expected);
 }
 
-/// Asserts that the conversion reports exactly one item for each non-blank line of a file.
+/// Asserts that the conversion's report has exactly one item for each non-empty line of an input file. `name` and
+/// `text` are the file's name and content.
 fn assert_every_line_is_reported(conversion: &Conversion, name: &str, text: &str) {
     let expected = text
         .lines()

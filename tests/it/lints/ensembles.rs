@@ -24,7 +24,7 @@ fn server_lines(count: usize) -> String {
 const HOST_NAMES: [&str; 5] = ["z1", "z2", "z3", "z4", "z5"];
 const SERVER_IDS: [&str; 5] = ["1", "2", "3", "4", "5"];
 
-/// Returns an ensemble in which all servers have the same configuration.
+/// Returns a cluster of `count` ZooKeeper servers that all have the same `zoo.cfg`.
 fn ensemble(count: usize) -> ClusterBuilder {
     ensemble_with_ids(&SERVER_IDS[..count], &server_lines(count))
 }

@@ -18,7 +18,7 @@ use mesos_iac::import::ansible;
 use mesos_iac::lint::{self, Findings, Level, Lint};
 use mesos_iac::prelude::*;
 
-/// A lint, a cluster that triggers it, and a similar cluster that does not.
+/// Test case for a lint: a `bad` cluster that triggers the lint, and a similar `good` cluster that does not.
 struct Case {
     lint: &'static Lint,
     bad: fn() -> ClusterBuilder,

@@ -76,7 +76,7 @@ fn plan_identity(system: &FakeSystem, agent: MesosAgent) -> String {
     }
 }
 
-/// Returns a host whose agent was started in rack `r1` and has an ID.
+/// Returns a fake host whose Mesos agent was started with the attribute `rack` set to `r1` and already has an agent ID.
 fn host_with_started_agent(version: Version) -> FakeSystem {
     host_with_agent_in_layout(&MesosLayout::mesosphere(), version)
 }

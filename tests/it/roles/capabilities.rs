@@ -10,13 +10,13 @@ use std::path::Path;
 /// `(cluster number, row count)`.
 const ROW_COUNTS: [(u32, u32); 5] = [(1, 9), (2, 12), (3, 6), (4, 9), (5, 10)];
 
-/// Numbers of the table rows whose features are not supported.
+/// Numbers of the rows in `capabilities.md` whose features are not supported.
 const UNSUPPORTED_ROWS: [&str; 0] = [];
 
 /// Numbers of the table rows whose features are only partly supported. Each of these rows must name the missing part.
 const PARTLY_SUPPORTED_ROWS: [&str; 0] = [];
 
-/// Text that precedes an unsupported feature in a table cell.
+/// Text that precedes an unsupported feature in a table cell of `capabilities.md`.
 const UNSUPPORTED_PREFIX: &str = "not supported: ";
 
 /// Appends the content of all Rust files below a directory to `text`.

@@ -50,7 +50,7 @@ fn outdated_cluster() -> FakeCluster {
     fake
 }
 
-/// Returns the updated hosts in order, each as `HOST:BATCH`.
+/// Returns the updated hosts in update order, each as `HOST:BATCH`, separated by spaces.
 fn format_batches(run: &FakeRun) -> String {
     let turns = run.events().iter().filter_map(|(host, event)| match event {
         Event::TurnStarted(turn) => Some(format!("{host}:{}", turn.batch)),
