@@ -161,7 +161,7 @@ fn format_batches(run: &FakeRun) -> String {
         .join("|")
 }
 
-/// Returns the outcome of the host's last turn.
+/// Returns the outcome of the last turn that `host` took in a rolling update.
 fn last_turn_outcome(run: &FakeRun, host: &str) -> TurnOutcome {
     let outcome = run.events().iter().rev().find_map(|(name, event)| match event {
         Event::TurnFinished(result) if name.as_str() == host => Some(result.outcome.clone()),

@@ -259,7 +259,7 @@ impl TestHost {
         self.system.write_file(&file, &FileWrite::new(b"old")).unwrap();
     }
 
-    /// Removes all marker files, so that no step fails in the next run.
+    /// Removes the marker files that `make_fail` creates, so that no step fails in the next run.
     fn stop_failing(&mut self) {
         for step in ["root", "other", "apart", "cause", "refresh-target"] {
             self.system.remove(&path(&format!("/tmp/{step}"))).unwrap();

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fmt, fs};
 
-/// Paths to skip. The programs of the first release are exempt because they must not change.
+/// Paths that are not checked for wording. The programs of the first release are exempt because they must not change.
 const EXEMPT_PATHS: [&str; 3] = ["tests/released/programs", "tests/it/wording.rs", "target"];
 
 /// Maximum number of findings (uses of discouraged wording) in each folder. Folders that are not listed allow none.
@@ -167,7 +167,7 @@ enum Severity {
     Discouraged,
 }
 
-/// Phrase, opening word or function name that may need a second reading.
+/// Occurrence of an unclear phrase, an unclear opening word or an overlong function name.
 struct Finding {
     /// Path from the root of the checkout.
     file: PathBuf,

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use tempfile::TempDir;
 
-/// A simulated host. Its files are in memory, to avoid waiting for a disk.
+/// A temporary directory that simulates a host. It is in `/dev/shm` if possible, to avoid waiting for a disk.
 pub(crate) struct Host(TempDir);
 
 /// A system call that changes the disk. A run can be killed at each of these steps.

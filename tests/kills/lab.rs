@@ -176,7 +176,7 @@ pub(crate) fn state_directory(root: &Path) -> PathBuf {
     root.join(".state")
 }
 
-/// Returns the identity of the host.
+/// Returns the cluster name and host name that identify the simulated host in its stored state.
 pub(crate) fn identity() -> HostIdentity {
     HostIdentity {
         cluster: "kills".to_owned(),

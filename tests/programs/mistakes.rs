@@ -27,7 +27,7 @@ struct PeersByRole;
 #[resource(file("/etc/peers").content(cx.endpoints::<WebEndpoint>().len().to_string()))]
 struct PeersByEndpoint;
 
-/// Gives two hosts the same ZooKeeper ID. A lint reports the conflict on the second host.
+/// Role that gives two hosts the same ZooKeeper ID if `mistake` is `conflict`. A lint reports the second host.
 #[derive(Role, Clone)]
 #[role(name = "same-id")]
 struct SameZooKeeperId;

@@ -27,7 +27,7 @@ impl Authority {
         Self { directory, sshd }
     }
 
-    /// Generates a key and a certificate for it, side by side. Returns the path of the key.
+    /// Generates a key, and writes a certificate for it to the same directory. Returns the path of the key.
     fn issue_certified_key(&self, kind: &str, arguments: &[&str]) -> PathBuf {
         let key = self.sshd.path(&format!("certified_{kind}"));
         generate_key(kind, &key);

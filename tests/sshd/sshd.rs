@@ -123,7 +123,7 @@ impl Sshd {
         self.host_key(kind).fingerprint()
     }
 
-    /// Adds the server's host key of this type to the client's `known_hosts` file.
+    /// Adds the server's host key of type `kind` to the client's `known_hosts` file.
     pub(crate) fn trust(&self, kind: &str) {
         append(&self.path("known_hosts"), &self.target(), &self.host_key(kind)).unwrap();
     }

@@ -86,7 +86,7 @@ impl<'b> Host<'b> {
         report
     }
 
-    /// Verifies that a plan is empty and that a run changes nothing.
+    /// Asserts that neither `plan` nor `apply` finds anything to change for the definition named `case`.
     #[track_caller]
     pub(crate) fn assert_converged(&self, case: &str) {
         // Read the report instead of using `--detailed-exitcode`. Earlier tests leave orphaned resources on this host,

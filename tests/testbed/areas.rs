@@ -23,7 +23,7 @@ type SelectedTest = (String, fn(&Host<'_>));
 #[derive(Clone)]
 pub(crate) struct Area {
     pub(crate) name: &'static str,
-    /// Hosts as `NAME` or `NAME:SYSTEM`. Names are unique among all areas.
+    /// Hosts, each given as `NAME` or `NAME:SYSTEM`, such as `web:rocky9`. No two areas use the same name for a host.
     pub(crate) hosts: &'static [&'static str],
     tests: &'static [Test],
     runs_by_default: bool,

@@ -82,7 +82,7 @@ fn expected_master_arguments(stage: &Stage<'_>, host: &str, masters: &[&str; 3],
     ]
 }
 
-/// Asserts that ZooKeeper uses the default settings of the role.
+/// Asserts that ZooKeeper on `host` runs with the default settings of the `ZooKeeper` role.
 fn assert_default_settings_are_used(stage: &Stage<'_>, host: &str, id: u8) {
     let own = format!("serverId={id}");
     stage.assert_settings_are_used(
@@ -458,7 +458,8 @@ pub(crate) fn cloud_native_stack_separates_tenants(suite: &Suite) -> String {
 
 const ENSEMBLE_HOSTS: [&str; 4] = ["voter-1", "voter-2", "voter-3", "observer"];
 
-/// Result of `DigestAuthenticationProvider.generateDigest` for `super:sesame`.
+/// Digest that ZooKeeper's `DigestAuthenticationProvider.generateDigest` returns for the user `super` with the password
+/// `sesame`.
 const SUPER_DIGEST: &str = "super:vj2Twc2lQjSrH72zpcKdVtrT1Pc=";
 
 /// Checks that ZooKeeper uses each setting of the role. The port of the admin web server is not tested, because

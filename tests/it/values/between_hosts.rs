@@ -49,7 +49,7 @@ impl Declares for Peer {
     }
 }
 
-/// Returns a cluster that assigns the roles to the hosts `a`, `b` and `c`, in this order.
+/// Returns a cluster in which the hosts `a`, `b` and `c` each get one of `roles`, in this order.
 fn cluster_of_peers(roles: impl IntoIterator<Item = Peer>) -> Cluster {
     let hosts = ["a", "b", "c"]
         .into_iter()

@@ -43,7 +43,7 @@ fn cluster(declare: impl Fn(&mut Cx<'_>) -> Result<()> + Send + Sync + 'static) 
         .unwrap()
 }
 
-/// Returns fake hosts on which the file `/in` has this content.
+/// Returns fake hosts for `cluster`. On each host, the file `/in` holds `content`.
 fn hosts_with_input(cluster: &Cluster, content: impl AsRef<[u8]>) -> FakeCluster {
     let mut fakes = FakeCluster::new(cluster).unwrap();
     write_file(&mut fakes, "*", "/in", content);

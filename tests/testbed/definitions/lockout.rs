@@ -7,7 +7,7 @@ use std::process::ExitCode;
 #[derive(Attributes)]
 #[attributes(prefix = "lockout")]
 struct Lockout {
-    /// Drops new SSH connections.
+    /// If true, the firewall drops new SSH connections.
     #[attr(default = false)]
     firewall: bool,
     /// Port of `sshd`.

@@ -16,7 +16,7 @@ struct Workload {
     /// Address of ZooKeeper. No server runs at this address.
     #[attr(default = "198.18.0.11")]
     zookeeper_ip: IpAddr,
-    /// Revision number that each of the fifty files contains.
+    /// Revision number that is written to each of the fifty flag files of the Mesos slave.
     #[attr(default = 1)]
     rev: u32,
     /// If true (the default), `apply` checks that the service keeps running after it starts.
@@ -24,7 +24,7 @@ struct Workload {
     watch: bool,
 }
 
-/// Content of one of the fifty files.
+/// Template for one of the fifty flag files of the Mesos slave.
 #[derive(Template)]
 #[template("flag.j2")]
 struct FlagFile {

@@ -7,7 +7,7 @@ pub(super) const CASES: &[Case] = &[
     ("web-2", |cx| declare_web_server(cx, "2.4.62")),
 ];
 
-/// Declares one resource for each word of `TESTBED_RESOURCES`.
+/// Declares one resource for each word in the environment variable `TESTBED_RESOURCES`.
 fn declare_listed_resources(cx: &mut Cx<'_>) -> Result<()> {
     let variable = |name| std::env::var(name).unwrap_or_default();
     let mut packages = Vec::new();
