@@ -15,7 +15,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Time limit for a lookup in a directory service, such as LDAP.
 const GETENT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The users and groups of a file system.
+/// Looks up the users and groups of a host or root directory.
 ///
 /// If a name is not in the local files, it is looked up with `getent`, and the answer is cached. This happens only on a
 /// running host whose `/etc/nsswitch.conf` lists an external source, such as SSSD or LDAP.
@@ -62,7 +62,7 @@ impl Accounts {
         }))
     }
 
-    /// Returns a group.
+    /// Returns the ID and members of a group, or `None` if the group doesn't exist.
     pub(super) fn group(&self, name: &str) -> Result<Option<GroupEntry>> {
         let group = self.find_group(name)?;
         Ok(group.map(|Group { gid, mut members, .. }| {

@@ -29,7 +29,7 @@ const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Time limit for reading package lists and package marks, such as holds.
+/// Time limit for short commands, such as querying the package lists or holding a package.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum number of available package versions to list in an error message.
@@ -264,7 +264,7 @@ pub(super) fn removal_arguments(
     words.chain(names.iter().map(|name| name_operand(name))).collect()
 }
 
-/// Runs a command that reads package lists or files, and returns its output.
+/// Runs a command that queries package lists or package files, and returns its output.
 pub(super) fn read_output(words: &[&str]) -> Result<String> {
     let command = command(words.iter().copied())?;
     let mut call = Call::new(&command, QUERY_TIMEOUT);

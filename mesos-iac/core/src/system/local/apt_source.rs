@@ -9,7 +9,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// Directory of the package lists.
 const LISTS_DIRECTORY: &str = "/var/lib/apt/lists";
 
-/// The variable `$(ARCH)` as written in the names of package lists.
+/// The variable `$(ARCH)` as apt encodes it in the file names of package lists.
 const ENCODED_ARCH_VARIABLE: &str = "%24(ARCH)";
 
 /// File name suffixes of downloaded package lists. After `apt-get update`, each repository has a file with one of these

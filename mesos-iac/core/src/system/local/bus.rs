@@ -29,7 +29,7 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Connects to a bus.
+    /// Connects to a message bus, and registers with it by calling `Hello`.
     pub(super) fn connect_to_bus(socket: &Path, time_out: Duration) -> io::Result<Self> {
         let mut connection = Self::connect_to_peer(socket, time_out)?;
         let hello = MethodCall {

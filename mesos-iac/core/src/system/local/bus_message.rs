@@ -44,9 +44,9 @@ pub(super) struct MethodCall<'a> {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Argument<'a> {
     Text(&'a str),
-    /// Properties of a unit.
+    /// Properties of a systemd unit, as pairs of name and value.
     Properties(&'a [(&'a str, Property<'a>)]),
-    /// An empty list of auxiliary units.
+    /// An empty list of auxiliary units, for the last argument of systemd's `StartTransientUnit`.
     NoUnits,
 }
 
@@ -84,7 +84,7 @@ const SIGNATURE_FIELD: u8 = 8;
 pub(super) const FIXED_HEADER_BYTES: usize = 16;
 
 impl MethodCall<'_> {
-    /// Encodes the message in little-endian order.
+    /// Encodes the call as a D-Bus message in little-endian byte order.
     pub(super) fn encode(&self, serial: u32) -> Vec<u8> {
         let mut body = Writer(Vec::new());
         for argument in self.arguments {

@@ -27,7 +27,7 @@ pub enum PackageState {
     Absent,
 }
 
-/// All packages of a host.
+/// The parsed content of dpkg's package database.
 #[derive(Debug, Default)]
 pub(super) struct Packages {
     names: HashMap<String, Vec<PackageRecord>>,

@@ -22,13 +22,13 @@ const ENABLED_LINK: &str = "/etc/systemd/system/sysinit.target.wants/mesos-iac-u
 
 const WANTS_DIRECTORY: &str = "/etc/systemd/system/sysinit.target.wants";
 
-/// Lock file of the guard.
+/// File that the guard process keeps locked, so that other runs can detect the guard.
 const LOCK_FILE: &str = "/var/lib/mesos-iac/undo/waiting";
 
-/// Time limit for starting the guard's transient service.
+/// Time limit for starting the transient systemd service that runs the guard process.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Starts the guard process, and enables the unit that reverts the run at boot.
+/// Starts the guard process, which reverts an unconfirmed run. Also enables a unit that reverts such a run at boot.
 pub(super) fn start(files: &Files) -> Result<()> {
     let program = std::env::current_exe()
         .map_err(|error| SystemError::Other(format!("cannot find the running program: {error}")))?

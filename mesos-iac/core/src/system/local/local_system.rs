@@ -109,7 +109,7 @@ impl LocalSystem {
         self
     }
 
-    /// Returns the files of the host.
+    /// Returns the accessor for the host's files.
     #[must_use]
     pub const fn files(&self) -> &Files {
         &self.files
@@ -170,7 +170,7 @@ impl LocalSystem {
         }
     }
 
-    /// Creates and enters the cgroup of the run, if necessary.
+    /// Moves this process into the run's cgroup, and creates that cgroup first if necessary.
     fn enter_run_cgroup(&self) {
         self.enclosure.enter(|run| match self.root().place() {
             None => scope::enter_new_scope(&self.systemd, run),

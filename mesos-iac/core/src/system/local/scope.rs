@@ -28,7 +28,7 @@ const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 /// and to its v1 cgroup afterward. A child that starts in between is missing from the v1 cgroup.
 pub(super) const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 
-/// Moves this process to a new scope. Returns `false` if systemd isn't running.
+/// Moves this process into a new systemd scope (a cgroup) for `run`. Returns `false` if systemd isn't running.
 pub(super) fn enter_new_scope(systemd: &Systemd, run: &str) -> Result<bool> {
     if !Path::new("/run/systemd/system").is_dir() {
         return Ok(false);

@@ -72,9 +72,9 @@ pub(super) struct ServicePolicyGuard<'a> {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum DenialMethod {
-    /// The script is installed as `/usr/sbin/policy-rc.d`.
+    /// The mesos-iac script that denies service actions is installed as `/usr/sbin/policy-rc.d`.
     Installed,
-    /// The script is bind-mounted over the host's existing `policy-rc.d`.
+    /// The mesos-iac script is bind-mounted over the host's existing `policy-rc.d`.
     Mounted,
     /// No script is installed, because the host's own `policy-rc.d` already denies all actions.
     HostScript,
@@ -170,7 +170,7 @@ impl<'a> ServicePolicyGuard<'a> {
     /// Allows maintainer scripts to control services again.
     ///
     /// # Errors
-    /// The script can't be removed. A leftover script has no effect once the lock is released.
+    /// The `policy-rc.d` script can't be removed. A leftover script has no effect once the lock is released.
     pub(super) fn end(self) -> Result<()> {
         self.remove_script()
     }

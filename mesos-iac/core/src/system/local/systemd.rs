@@ -27,7 +27,7 @@ const RESPONSE_TIME_OUT: Duration = Duration::from_secs(60);
 /// Time limit for starting or stopping a unit. The unit's own timeout, 90 seconds by default, usually expires first.
 const CONTROL_TIME_OUT: Duration = Duration::from_secs(900);
 
-/// Number of journal lines in an error.
+/// Number of lines from a unit's journal to include in an error message.
 const JOURNAL_LINES: u8 = 10;
 
 /// Time to watch a newly started service for failures. For most services, systemd reports a successful start even if
@@ -60,7 +60,8 @@ pub(super) struct Systemd {
 }
 
 impl Systemd {
-    /// Returns the state of a unit by its full name. systemd loads the unit if necessary.
+    /// Returns the state of the unit with the full name `name`, such as `cron.service`. systemd loads the unit if
+    /// necessary.
     pub(super) fn unit_state(&self, root: &Root, name: &str) -> Result<UnitState> {
         check_name(name)?;
         let path = unit_path(name);

@@ -19,7 +19,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// level.
 const MAX_DEPTH: usize = 256;
 
-/// An entry that a walk visits.
+/// A directory entry that is visited during a walk over a directory tree.
 struct VisitedEntry<'a> {
     directory: BorrowedFd<'a>,
     directory_stat: &'a Stat,
@@ -34,7 +34,7 @@ impl VisitedEntry<'_> {
         FileType::from_raw_mode(self.stat.st_mode)
     }
 
-    /// Opens the entry, and verifies that it was not replaced.
+    /// Opens the entry. Fails with `ENOENT` if another file has replaced the entry since `stat` was read.
     fn open(&self) -> std::result::Result<OwnedFd, Errno> {
         let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
         let opened = rustix::fs::openat(self.directory, self.file_name, flags, Mode::empty())?;

@@ -80,7 +80,7 @@ fn lock_file(tool: Tool) -> Result<&'static str> {
     }
 }
 
-/// Extracts the package name from a line of the lock file.
+/// Extracts the package name from a line of the file in which `tool` lists the locked packages.
 fn parse_locked_name(tool: Tool, line: &str) -> Option<&str> {
     match tool {
         Tool::Zypper => Some(line.strip_prefix("solvable_name:")?.trim()),

@@ -77,7 +77,7 @@ fn read_dnf4_dependencies(history: &Sqlite) -> Option<Dependencies> {
     const ACTION_REMOVED: usize = 8;
     /// Action codes for a replaced version: downgraded, obsoleted, upgraded and reinstalled.
     const REPLACED_ACTIONS: [usize; 4] = [3, 5, 7, 10];
-    /// Reason codes for required and weak dependencies.
+    /// Codes with which dnf records that a package was installed as a required or weak dependency.
     const DEPENDENCY_REASONS: [usize; 2] = [1, 4];
     let states = history.rows("trans", usize::MAX, |row| Some((row.id, row.number(8)?)))?;
     let names = history.rows("rpm", usize::MAX, |row| {

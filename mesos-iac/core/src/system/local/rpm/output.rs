@@ -22,7 +22,7 @@ pub(super) struct DryRunItem {
     pub(super) repository: String,
 }
 
-/// Parses a dry run. Returns `None` if a row has an unknown format.
+/// Parses the packages in the output of a dry run. Returns `None` if an entry has an unknown format.
 pub(super) fn parse_dry_run(tool: Tool, stdout: &str) -> Option<Vec<DryRunItem>> {
     match tool {
         Tool::Zypper => parse_xml_transaction(stdout),

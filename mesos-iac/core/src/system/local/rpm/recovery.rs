@@ -122,7 +122,7 @@ impl Rpm {
         run(Verb::Remove, &to_requests(&with(Progress::NotRemoved)?))
     }
 
-    /// Removes the new versions of packages from the database, and leaves their files in place.
+    /// Removes the new version of each package in `changes` from rpm's database, and leaves its files in place.
     fn unregister(&self, changes: &[Change]) -> Result<()> {
         if changes.is_empty() {
             return Ok(());

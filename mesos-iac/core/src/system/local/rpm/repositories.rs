@@ -8,7 +8,7 @@ use crate::system::local::convert::{join, path};
 use crate::words::AbsPath;
 use std::collections::BTreeMap;
 
-/// A section of a `.repo` file.
+/// A package repository, as configured in one section of a `.repo` file.
 #[derive(Debug)]
 pub(super) struct Repository {
     pub(super) id: String,

@@ -72,7 +72,7 @@ impl Rpm {
         })
     }
 
-    /// Returns the command for an operation.
+    /// Returns the package manager's command line for `operation`. `mode` selects a dry run or a real run.
     pub(super) fn change_command(&self, operation: Operation<'_>, mode: Mode) -> Result<Vec<String>> {
         let (tool, mut packages) = (self.tool()?, operation.packages.to_vec());
         if tool == Tool::Zypper && operation.verb == Verb::Install {

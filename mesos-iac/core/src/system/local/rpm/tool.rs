@@ -38,7 +38,7 @@ pub(super) enum Verb {
     /// Upgrades all packages except the given ones. zypper cannot exclude packages, so it upgrades the given ones too
     /// unless they are held.
     UpgradeAll,
-    /// Lists the unused dependencies in a dry run. Not used for zypper.
+    /// Removes unused dependencies. Used only in dry runs, to list those dependencies, and never with zypper.
     Autoremove,
 }
 
