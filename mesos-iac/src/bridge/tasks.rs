@@ -13,7 +13,7 @@ pub struct Tasks {
     pub services: Vec<ServicePort>,
     /// Number of valid entries in Marathon's task list: one for each service port, and one for each app without ports.
     pub lines: usize,
-    /// Report of invalid lines and tasks.
+    /// Invalid lines and tasks that the parser skipped.
     pub skipped: NotServed,
 }
 
@@ -35,7 +35,7 @@ pub struct ServicePort {
 pub struct Server {
     /// Host that runs the task.
     pub host: ServerHost,
-    /// Port on that host.
+    /// Port on which the task listens.
     pub port: u16,
 }
 

@@ -72,7 +72,7 @@ impl Node {
         self.children.is_empty() && self.text().is_none_or(|text| text.is_empty())
     }
 
-    /// Returns a string, number or boolean as text.
+    /// Returns the value as text if it is a string, number or boolean.
     pub(super) fn text(&self) -> Option<String> {
         match &self.value {
             Json::String(text) => Some(text.clone()),

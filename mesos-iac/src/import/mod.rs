@@ -54,9 +54,9 @@ impl SourceFile {
 #[derive(Debug, Clone, Serialize)]
 #[non_exhaustive]
 pub struct Conversion {
-    /// Content for `src/main.rs`.
+    /// Source code of the generated program, to be saved as `src/main.rs`.
     pub program: String,
-    /// All items of the files, sorted by file and line.
+    /// All items of the imported files, sorted by file and line.
     pub items: Vec<SourceItem>,
     /// Placeholders and assumptions that the user must review.
     pub todos: Vec<String>,

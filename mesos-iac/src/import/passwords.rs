@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 /// Placeholder that replaces a password in the comments of the generated program.
 pub(super) const PASSWORD_PLACEHOLDER: &str = "<hidden>";
 
-/// Substrings that indicate a secret anywhere in a name.
+/// Substrings that indicate a secret if they occur anywhere in a name.
 const SECRET_SUBSTRINGS: [&str; 21] = [
     "password",
     "passwd",
@@ -127,7 +127,7 @@ pub(super) fn is_secret_name(name: &str) -> bool {
         && !HARMLESS_ENDINGS.iter().any(|ending| joined.ends_with(ending))
 }
 
-/// Returns whether `value` is a secret, judging by `name`, or contains a password.
+/// Returns whether `value` is a secret: either `name` suggests one, or `value` contains a password.
 pub(super) fn is_secret(name: &str, value: &str) -> bool {
     let is_setting =
         value.is_empty() || is_standard_path(value) || HARMLESS_VALUES.contains(&value.to_lowercase().as_str());
@@ -163,7 +163,7 @@ fn is_harmless(value: &str) -> bool {
         || first_word.is_none_or(|word| HARMLESS_VALUES.contains(&word.to_lowercase().as_str()))
 }
 
-/// Returns the positions of the passwords in a text, sorted and without overlaps.
+/// Returns the byte ranges of the passwords in `text`, sorted and without overlaps.
 pub(super) fn find_passwords(text: &str) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     for expression in COMPILED_PATTERNS.iter() {

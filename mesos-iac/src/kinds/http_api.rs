@@ -14,11 +14,11 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of items that an error message quotes from an API response.
 pub(super) const MAX_ITEMS_IN_ERROR: usize = 10;
 
-/// Address of an HTTP API, as seen from the host that calls it.
+/// Connection settings of an HTTP API: its address and credentials.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HttpApi {
-    /// Address and port.
+    /// IP address and port, as seen from the host that calls the API.
     pub address: SocketAddr,
     /// `USER:PASSWORD` for APIs that require authentication.
     pub credentials: Option<Secret>,

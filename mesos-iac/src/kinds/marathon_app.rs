@@ -49,7 +49,7 @@ const PROPERTIES_WITHOUT_RESTART: [&str; 2] = ["instances", "deployment"];
 /// Ensures that a Marathon app matches a JSON definition, or that the app does not exist. Waits until the app's
 /// deployments have finished.
 ///
-/// Fields that are missing in the JSON keep their values, with these exceptions:
+/// Fields that the JSON omits keep their current values, with these exceptions:
 ///
 /// - `env`, `labels`, `secrets`, `container`, `portDefinitions`, health checks and readiness checks are replaced as a
 ///   whole. A value that the JSON omits inside them is removed, unless Marathon fills it in by default, such as a

@@ -112,7 +112,7 @@ impl Journal {
     }
 }
 
-/// The identity of a host in the maintenance schedule.
+/// Identity of a host in the Mesos maintenance schedule.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Machine {
@@ -164,7 +164,7 @@ impl AgentState {
     }
 }
 
-/// The state of an agent according to the leading master.
+/// Drain status of a Mesos agent, as reported by the leading master.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum DrainStatus {
     Active,

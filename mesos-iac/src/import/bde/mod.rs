@@ -1,4 +1,4 @@
-//! Converts the cluster specifications of Big Data Extensions (Serengeti) to a program.
+//! Converts a cluster specification of Big Data Extensions (Serengeti) to a Rust program.
 
 mod roles;
 mod yum;
@@ -34,7 +34,7 @@ const INSTANCE_TYPES: [(&str, u32, u32); 4] = [
 /// specification has none.
 ///
 /// # Errors
-/// A file is invalid, or there are several specifications.
+/// A file is invalid, or `files` contains more than one cluster specification.
 pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
     let mut program = Program::default();
     let (repo_files, json_files): (Vec<_>, Vec<_>) = files

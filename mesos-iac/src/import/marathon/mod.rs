@@ -1,4 +1,4 @@
-//! Converts the apps and groups of Marathon to a program.
+//! Converts Marathon apps and groups to a Rust program.
 
 mod server;
 mod settings;
@@ -173,7 +173,7 @@ fn guess_version(entries: &[AppOrGroup<'_>]) -> Version {
     }
 }
 
-/// Adds the host and all valid apps to the program. Returns the resulting cluster.
+/// Adds `host` and all valid apps to the generated program. Returns the resulting cluster.
 fn add_apps(entries: &[AppOrGroup<'_>], version: Version, host: Built<Hosts>, program: &mut Program) -> ClusterBuilder {
     let (mut apps, mut ids) = (Vec::new(), Vec::<&str>::new());
     for entry in entries {

@@ -154,7 +154,7 @@ fn expand_entities(text: &str, attribute: &dyn Fn(&str) -> Option<CondValue>) ->
 
 type AttributeReader = Box<dyn Fn(&HostView<'_>) -> Result<Json, Error> + Send + Sync>;
 
-/// Builder for a [`Condition`] in the language of Stacki; see [`cond`].
+/// Builds a [`Condition`] from the text of a Stacki condition; see [`cond`].
 #[must_use = "call `.build()` to get the condition"]
 pub struct CondBuilder {
     text: String,

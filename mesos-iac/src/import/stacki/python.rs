@@ -185,7 +185,7 @@ fn apply_binary_operator(operator: &str, left: Value, right: Value) -> Result<Va
     }
 }
 
-/// Interpreter for conditions, which reads the attributes of one host.
+/// Interpreter that evaluates conditions with the attributes of one host.
 pub(super) struct Interpreter<'a> {
     pub(super) release: Release,
     pub(super) attribute: &'a dyn Fn(&str) -> Option<CondValue>,

@@ -81,7 +81,7 @@ impl Spec {
         }
     }
 
-    /// Returns the kind and the key of the resource.
+    /// Returns the kind of the resource, and its name or path.
     pub(super) fn id(&self) -> (&'static str, String) {
         match self {
             Self::Package(name) => ("package", name.clone()),
@@ -173,7 +173,7 @@ pub(super) struct Declaration {
 }
 
 impl Declaration {
-    /// Returns the statement that declares the resource.
+    /// Generates the Rust statement that declares the resource.
     fn generate_statement(&self, site: &Site) -> String {
         let resource = match &self.spec {
             Spec::Package(name) => built!(package(name.as_str())).code,

@@ -84,7 +84,7 @@ pub(super) fn parse_enable_command(line: &str) -> Option<(Vec<&str>, bool)> {
     names.iter().all(is_plain).then_some((services, is_enabled))
 }
 
-/// Returns whether a command may enable or disable a service.
+/// Returns whether the shell code in `line` might enable or disable `service`.
 pub(super) fn may_enable_or_disable(line: &str, service: &str) -> bool {
     let words = || line.split([' ', '\t', '/', ';', '&', '<', '>']);
     words().any(|word| matches!(word, "chkconfig" | "enable" | "disable" | "mask"))

@@ -19,7 +19,7 @@ use std::str::FromStr;
 pub struct Attributes(Vec<(String, Value)>);
 
 impl Attributes {
-    /// Creates an empty list.
+    /// Creates an empty list of attributes.
     #[must_use]
     pub const fn new() -> Self {
         Self(Vec::new())

@@ -26,7 +26,7 @@ use std::str::FromStr;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Resources(Vec<AgentResource>);
 
-/// One resource of an agent.
+/// A resource that a Mesos agent offers, such as CPUs, memory or ports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentResource {
     name: String,
@@ -105,14 +105,14 @@ impl AgentResource {
         }
     }
 
-    /// Reserves the resource for a role.
+    /// Reserves the resource for a Mesos role.
     #[must_use]
     pub fn role(mut self, role: RoleName) -> Self {
         self.role = Some(role);
         self
     }
 
-    /// Sets the location of a disk.
+    /// Sets the location of the disk that this resource offers.
     #[must_use]
     pub fn source(mut self, source: DiskSource) -> Self {
         self.source = Some(source);
@@ -137,7 +137,7 @@ impl AgentResource {
         self.value.as_ref().ok()
     }
 
-    /// Returns the location of a disk, if it was set.
+    /// Returns the location of the disk that this resource offers, if a location was set.
     #[must_use]
     pub const fn disk_source(&self) -> Option<&DiskSource> {
         self.source.as_ref()

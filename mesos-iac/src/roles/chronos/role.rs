@@ -92,7 +92,7 @@ impl Chronos {
         self
     }
 
-    /// Sets the principal and secret with which Chronos logs in to the masters.
+    /// Sets the principal and secret with which Chronos logs in to the Mesos masters.
     pub fn principal(mut self, name: impl Into<String>, secret: Secret<String>) -> Self {
         self.principal = Some((name.into(), secret));
         self

@@ -1,4 +1,4 @@
-//! Validation of a program's flags against a version.
+//! Validates flags against a specific version of their program.
 
 use super::builder::{Entry, FlagName};
 use super::facts::{Presence, Spans};
@@ -89,7 +89,7 @@ pub(in crate::roles) enum ManualFlagError {
     Name(Problem),
     /// Invalid value.
     Value(Problem),
-    /// Deprecated value that the version still accepts.
+    /// Deprecated value that the target version of the program still accepts.
     DeprecatedValue(Problem),
 }
 

@@ -82,7 +82,7 @@ pub(super) enum ItemMeaning {
     AliasOf(&'static str),
     /// The item is deprecated. The string names the flag to use instead. The item cannot be combined with other items.
     ReplacedBy(&'static str),
-    /// The item is no longer supported. The field contains the reason.
+    /// The item is no longer supported. The string gives the reason.
     Removed(&'static str),
 }
 
