@@ -42,7 +42,7 @@ pub(super) const CASES: &[Case] = &[
         Ok(())
     }),
     ("lookups", declare_lookups),
-    ("declare_keys_and_certificates", declare_keys_and_certificates),
+    ("tls", declare_keys_and_certificates),
     ("key-as-file", |cx| {
         cx.add(file("/srv/tls/spare.key"));
         Ok(())

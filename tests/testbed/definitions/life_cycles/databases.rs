@@ -7,7 +7,7 @@ use mesos_iac::prelude::*;
 
 pub(super) const CASES: &[Case] = &[
     ("servers", declare_servers),
-    ("declare_postgres", declare_postgres),
+    ("postgres", declare_postgres),
     ("postgres-data", |cx| {
         cx.add(postgres_database("data").encoding("latin1").locale("C"));
         Ok(())
@@ -22,7 +22,7 @@ pub(super) const CASES: &[Case] = &[
         cx.add(postgres_user("old").password(&password()));
         Ok(())
     }),
-    ("declare_mysql", declare_mysql),
+    ("mysql", declare_mysql),
     ("mysql-data", |cx| {
         cx.add(mysql_database("data").encoding("utf8"));
         Ok(())
