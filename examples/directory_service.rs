@@ -47,9 +47,9 @@ impl Endpoint for DirectoryUrl {}
 /// An `OpenLDAP` server with one account for each tenant.
 #[derive(Role, Clone)]
 #[role(name = "directory-server")]
-struct Server;
+struct DirectoryServer;
 
-impl Declares for Server {
+impl Declares for DirectoryServer {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         cx.expose(DirectoryUrl(format!("ldap://{}", cx.addr()?)));
         Ok(())
@@ -111,7 +111,12 @@ pub fn cluster() -> Result<Cluster> {
     Cluster::new("directory")
         .provider(Heat::new())
         .set(Machine::IMAGE, "debian-12")
-        .hosts(host("directory").addr("10.0.0.10").os(Os::debian("12")).role(Server))
+        .hosts(
+            host("directory")
+                .addr("10.0.0.10")
+                .os(Os::debian("12"))
+                .role(DirectoryServer),
+        )
         .hosts(
             host("agent")
                 .addr("10.0.0.11")

@@ -99,10 +99,10 @@ impl Declares for ZooKeeper {
 /// # Errors
 /// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
-    cluster_on(Os::debian("12"))
+    cluster_with_os(Os::debian("12"))
 }
 
-pub(crate) fn cluster_on(os: Os) -> Result<Cluster> {
+pub(crate) fn cluster_with_os(os: Os) -> Result<Cluster> {
     Cluster::new("stacki-lab")
         .set(Lab::ZOOKEEPER_IP, "10.1.255.254")
         .set(Lab::MESOS_CLUSTER_NAME, "MesosCluster")
@@ -136,7 +136,7 @@ pub(crate) fn cluster_on(os: Os) -> Result<Cluster> {
 fn main() -> ExitCode {
     mesos_iac::main(|| match std::env::var("STACKI_OS").as_deref() {
         Ok("debian") | Err(_) => cluster(),
-        Ok("centos") => cluster_on(Os::centos("7")),
+        Ok("centos") => cluster_with_os(Os::centos("7")),
         Ok(other) => Err(Error::message(format!(
             "invalid STACKI_OS {other:?}: expected `debian` or `centos`"
         ))),

@@ -9,7 +9,7 @@ use syn::{
     BinOp, Block, Expr, ExprBinary, ExprBlock, ExprLit, ExprParen, ExprPath, ExprUnary, Ident, Lit, Stmt, Type, UnOp,
 };
 
-const UNSUPPORTED_CONDITION: &str = "unsupported condition: expected fields of the attribute struct with `!`, `&&`, `||`, `==`, `!=` \
+const UNSUPPORTED_CONDITION_MESSAGE: &str = "unsupported condition: expected fields of the attribute struct with `!`, `&&`, `||`, `==`, `!=` \
                        and parentheses; put any other expression in braces: `{ … }`";
 
 /// Generates a helper trait that converts a `bool` attribute to a condition, as in `when = is_master`. If the attribute
@@ -37,15 +37,15 @@ pub(crate) fn generate_helper_trait() -> TokenStream {
 
 /// Converts the expression in `when = …` to a `Condition`.
 pub(crate) fn convert(expr: &Expr, attributes: Option<&Type>, errors: &mut Errors) -> TokenStream {
-    Converter { attributes, errors }.convert_expr(expr)
+    ConditionConverter { attributes, errors }.convert_expr(expr)
 }
 
-struct Converter<'a> {
+struct ConditionConverter<'a> {
     attributes: Option<&'a Type>,
     errors: &'a mut Errors,
 }
 
-impl Converter<'_> {
+impl ConditionConverter<'_> {
     fn convert_expr(&mut self, expr: &Expr) -> TokenStream {
         match expr {
             Expr::Paren(ExprParen { expr, .. }) => self.convert_expr(expr),
@@ -65,7 +65,7 @@ impl Converter<'_> {
                     let key = self.generate_key_path(field);
                     quote_spanned!(field.span()=> __MesosIacFlag::condition(#key))
                 }
-                None => self.reject(expr),
+                None => self.reject_expr(expr),
             },
             Expr::Block(ExprBlock {
                 attrs,
@@ -76,7 +76,7 @@ impl Converter<'_> {
                 let condition = inner.map_or_else(|| quote!(#block), |expr| quote!(#expr));
                 quote_spanned!(condition.span()=> ::core::convert::Into::<::mesos_iac::Condition>::into(#condition))
             }
-            _ => self.reject(expr),
+            _ => self.reject_expr(expr),
         }
     }
 
@@ -87,7 +87,7 @@ impl Converter<'_> {
             BinOp::Or(_) => quote_spanned!(op.span()=> ::core::ops::BitOr::bitor),
             BinOp::Eq(_) | BinOp::Ne(_) => return self.convert_comparison(left, op, right),
             _ => {
-                self.errors.add(op, UNSUPPORTED_CONDITION);
+                self.errors.add(op, UNSUPPORTED_CONDITION_MESSAGE);
                 return generate_stub();
             }
         };
@@ -126,12 +126,12 @@ impl Converter<'_> {
         }
     }
 
-    fn reject(&mut self, expr: &Expr) -> TokenStream {
+    fn reject_expr(&mut self, expr: &Expr) -> TokenStream {
         let message = match expr {
             Expr::Lit(ExprLit { lit: Lit::Bool(_), .. }) => {
                 "constant condition: remove `when`, or the whole line if the condition is `false`"
             }
-            _ => UNSUPPORTED_CONDITION,
+            _ => UNSUPPORTED_CONDITION_MESSAGE,
         };
         self.errors.add(expr, message);
         generate_stub()

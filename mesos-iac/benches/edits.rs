@@ -3,7 +3,7 @@
 //! handling the stored state. Every edit has a different search pattern.
 //!
 //! Run `cargo bench -p mesos-iac --bench edits`. The last lines of the output contain the results. The benchmark fails
-//! if the edits take more than `MAX_RATIO` times as long as the `file` resources.
+//! if the edits take more than `MAX_RUN_TIME_RATIO` times as long as the `file` resources.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -29,7 +29,7 @@ const RESOURCE_COUNT: usize = 1000;
 const ROUNDS: usize = 21;
 
 /// Maximum run time of a definition with edits, as a multiple of the run time with `file` resources.
-const MAX_RATIO: f64 = 1.5;
+const MAX_RUN_TIME_RATIO: f64 = 1.5;
 
 /// Cluster definitions to measure, as pairs of a name and the number of edits per file. The first definition is the
 /// baseline: it uses `file` resources instead of edits.
@@ -163,12 +163,12 @@ fn compare_run_times() -> BenchResult<()> {
     let files = medians[0];
     for ((name, _), median) in DEFINITIONS.into_iter().zip(medians).skip(1) {
         println!(
-            "benches: {name}, nothing to do: {median:.3} s, {} {files:.3} s: {:.2} x (limit: {MAX_RATIO} x)",
+            "benches: {name}, nothing to do: {median:.3} s, {} {files:.3} s: {:.2} x (limit: {MAX_RUN_TIME_RATIO} x)",
             DEFINITIONS[0].0,
             median / files
         );
     }
-    match medians.iter().all(|median| median / files <= MAX_RATIO) {
+    match medians.iter().all(|median| median / files <= MAX_RUN_TIME_RATIO) {
         true => Ok(()),
         false => Err("edits: a second run exceeds the limit".into()),
     }

@@ -54,7 +54,13 @@ fn main() {
     let mut figures = vec![measure_compile(&mut criterion)];
     #[cfg(feature = "roles")]
     figures.push(measure_lints(&mut criterion));
-    for shape in [Shape::Chain, Shape::Fan, Shape::Grid, Shape::Funnel, Shape::Halves] {
+    for shape in [
+        GraphShape::Chain,
+        GraphShape::Fan,
+        GraphShape::Grid,
+        GraphShape::Funnel,
+        GraphShape::Halves,
+    ] {
         figures.extend(measure_graph(&mut criterion, shape));
     }
     criterion.final_summary();
@@ -98,7 +104,7 @@ struct BenchAttributes {
 
 #[derive(Template)]
 #[template(source = "cluster={{ cluster_name }}\nnumber={{ number }}\nhost={{ host }}\n")]
-struct FlagFile {
+struct ConfigTemplate {
     cluster_name: String,
     number: usize,
     host: String,
@@ -107,9 +113,9 @@ struct FlagFile {
 /// Role with the resources of a typical host: packages, a user, directories, a service, and files from a template.
 #[derive(Role, Clone)]
 #[role(name = "daemon")]
-struct Daemon;
+struct DaemonRole;
 
-impl Declares for Daemon {
+impl Declares for DaemonRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add(package("mesos"));
         cx.add(package("zookeeper"));
@@ -122,7 +128,7 @@ impl Declares for Daemon {
         // The role declares seven resources above and one service below. Add enough files to reach
         // `RESOURCES_PER_HOST`.
         for number in 7..RESOURCES_PER_HOST - 1 {
-            let flag = FlagFile {
+            let flag = ConfigTemplate {
                 cluster_name: cx.get(BenchAttributes::MESOS_CLUSTER_NAME)?,
                 number,
                 host: host.clone(),
@@ -143,7 +149,7 @@ impl Declares for Daemon {
 fn large_cluster() -> Cluster {
     let last = HOST_COUNT - 1;
     Cluster::new("bench")
-        .hosts(hosts(&format!("node[0-{last}]")).role(Daemon))
+        .hosts(hosts(&format!("node[0-{last}]")).role(DaemonRole))
         .build()
         .expect("the definition is in order")
 }
@@ -187,7 +193,7 @@ fn measure_compile(criterion: &mut Criterion) -> Option<String> {
 
 /// Pattern of the dependencies between the resources of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Shape {
+enum GraphShape {
     /// Each resource depends on the previous one.
     Chain,
     /// The first resource is a directory. All other resources are inside it, so they depend on it automatically.
@@ -200,7 +206,7 @@ enum Shape {
     Halves,
 }
 
-impl fmt::Display for Shape {
+impl fmt::Display for GraphShape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Chain => "chain",
@@ -216,12 +222,12 @@ impl fmt::Display for Shape {
 /// reports that a change is needed.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "bench.node", key = path)]
-struct Node {
+struct DummyNode {
     path: AbsPath,
     differs: bool,
 }
 
-impl Converge for Node {
+impl Converge for DummyNode {
     fn check(&self, _: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         diff.compare("done", Some(!self.differs), Some(true));
@@ -245,19 +251,19 @@ impl Converge for Node {
     }
 }
 
-impl Rerun for Node {}
+impl Rerun for DummyNode {}
 
-/// Builder for a [`Node`].
-struct NodeBuilder(Node);
+/// Builder for a [`DummyNode`].
+struct DummyNodeBuilder(DummyNode);
 
-impl Declare for NodeBuilder {
-    type Out = Node;
+impl Declare for DummyNodeBuilder {
+    type Out = DummyNode;
 
     fn identity(&self) -> Result<ResourceId> {
         Ok(ResourceId::new("bench.node", self.0.path.as_str())?)
     }
 
-    fn build(self, _: &HostView<'_>) -> Result<Node> {
+    fn build(self, _: &HostView<'_>) -> Result<DummyNode> {
         Ok(self.0)
     }
 }
@@ -265,13 +271,13 @@ impl Declare for NodeBuilder {
 #[derive(Role, Clone)]
 #[role(name = "graph")]
 struct GraphRole {
-    shape: Shape,
+    shape: GraphShape,
     count: usize,
 }
 
 impl Declares for GraphRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        if self.shape != Shape::Halves {
+        if self.shape != GraphShape::Halves {
             return self.declare_nodes(0..self.count, cx);
         }
         let half = self.count / 2;
@@ -289,19 +295,19 @@ impl GraphRole {
         let mut nodes = Vec::with_capacity(numbers.len());
         for number in numbers {
             let path = match (self.shape, number) {
-                (Shape::Fan, 0) => AbsPath::new("/srv")?,
+                (GraphShape::Fan, 0) => AbsPath::new("/srv")?,
                 _ => AbsPath::new(format!("/srv/{number}"))?,
             };
-            let node = NodeBuilder(Node { path, differs: true });
+            let node = DummyNodeBuilder(DummyNode { path, differs: true });
             nodes.push(match self.shape {
-                Shape::Chain => cx.add(node.after(nodes.last().copied())),
-                Shape::Grid => {
+                GraphShape::Chain => cx.add(node.after(nodes.last().copied())),
+                GraphShape::Grid => {
                     let left = (number % GRID_WIDTH > 0).then(|| nodes[number - 1]);
                     let above = number.checked_sub(GRID_WIDTH).map(|above| nodes[above]);
                     cx.add(node.after((left, above)))
                 }
-                Shape::Funnel if number + 1 == self.count => cx.add(node.rerun_on(nodes.clone())),
-                Shape::Fan | Shape::Funnel | Shape::Halves => cx.add(node),
+                GraphShape::Funnel if number + 1 == self.count => cx.add(node.rerun_on(nodes.clone())),
+                GraphShape::Fan | GraphShape::Funnel | GraphShape::Halves => cx.add(node),
             });
         }
         Ok(())
@@ -310,7 +316,7 @@ impl GraphRole {
 
 /// Measures how long a resource graph takes to compile and to converge. Only the engine's own work is timed: every
 /// resource needs a change that does nothing, and the journal stays in memory.
-fn measure_graph(criterion: &mut Criterion, shape: Shape) -> [Option<String>; 2] {
+fn measure_graph(criterion: &mut Criterion, shape: GraphShape) -> [Option<String>; 2] {
     let [mut compiles, mut runs] = [[None; 2]; 2];
     for (place, count) in [HALF_GRAPH_SIZE, LARGE_GRAPH_SIZE].into_iter().enumerate() {
         let cluster = Cluster::new("bench")

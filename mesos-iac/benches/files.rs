@@ -34,7 +34,7 @@ const ROUNDS: usize = 15;
 const GOAL_RATIO: f64 = 0.5;
 
 /// Directory to which the files are written, relative to the host's root directory.
-const DIRECTORY: &str = "etc/bench";
+const OUTPUT_DIR: &str = "etc/bench";
 
 const USAGE: &str = "files:
   (no arguments)  write a thousand files with this program and with cf-agent, alternately, and print the durations
@@ -74,7 +74,7 @@ struct FilesRole;
 impl Declares for FilesRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         for number in 0..FILE_COUNT {
-            let path = format!("/{DIRECTORY}/{number}");
+            let path = format!("/{OUTPUT_DIR}/{number}");
             cx.add(file(path).content(file_content(number)).mode("0644"));
         }
         Ok(())
@@ -123,7 +123,7 @@ fn cfengine_policy(root: &Path) -> String {
         // Writing to a `String` cannot fail.
         let _infallible = writeln!(
             text,
-            "    \"{}/{DIRECTORY}/{number}\" create => \"true\", perms => m(\"0644\"), content => \"{}\";",
+            "    \"{}/{OUTPUT_DIR}/{number}\" create => \"true\", perms => m(\"0644\"), content => \"{}\";",
             root.display(),
             file_content(number)
         );
@@ -147,7 +147,7 @@ fn run_timed(command: &mut Command) -> BenchResult<(Duration, String)> {
 
 /// Creates the root directory of a fake host. The host has only the user `root` and the group `root`.
 fn create_host_root(root: &Path) -> BenchResult<()> {
-    fs::create_dir_all(root.join(DIRECTORY))?;
+    fs::create_dir_all(root.join(OUTPUT_DIR))?;
     fs::write(root.join("etc/passwd"), "root:x:0:0:root:/root:/bin/bash\n")?;
     fs::write(root.join("etc/group"), "root:x:0:\n")?;
     Ok(())
@@ -156,7 +156,7 @@ fn create_host_root(root: &Path) -> BenchResult<()> {
 /// Checks the content and mode of all files.
 fn check_files(root: &Path) -> BenchResult<()> {
     for number in 0..FILE_COUNT {
-        let path = root.join(DIRECTORY).join(number.to_string());
+        let path = root.join(OUTPUT_DIR).join(number.to_string());
         let mode = fs::metadata(&path)?.permissions().mode() & 0o7777;
         if fs::read_to_string(&path)? != file_content(number) || mode != 0o644 {
             return Err(format!("files: {} has the wrong content or mode", path.display()).into());
@@ -203,8 +203,8 @@ fn compare_with_cfengine() -> BenchResult<()> {
     );
     let mut figures = Vec::new();
     for (run, name) in ["first run", "nothing to do"].into_iter().enumerate() {
-        let own = print_row(&format!("mesos-iac, {name}"), &mut own_times[run]);
-        let cfengine = print_row(&format!("cf-agent, {name}"), &mut cfengine_times[run]);
+        let own = print_duration_statistics(&format!("mesos-iac, {name}"), &mut own_times[run]);
+        let cfengine = print_duration_statistics(&format!("cf-agent, {name}"), &mut cfengine_times[run]);
         figures.push(format!(
             "benches: {FILE_COUNT} files, {name}: {own:.3} s, cf-agent {cfengine:.3} s: {:.2} x (goal: at most {GOAL_RATIO} x)",
             own / cfengine
@@ -216,7 +216,7 @@ fn compare_with_cfengine() -> BenchResult<()> {
 
 /// Prints the minimum, median and maximum of the durations, and returns the median. Drops the first duration, which
 /// comes from a warm-up round.
-fn print_row(name: &str, took: &mut Vec<Duration>) -> f64 {
+fn print_duration_statistics(name: &str, took: &mut Vec<Duration>) -> f64 {
     took.remove(0);
     took.sort_unstable();
     let of = |position: usize| took[position].as_secs_f64();

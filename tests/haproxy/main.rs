@@ -212,7 +212,7 @@ fn role_timeouts_appear_in_generated_config() {
         .timeout(Timeout::Client, Duration::from_secs(70))
         .timeout(Timeout::Server, Duration::from_secs(80))
         .timeout(Timeout::Tunnel, Duration::from_secs(24 * 24 * 3600));
-    fake_marathon::serve(listener, || fake_marathon::Answers {
+    fake_marathon::serve(listener, || fake_marathon::ResponseSettings {
         tasks: Some("web\t20001\t127.0.0.1:31000\t\n".to_owned()),
         apps: r#"{"apps":[]}"#.to_owned(),
         ..Default::default()

@@ -19,7 +19,7 @@ fn cluster() -> Result<Cluster> {
     inventory.attributes().named("release", VERSION).apply_to(cluster)
 }
 
-fn dump(path: &str, directories: &[String]) -> Result<Value> {
+fn dump_inventory(path: &str, directories: &[String]) -> Result<Value> {
     let inventory = directories
         .iter()
         .try_fold(ansible::read(path)?, ansible::Inventory::with_variables_from)?;
@@ -45,7 +45,7 @@ fn main() -> ExitCode {
         [_, command, path, directories @ ..] if command == "dump" => {
             println!(
                 "{}",
-                dump(path, directories).unwrap_or_else(|error| json!({ "error": error.to_string() }))
+                dump_inventory(path, directories).unwrap_or_else(|error| json!({ "error": error.to_string() }))
             );
             ExitCode::SUCCESS
         }

@@ -19,11 +19,11 @@ use std::sync::{Arc, Mutex};
 
 /// Fake Chronos server. Holds the jobs, a log of the requests that changed jobs, and the Chronos release to imitate.
 #[derive(Clone, Default)]
-struct FakeChronos(Arc<Mutex<(Vec<Json>, Vec<String>)>>, Release);
+struct FakeChronos(Arc<Mutex<(Vec<Json>, Vec<String>)>>, ChronosRelease);
 
 /// Chronos release that the fake server imitates. The release determines the API paths.
 #[derive(Clone, Copy, Default, PartialEq)]
-enum Release {
+enum ChronosRelease {
     Two,
     #[default]
     Three,
@@ -75,7 +75,7 @@ impl FakeChronos {
         let mut body = vec![0; length];
         reader.read_exact(&mut body).unwrap();
         let request = lines[0].trim_end_matches(" HTTP/1.1").to_owned();
-        if request.contains(" /v1/") != (self.1 == Release::Three) {
+        if request.contains(" /v1/") != (self.1 == ChronosRelease::Three) {
             let _disconnected = write!(stream, "HTTP/1.1 404 X\r\nConnection: close\r\n\r\nNot Found");
             return;
         }
@@ -119,9 +119,9 @@ impl FakeChronos {
 
 #[derive(Role, Clone)]
 #[role(name = "chronos-test")]
-struct Chronos(SocketAddr);
+struct ChronosApiRole(SocketAddr);
 
-impl Declares for Chronos {
+impl Declares for ChronosApiRole {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         cx.expose(ChronosApi::at(self.0, Version::new(2, 5, 0)));
         cx.expose(AgentView::new("agent-0").attribute("storage", "hdd"));
@@ -135,7 +135,7 @@ impl Declares for Chronos {
 
 fn cluster(addr: SocketAddr, jobs: &[Job]) -> Cluster {
     Cluster::new("lab")
-        .hosts(host("c-0").role(Chronos(addr)))
+        .hosts(host("c-0").role(ChronosApiRole(addr)))
         .workloads(jobs.to_vec())
         .build()
         .unwrap()
@@ -249,7 +249,7 @@ fn deploy_skips_unchanged_jobs_with_time_zone() {
 
 #[test]
 fn deploy_supports_chronos_2() {
-    let chronos = FakeChronos(Arc::default(), Release::Two);
+    let chronos = FakeChronos(Arc::default(), ChronosRelease::Two);
     let addr = chronos.start();
     deploy(addr, &nightly_jobs());
     assert_eq!(

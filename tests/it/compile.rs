@@ -57,7 +57,7 @@ pub(crate) fn compile_errors(recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'stati
 }
 
 /// Returns the IDs of the first host's resources, in catalog order.
-pub(crate) fn order(compiled: &Compiled) -> Vec<String> {
+pub(crate) fn resource_order(compiled: &Compiled) -> Vec<String> {
     compiled.hosts[0]
         .catalog
         .entries
@@ -67,7 +67,7 @@ pub(crate) fn order(compiled: &Compiled) -> Vec<String> {
 }
 
 /// Returns the direct dependencies of the resource whose ID is `of`, each with the reason for the dependency.
-pub(crate) fn edges(compiled: &Compiled, of: &str) -> Vec<(String, Reason)> {
+pub(crate) fn direct_dependencies_of(compiled: &Compiled, of: &str) -> Vec<(String, Reason)> {
     let id: ResourceId = of.parse().unwrap();
     let entry = compiled.hosts[0].catalog.entry(&id).unwrap();
     entry
@@ -84,7 +84,7 @@ fn dependencies_override_order_of_declaration() {
         cx.add(file("/b").after(last));
         cx.add(file("/a").before(last));
     });
-    assert_eq!(order(&compiled), ["file[/a]", "file[/c]", "file[/b]"]);
+    assert_eq!(resource_order(&compiled), ["file[/a]", "file[/c]", "file[/b]"]);
 }
 
 #[test]
@@ -95,11 +95,11 @@ fn paths_depend_on_nearest_managed_directory() {
         cx.add(directory("/srv"));
     });
     assert_eq!(
-        order(&compiled),
+        resource_order(&compiled),
         ["directory[/srv]", "directory[/srv/a]", "file[/srv/a/b/file]"]
     );
     assert_eq!(
-        edges(&compiled, "file[/srv/a/b/file]"),
+        direct_dependencies_of(&compiled, "file[/srv/a/b/file]"),
         [("directory[/srv/a]".to_owned(), Reason::Directory)]
     );
 }
@@ -113,13 +113,13 @@ fn removals_are_applied_in_reverse_order() {
         cx.add(file("/srv/file").absent());
     });
     assert_eq!(
-        order(&compiled),
+        resource_order(&compiled),
         ["user[bob]", "group[staff2]", "file[/srv/file]", "directory[/srv]"]
     );
 }
 
 #[test]
-fn file_and_user_prerequisites_come_first() {
+fn prerequisites_of_files_and_users_come_first() {
     let compiled = compile(|cx| {
         cx.add(file("/x").owner("mesos").group("ops"));
         cx.add(user("mesos").groups(["ops"]).shell("/opt/sh"));
@@ -127,11 +127,11 @@ fn file_and_user_prerequisites_come_first() {
         cx.add(group("ops"));
     });
     assert_eq!(
-        order(&compiled),
+        resource_order(&compiled),
         ["file[/opt/sh]", "group[ops]", "user[mesos]", "file[/x]"]
     );
     assert_eq!(
-        edges(&compiled, "file[/x]"),
+        direct_dependencies_of(&compiled, "file[/x]"),
         [
             ("group[ops]".to_owned(), Reason::Group),
             ("user[mesos]".to_owned(), Reason::User)
@@ -155,14 +155,20 @@ fn packages_precede_resources_they_provide() {
         cx.add(package("cron"));
     });
     let provider = |package: &str| vec![(package.to_owned(), Reason::Provider)];
-    assert_eq!(edges(&compiled, "service[zookeeper]"), provider("package[zookeeperd]"));
     assert_eq!(
-        edges(&compiled, "file[/etc/zookeeper/conf/zoo.cfg]"),
+        direct_dependencies_of(&compiled, "service[zookeeper]"),
         provider("package[zookeeperd]")
     );
-    assert_eq!(edges(&compiled, "file[/etc/default/cron]"), provider("package[cron]"));
     assert_eq!(
-        edges(&compiled, "service[cron]"),
+        direct_dependencies_of(&compiled, "file[/etc/zookeeper/conf/zoo.cfg]"),
+        provider("package[zookeeperd]")
+    );
+    assert_eq!(
+        direct_dependencies_of(&compiled, "file[/etc/default/cron]"),
+        provider("package[cron]")
+    );
+    assert_eq!(
+        direct_dependencies_of(&compiled, "service[cron]"),
         [
             ("file[/etc/default/cron]".to_owned(), Reason::Path),
             ("package[cron]".to_owned(), Reason::Provider)
@@ -179,7 +185,10 @@ fn services_depend_on_unit_files_and_drop_ins() {
         cx.add(directory("/etc/systemd/system/app.service.d"));
         cx.add(file("/etc/systemd/system/apple.service").content("[Unit]\n"));
     });
-    let first: Vec<String> = edges(&compiled, "service[app]").into_iter().map(|(id, _)| id).collect();
+    let first: Vec<String> = direct_dependencies_of(&compiled, "service[app]")
+        .into_iter()
+        .map(|(id, _)| id)
+        .collect();
     assert!(
         first.contains(&"file[/etc/systemd/system/app.service]".to_owned()),
         "{first:?}"
@@ -201,7 +210,7 @@ fn repositories_precede_packages() {
         cx.add(file("/etc/apt/sources.list.d/mesos.list").content("deb …\n"));
     });
     assert_eq!(
-        order(&compiled),
+        resource_order(&compiled),
         ["file[/etc/apt/sources.list.d/mesos.list]", "package[mesos]"]
     );
 }
@@ -214,7 +223,7 @@ fn automatic_edge_is_dropped_to_avoid_a_cycle() {
     });
     // By default, a package is installed before its configuration file is written. The explicit `.after(config)`
     // reverses this order, so the compiler drops the automatic dependency.
-    assert_eq!(order(&compiled), ["file[/etc/mesos/zk]", "package[mesos]"]);
+    assert_eq!(resource_order(&compiled), ["file[/etc/mesos/zk]", "package[mesos]"]);
     assert_eq!(compiled.hosts[0].provenance.dropped.len(), 1);
 
     let longer = compile(|cx| {
@@ -223,7 +232,7 @@ fn automatic_edge_is_dropped_to_avoid_a_cycle() {
         cx.add(package("mesos").after(middle));
     });
     assert_eq!(
-        order(&longer),
+        resource_order(&longer),
         ["file[/etc/mesos/zk]", "file[/srv/x]", "package[mesos]"]
     );
     let dropped = &longer.hosts[0].provenance.dropped;
@@ -308,7 +317,7 @@ fn equal_declarations_of_two_roles_are_merged() {
         .build()
         .unwrap();
     let compiled = cluster.compile().unwrap();
-    assert_eq!(order(&compiled), ["package[curl]", "file[/etc/motd]"]);
+    assert_eq!(resource_order(&compiled), ["package[curl]", "file[/etc/motd]"]);
     let id: ResourceId = "package[curl]".parse().unwrap();
     assert_eq!(compiled.hosts[0].provenance.declared[&id].also.len(), 1);
 }
@@ -362,11 +371,11 @@ impl Endpoint for ServerAddress {}
 
 #[derive(Role, Clone)]
 #[role(name = "server")]
-struct Server {
+struct ServerRole {
     port: u16,
 }
 
-impl Declares for Server {
+impl Declares for ServerRole {
     fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
         cx.include(NeedsCurl);
         Ok(())
@@ -422,7 +431,7 @@ fn roles_find_endpoints_and_peers() {
         .hosts(
             hosts("server[1-2]")
                 .addrs(["10.0.0.1", "10.0.0.2"])
-                .role(Server { port: 2181 }),
+                .role(ServerRole { port: 2181 }),
         )
         .hosts_matching("server2", |host| host.role(ClientRole))
         .build()
@@ -451,8 +460,8 @@ fn role_assigned_twice_must_have_equal_settings() {
         .hosts(
             host("a")
                 .addr("10.0.0.1")
-                .role(Server { port: 1 })
-                .role(Server { port: 2 }),
+                .role(ServerRole { port: 1 })
+                .role(ServerRole { port: 2 }),
         )
         .build()
         .unwrap();
@@ -466,8 +475,8 @@ fn role_assigned_twice_must_have_equal_settings() {
         .hosts(
             host("a")
                 .addr("10.0.0.1")
-                .role(Server { port: 1 })
-                .role(Server { port: 1 }),
+                .role(ServerRole { port: 1 })
+                .role(ServerRole { port: 1 }),
         )
         .build()
         .unwrap();
@@ -481,7 +490,7 @@ fn compilation_is_deterministic() {
             .hosts(
                 hosts("server[1-3]")
                     .addrs(["10.0.0.1", "10.0.0.2", "10.0.0.3"])
-                    .role(Server { port: 2181 })
+                    .role(ServerRole { port: 2181 })
                     .role(MotdOne),
             )
             .build()
@@ -550,7 +559,7 @@ fn invalid_names_are_reported_with_locations() {
         cx.add(package("g++"));
         cx.add(package("libc6:i386"));
     });
-    assert_eq!(order(&compiled), ["package[g++]", "package[libc6:i386]"]);
+    assert_eq!(resource_order(&compiled), ["package[g++]", "package[libc6:i386]"]);
 }
 
 #[test]

@@ -84,7 +84,7 @@ impl Drop for ListenerGuard<'_> {
 
 /// Runs `apply --confirm`. The host `locked_out`, if any, refuses the connections that would confirm its changes until
 /// the run has changed its `/etc/cache`.
-fn apply(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> ProgramOutput {
+fn run_apply_with_fake_ssh(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> ProgramOutput {
     let listeners = HOSTS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
     let ports = listeners.iter().map(|listener| listener.local_addr().unwrap().port());
     let ports: BTreeMap<&str, u16> = HOSTS.into_iter().zip(ports).collect();
@@ -145,7 +145,7 @@ fn confirmation_events(ran: &ProgramOutput, host: &str) -> String {
 #[test]
 fn at_most_one_batch_is_unconfirmed() {
     let lab = Lab::new("coordinated");
-    let ran = apply(&lab, &["--confirm=60s", "--format=json"], None).expect(0);
+    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--format=json"], None).expect(0);
     let armed = lab.read("armed");
     let armed: Vec<&str> = armed.lines().collect();
     let batches = ["app-1", "app-2 app-3", "app-2 app-3", "app-4"];
@@ -163,7 +163,7 @@ fn at_most_one_batch_is_unconfirmed() {
 #[test]
 fn lockout_reverts_only_the_unreachable_host() {
     let lab = Lab::new("coordinated");
-    let ran = apply(&lab, &["--confirm=5s"], Some("app-4")).expect(5);
+    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=5s"], Some("app-4")).expect(5);
     assert!(ran.stdout.contains("app-4: the update of app failed"), "{ran}");
     assert!(
         ran.stdout.contains("cannot confirm the turn over a new connection"),
@@ -177,7 +177,7 @@ fn lockout_reverts_only_the_unreachable_host() {
 #[test]
 fn revert_covers_only_unconfirmed_changes() {
     let lab = Lab::new("coordinated");
-    apply(&lab, &["--confirm=60s", "--set=has_neighbors=true"], None).expect(0);
+    run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--set=has_neighbors=true"], None).expect(0);
     // The hosts update the role `app` in turns. During the turn of `app-4`, the fake `ssh` copied the state of every
     // app host to the directory `at-app-4`. The turn of `app-1` was already confirmed by then, so only `app-4` would
     // still revert its changes to the app.
@@ -200,7 +200,7 @@ fn revert_covers_only_unconfirmed_changes() {
 fn untested_changes_stay_revertible_after_a_turn() {
     let lab = Lab::new("coordinated");
     let settings = ["--set=has_neighbors=true", "--set=has_ssh_extras=true"];
-    let ran = apply(
+    let ran = run_apply_with_fake_ssh(
         &lab,
         &[&["--confirm=60s", "--format=json"], &settings[..]].concat(),
         None,
@@ -227,7 +227,7 @@ fn host_stays_unconfirmed_after_failed_ssh_test() {
         "--max-failures=1",
         "--set=has_neighbors=true",
     ];
-    let ran = apply(&lab, &options, Some("app-4")).expect(5);
+    let ran = run_apply_with_fake_ssh(&lab, &options, Some("app-4")).expect(5);
     assert_eq!(confirmation_events(&ran, "app-4"), "armed", "{ran}");
     let revert = pending_revert(&lab, "app-4").unwrap();
     assert!(
@@ -240,7 +240,7 @@ fn host_stays_unconfirmed_after_failed_ssh_test() {
 fn turn_is_not_confirmed_if_disk_flush_fails() {
     let lab = Lab::new("coordinated");
     std::fs::write(lab.path("broken-disks"), "").unwrap();
-    let ran = apply(&lab, &["--confirm=60s", "--format=json"], None).expect(4);
+    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--format=json"], None).expect(4);
     assert!(!ran.stdout.contains("turn_confirmed"), "{ran}");
     assert!(ran.stdout.contains(r#"{"Failed":"cannot flush the disk"#), "{ran}");
 }

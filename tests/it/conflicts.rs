@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 /// Custom resource that requires a version of a package but does not install it, like an apt preferences file.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.pin", key = package)]
-struct Pin {
+struct VersionPin {
     package: String,
     version: String,
 }
 
-impl Converge for Pin {
+impl Converge for VersionPin {
     fn check(&self, _: &dyn ReadSystem) -> Result<Check> {
         Ok(Check::NoChange)
     }
@@ -27,15 +27,15 @@ impl Converge for Pin {
     }
 }
 
-fn pin(package: &str, version: &str) -> Pin {
-    Pin {
+fn pin(package: &str, version: &str) -> VersionPin {
+    VersionPin {
         package: package.to_owned(),
         version: version.to_owned(),
     }
 }
 
 /// Custom resource that claims a path, a unit, a user, a group, a package and a port, so that it conflicts with every
-/// resource of the role [`Web`].
+/// resource of the role [`WebRole`].
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[resource(kind = "it.everything", key = name)]
 struct Everything {
@@ -77,12 +77,12 @@ struct ConflictingRole;
 #[resource(group("x").gid(700))]
 #[resource(package("xy"))]
 #[resource(service("nginx").listens_on(443).listens_on(80))]
-struct Web;
+struct WebRole;
 
 #[test]
 fn ownership_conflicts_are_errors() {
     let cluster = Cluster::new("x")
-        .hosts(host("a").role(Web).role(ConflictingRole))
+        .hosts(host("a").role(WebRole).role(ConflictingRole))
         .build()
         .unwrap();
     let problems = cluster.compile().unwrap_err();

@@ -377,10 +377,10 @@ fn conditions_are_evaluated_for_each_host() {
     #[resource(file("/off"), when = !on)]
     #[resource(file("/both"), when = on && level == 2)]
     #[resource(file("/either"), when = on || level == 2)]
-    struct Conditions;
+    struct ConditionalFilesRole;
 
     let cluster = Cluster::new("x")
-        .role(Conditions)
+        .role(ConditionalFilesRole)
         .hosts(hosts("a[0-2]"))
         .hosts_matching("a[1-2]", |host| host.set(Site::ON, true))
         .hosts_matching("a2", |host| host.set(Site::LEVEL, 2))
@@ -409,14 +409,14 @@ fn conditions_are_evaluated_for_each_host() {
 fn condition_on_undeclared_fact_is_an_error() {
     #[derive(Role, Clone)]
     #[role(name = "os-condition")]
-    struct OsCondition;
-    impl Declares for OsCondition {
+    struct OsConditionRole;
+    impl Declares for OsConditionRole {
         fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
             cx.when(Condition::os("debian"), |cx| cx.add(package("a")));
             Ok(())
         }
     }
-    let build = |hosts: Hosts| Cluster::new("x").role(OsCondition).hosts(hosts).build();
+    let build = |hosts: Hosts| Cluster::new("x").role(OsConditionRole).hosts(hosts).build();
     assert_error(build(host("a")), &["the host declares no operating system"]);
     let compiled = build(host("a").os(Os::ubuntu("24.04"))).unwrap().compile().unwrap();
     assert!(compiled.hosts[0].catalog.entries.is_empty());
@@ -433,9 +433,9 @@ fn oversized_content_is_an_error() {
     #[resource(file("/etc/fits").content("x".repeat(MAX_CONTENT_BYTES)))]
     #[resource(symlink("/etc/long", "x".repeat(4096)))]
     #[resource(symlink("/etc/longest", "x".repeat(4095)))]
-    struct TooLong;
+    struct OversizedContentRole;
 
-    let text = error_text(Cluster::new("x").role(TooLong).hosts(host("a")).build());
+    let text = error_text(Cluster::new("x").role(OversizedContentRole).hosts(host("a")).build());
     assert_eq!(text.matches("declared at").count(), 3, "{text}");
     for part in [
         "file[/etc/text]: role too-long: invalid content of /etc/text: 67108865 bytes exceed the limit of 67108864 bytes (64 MiB)",
@@ -459,9 +459,9 @@ fn invalid_resource_values_are_errors() {
     #[resource(command(["-c"]).creates("/x"))]
     #[resource(symlink("/etc/link", ""))]
     #[resource(directory("/a/../b"))]
-    struct BadValues;
+    struct InvalidValuesRole;
 
-    let text = error_text(Cluster::new("x").role(BadValues).hosts(host("a")).build());
+    let text = error_text(Cluster::new("x").role(InvalidValuesRole).hosts(host("a")).build());
     assert_eq!(text.matches("declared at").count(), 9, "{text}");
     // Eight of the nine errors have the code `invalid-value`. The error about the empty target of `/etc/link` has the
     // code `failed-declaration`.

@@ -20,9 +20,9 @@ use std::time::{Duration, Instant};
 /// Role that exposes a Marathon API with this address and version.
 #[derive(Role, Clone)]
 #[role(name = "deploy-marathon")]
-struct Marathon(SocketAddr, Version);
+struct MarathonApiRole(SocketAddr, Version);
 
-impl Declares for Marathon {
+impl Declares for MarathonApiRole {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
         cx.expose(MarathonApi::at(self.0, self.1).credentials(Secret::from_env("DEPLOY_CREDENTIALS")));
         Ok(())
@@ -40,7 +40,7 @@ fn deployment(addr: SocketAddr, apps: &[App]) -> Deployment {
 fn deployment_for_version(addr: SocketAddr, (major, minor): (u16, u16), apps: &[App]) -> Deployment {
     let version = Version::new(major, minor, 2);
     let cluster = Cluster::new("lab")
-        .hosts(host("m-0").role(Marathon(addr, version)))
+        .hosts(host("m-0").role(MarathonApiRole(addr, version)))
         .workloads(apps.to_vec());
     let compiled = cluster.build().unwrap().compile().unwrap();
     compiled.deployments[0].clone()

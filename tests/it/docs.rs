@@ -2,7 +2,7 @@
 //! of the resource kinds, and `docs/lints.md` comes from the lints. Also checks the links, quoted output and examples
 //! on all pages.
 
-use crate::house::rust_files;
+use crate::repository_rules::rust_files;
 use crate::support::{Lab, repository};
 use mesos_iac::lint::{self, Lint};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,16 +19,16 @@ const UPDATE_COMMAND: &str = "INSTA_UPDATE=always cargo test --test it docs::";
 
 #[test]
 fn resources_page_is_current() {
-    assert_current("resources.md", &resources_page());
+    assert_page_is_current("resources.md", &generate_resources_page());
 }
 
 #[test]
 fn lints_page_is_current() {
-    assert_current("lints.md", &lints_page());
+    assert_page_is_current("lints.md", &generate_lints_page());
 }
 
 /// Asserts that a page in `docs/` equals the generated text. With `INSTA_UPDATE=always`, overwrites the page instead.
-fn assert_current(name: &str, generated: &str) {
+fn assert_page_is_current(name: &str, generated: &str) {
     let path = repository().join("docs").join(name);
     if should_update_pages() {
         fs::write(path, generated).unwrap();
@@ -139,7 +139,7 @@ struct KindDocumentation {
     methods: Vec<(String, String)>,
 }
 
-fn resources_page() -> String {
+fn generate_resources_page() -> String {
     let kinds = read_kinds();
     let mut page = String::from(RESOURCES_INTRODUCTION);
     // Read the definitions that tests apply to hosts, to check that every resource kind is tested. Skip the
@@ -479,7 +479,7 @@ const LINT_GROUPS: [(&str, &[&str]); 6] = [
     ("Docker", &["docker", "matrix"]),
 ];
 
-fn lints_page() -> String {
+fn generate_lints_page() -> String {
     let groups = lints_by_group();
     let mut page = String::from(LINTS_INTRODUCTION);
     for (group, lints) in &groups {
@@ -542,7 +542,7 @@ fn read_sources(directory: &Path, sources: &mut Vec<(PathBuf, String)>) {
 // Checks of the hand-written pages
 
 /// Returns the README and all pages of the manual.
-fn pages() -> Vec<(PathBuf, String)> {
+fn read_readme_and_manual() -> Vec<(PathBuf, String)> {
     let mut paths = vec![repository().join("README.md")];
     let manual = fs::read_dir(repository().join("docs")).unwrap();
     paths.extend(manual.map(|entry| entry.unwrap().path()));
@@ -555,7 +555,7 @@ fn pages() -> Vec<(PathBuf, String)> {
 #[test]
 fn link_targets_exist() {
     let mut broken = Vec::new();
-    for (path, text) in pages() {
+    for (path, text) in read_readme_and_manual() {
         for target in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
             if target.contains("://") {
                 continue;
@@ -600,7 +600,7 @@ fn anchors(page: &str) -> BTreeSet<String> {
 fn quoted_output_is_current() {
     const QUOTE_START: &str = "```text\n$ my-cluster ";
     let lab = Lab::new("stacki_mesos");
-    for (path, text) in pages() {
+    for (path, text) in read_readme_and_manual() {
         let mut updated = text.clone();
         for quote in text
             .split(QUOTE_START)
@@ -629,7 +629,10 @@ fn quoted_output_is_current() {
 fn ignored_examples_are_compiled_elsewhere() {
     let mut sources = Vec::new();
     read_sources(&repository().join("tests/third-party"), &mut sources);
-    for (path, text) in pages().into_iter().filter(|(path, _)| !path.ends_with("resources.md")) {
+    for (path, text) in read_readme_and_manual()
+        .into_iter()
+        .filter(|(path, _)| !path.ends_with("resources.md"))
+    {
         for example in text
             .split("```rust,ignore\n")
             .skip(1)

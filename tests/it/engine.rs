@@ -16,7 +16,7 @@ use std::time::Duration;
 /// it. The third file depends on the service.
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "engine")]
-struct Server {
+struct ServerRole {
     is_immediate: bool,
     /// Content of the file that triggers a restart when it changes.
     restarts: &'static str,
@@ -26,14 +26,14 @@ struct Server {
     is_reload_last: bool,
 }
 
-const OLD_SERVER: Server = Server {
+const OLD_SERVER: ServerRole = ServerRole {
     is_immediate: false,
     restarts: "old",
     reloads: "old",
     is_reload_last: false,
 };
 
-impl Declares for Server {
+impl Declares for ServerRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let restarts = file("/etc/restarts").content(self.restarts);
         let reloads = file("/etc/reloads").content(self.reloads);
@@ -91,7 +91,7 @@ fn successful_refreshes(events: &[Event]) -> Vec<(usize, RefreshAction)> {
 }
 
 /// Returns the position of the event that reports a resource as finished.
-fn position_of(events: &[Event], wanted: &str) -> usize {
+fn finish_event_position(events: &[Event], wanted: &str) -> usize {
     let is_wanted = |event: &Event| matches!(event, Event::ResourceFinished { id, .. } if id.to_string() == wanted);
     events.iter().position(is_wanted).unwrap()
 }
@@ -106,7 +106,7 @@ fn immediate_refresh_precedes_dependents() {
                 &FileWrite::new(b"edited"),
             )
             .unwrap();
-        let edited = Server {
+        let edited = ServerRole {
             is_immediate,
             restarts: "new",
             ..OLD_SERVER
@@ -115,8 +115,11 @@ fn immediate_refresh_precedes_dependents() {
         let [(at, RefreshAction::Restart)] = successful_refreshes(&events)[..] else {
             panic!("{events:#?}");
         };
-        assert!(position_of(&events, "service[server]") < at);
-        assert_eq!(at < position_of(&events, "file[/etc/needs-the-server]"), is_immediate);
+        assert!(finish_event_position(&events, "service[server]") < at);
+        assert_eq!(
+            at < finish_event_position(&events, "file[/etc/needs-the-server]"),
+            is_immediate
+        );
     }
 }
 
@@ -126,7 +129,7 @@ fn restart_supersedes_reload_in_either_order() {
         let actions = |restarts, reloads| {
             let (system, mut store) = converged_host();
             let before = system.machine().actions;
-            let edited = Server {
+            let edited = ServerRole {
                 is_immediate,
                 restarts,
                 reloads,
@@ -176,7 +179,7 @@ fn run_within_plan(
 #[test]
 fn planned_reload_does_not_allow_restart() {
     let (system, mut store) = converged_host();
-    let edited = catalog(Server {
+    let edited = catalog(ServerRole {
         reloads: "new",
         ..OLD_SERVER
     });
@@ -184,7 +187,7 @@ fn planned_reload_does_not_allow_restart() {
     // The plan above contains only a reload. Now make a restart pending as well: apply another definition that changes
     // `/etc/restarts`, and let the resulting restart fail. Then restore the file, so that the pending restart is the
     // only difference from the plan.
-    let other = catalog(Server {
+    let other = catalog(ServerRole {
         restarts: "new",
         ..OLD_SERVER
     });
@@ -218,7 +221,7 @@ fn planned_reload_does_not_allow_restart() {
 fn unneeded_restart_does_not_violate_saved_plan() {
     let (system, mut store) = converged_host();
     system.control_unit("server.service", UnitAction::Stop).unwrap();
-    let edited = catalog(Server {
+    let edited = catalog(ServerRole {
         restarts: "new",
         ..OLD_SERVER
     });
@@ -280,12 +283,12 @@ fn drift_and_changed_definition_are_distinct() {
 }
 
 /// Barrier that blocks a thread until a second thread arrives.
-struct Rendezvous {
+struct TwoThreadBarrier {
     arrived: Mutex<usize>,
     met: Condvar,
 }
 
-impl Rendezvous {
+impl TwoThreadBarrier {
     const fn new() -> Self {
         Self {
             arrived: Mutex::new(0),
@@ -308,9 +311,9 @@ impl Rendezvous {
     }
 }
 
-static CHECK_BARRIER: Rendezvous = Rendezvous::new();
-static DRAFT_BARRIER: Rendezvous = Rendezvous::new();
-static APPLY_BARRIER: Rendezvous = Rendezvous::new();
+static CHECK_BARRIER: TwoThreadBarrier = TwoThreadBarrier::new();
+static DRAFT_BARRIER: TwoThreadBarrier = TwoThreadBarrier::new();
+static APPLY_BARRIER: TwoThreadBarrier = TwoThreadBarrier::new();
 
 /// Resource that creates a file. Each of its methods `check`, `draft` and `apply` blocks until the same method is
 /// called on another resource. The methods therefore succeed only if resources are processed in parallel.
@@ -351,9 +354,9 @@ impl Converge for ParallelFile {
 
 #[derive(Role, Clone)]
 #[role(name = "engine-parallel-files")]
-struct ParallelFiles;
+struct ParallelFilesRole;
 
-impl Declares for ParallelFiles {
+impl Declares for ParallelFilesRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         for number in 0..16 {
             cx.add(ParallelFile {
@@ -371,7 +374,7 @@ fn files_are_checked_and_changed_in_parallel() {
         ..ConvergeOptions::default()
     };
     let mut events = Vec::new();
-    let catalog = catalog(ParallelFiles);
+    let catalog = catalog(ParallelFilesRole);
     let system = FakeSystem::new();
     let summary = converge(&catalog, &system, &mut Store::in_memory(), &options, &mut |event| {
         events.push(event);
@@ -382,9 +385,9 @@ fn files_are_checked_and_changed_in_parallel() {
 /// Role with a file, a directory and a link. These are the resource kinds that a run can change in parallel.
 #[derive(Role, Clone)]
 #[role(name = "engine-parallel-kinds")]
-struct ParallelKinds;
+struct ParallelKindsRole;
 
-impl Declares for ParallelKinds {
+impl Declares for ParallelKindsRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add(file("/srv/file").content(""));
         cx.add(directory("/srv/directory"));
@@ -396,7 +399,7 @@ impl Declares for ParallelKinds {
 #[test]
 fn files_and_links_are_changed_in_parallel() {
     let system = FakeSystem::new();
-    for entry in catalog(ParallelKinds).resources() {
+    for entry in catalog(ParallelKindsRole).resources() {
         let behavior = entry.resource.behavior();
         let Check::Change(diff) = behavior.check(&system).unwrap() else {
             panic!("{} already exists", entry.id);

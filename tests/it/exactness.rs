@@ -85,14 +85,14 @@ impl Rerun for Watcher {}
 
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "exactness-paths")]
-struct TestPaths(Vec<TestPath>);
+struct TestPathsRole(Vec<TestPath>);
 
 fn absolute_path(number: usize, test_path: &TestPath) -> String {
     // The parent `/srv/0` exists before the run. `/srv/1` is created by the run, and `/srv/2` never exists.
     format!("/srv/{}/{number}", test_path.parent)
 }
 
-impl Declares for TestPaths {
+impl Declares for TestPathsRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add(directory("/srv/0"));
         cx.add(directory("/srv/1"));
@@ -165,7 +165,7 @@ static UNKNOWN_RESOURCE_COUNT: AtomicUsize = AtomicUsize::new(0);
 fn compare_plan_with_run(paths: &[TestPath]) -> std::result::Result<(), TestCaseError> {
     let root = tempfile::tempdir().unwrap();
     create_existing_paths(root.path(), paths);
-    let cluster = Cluster::new("exactness").hosts(host("one").role(TestPaths(paths.to_vec())));
+    let cluster = Cluster::new("exactness").hosts(host("one").role(TestPathsRole(paths.to_vec())));
     let catalog = cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog;
     let system = LocalSystem::with_root(root.path()).unwrap();
     let mut store = Store::in_memory();

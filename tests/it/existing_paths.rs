@@ -163,11 +163,11 @@ fn catalog_omits_replace_option_if_unused() {
 
 #[derive(Role, Clone)]
 #[role(name = "archived-app")]
-struct App {
+struct ArchivedAppRole {
     sha256: &'static str,
 }
 
-impl Declares for App {
+impl Declares for ArchivedAppRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add(
             download("/var/cache/app.tgz")
@@ -183,7 +183,7 @@ impl Declares for App {
 #[test]
 fn downloads_and_archives_are_idempotent() {
     let cluster = |sha256| {
-        let cluster = Cluster::new("lab").hosts(host("one").role(App { sha256 }));
+        let cluster = Cluster::new("lab").hosts(host("one").role(ArchivedAppRole { sha256 }));
         cluster.build().unwrap()
     };
     check_idempotent(&cluster(EMPTY_FILE_DIGEST), |system| system).unwrap();

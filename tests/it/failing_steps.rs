@@ -69,11 +69,11 @@ fn path(text: &str) -> AbsPath {
 
 #[derive(Role, Clone)]
 #[role(name = "servers")]
-struct Servers {
+struct ServersRole {
     edition: usize,
 }
 
-impl Declares for Servers {
+impl Declares for ServersRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         for server in 0..SERVER_COUNT {
             let name = format!("server-{server}");
@@ -100,7 +100,7 @@ impl Declares for Servers {
 }
 
 fn catalog(edition: usize) -> Catalog {
-    let cluster = Cluster::new("failures").hosts(host("one").role(Servers { edition }));
+    let cluster = Cluster::new("failures").hosts(host("one").role(ServersRole { edition }));
     let catalog = cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog;
     assert_eq!(catalog.entries.len(), 10 * SERVER_COUNT);
     catalog
@@ -132,7 +132,7 @@ fn prepare_host(start: Option<&Catalog>) -> (FakeSystem, Store) {
 
 /// Returns the state of a host for comparison with another host. Omits the history of actions and the numeric user and
 /// group IDs, which may differ after a failure.
-fn final_state(system: &FakeSystem) -> (Machine, Vec<String>, BTreeMap<String, Option<String>>) {
+fn comparable_host_state(system: &FakeSystem) -> (Machine, Vec<String>, BTreeMap<String, Option<String>>) {
     let found = system.machine();
     let accounts = found.users.keys().chain(found.groups.keys()).cloned().collect();
     let machine = Machine {
@@ -185,12 +185,12 @@ fn missed_refreshes(catalog: &Catalog, events: &[Event]) -> BTreeSet<ResourceId>
 
 /// Type of step at which a failure is injected.
 #[derive(Debug, Clone, Copy)]
-enum Step {
+enum StepKind {
     Change,
     Read,
 }
 
-impl Step {
+impl StepKind {
     fn count(self, system: &FakeSystem) -> usize {
         match self {
             Self::Change => system.changes(),
@@ -208,7 +208,7 @@ impl Step {
 
 /// Applies `wanted` once for each change or each read that the run performs, as `step` selects, and makes that one step
 /// fail. Returns the number of steps, and the total number of refreshes that these runs left pending.
-fn fail_at_each_step(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (usize, usize) {
+fn fail_at_each_step(step: StepKind, start: Option<&Catalog>, wanted: &Catalog) -> (usize, usize) {
     let (undisturbed, mut store) = prepare_host(start);
     let before = step.count(&undisturbed);
     assert!(run(wanted, &undisturbed, &mut store).0.is_success());
@@ -222,14 +222,18 @@ fn fail_at_each_step(step: Step, start: Option<&Catalog>, wanted: &Catalog) -> (
         // the run retries them one by one. A successful run must leave the host in the same state as a run without
         // failures.
         assert!(
-            !failed.is_success() || final_state(&system) == final_state(&undisturbed),
+            !failed.is_success() || comparable_host_state(&system) == comparable_host_state(&undisturbed),
             "{step:?} {nth} failed, but the run succeeded"
         );
         pending += store.ledger().owed.len();
         let (summary, more) = run(wanted, &system, &mut store);
         assert!(summary.is_success(), "{step:?} {nth}: {summary:?}");
         events.extend(more);
-        assert_eq!(final_state(&system), final_state(&undisturbed), "{step:?} {nth}");
+        assert_eq!(
+            comparable_host_state(&system),
+            comparable_host_state(&undisturbed),
+            "{step:?} {nth}"
+        );
         assert_eq!(missed_refreshes(wanted, &events), BTreeSet::new(), "{step:?} {nth}");
         assert!(store.ledger().owed.is_empty(), "{step:?} {nth}");
         let (summary, _) = run(wanted, &system, &mut store);
@@ -246,8 +250,8 @@ fn repeated_run_recovers_from_any_failed_step() {
         ("a first run", None, &first),
         ("a run with an edited definition", Some(&first), &edited),
     ] {
-        let (changes, pending) = fail_at_each_step(Step::Change, start, wanted);
-        let (reads, more) = fail_at_each_step(Step::Read, start, wanted);
+        let (changes, pending) = fail_at_each_step(StepKind::Change, start, wanted);
+        let (reads, more) = fail_at_each_step(StepKind::Read, start, wanted);
         assert!(changes >= 4 * SERVER_COUNT && reads > changes && pending + more > 0);
         results.push(format!(
             "{run} failed at each of {changes} changes and {reads} reads, with {} refreshes left for the next run",

@@ -151,7 +151,7 @@ impl FakeMarathon {
                 format!("HTTP/1.1 307 Temporary Redirect\r\nLocation: {leader}{target}\r\nContent-Length: 0\r\n\r\n")
             }
             _ => {
-                let (status, body) = self.normal_response(&behavior, method, target, body);
+                let (status, body) = self.json_response(&behavior, method, target, body);
                 let body = body.to_string();
                 // Use chunked encoding, like the real Marathon.
                 let (first, rest) = body.split_at(body.len() / 2);
@@ -166,7 +166,7 @@ impl FakeMarathon {
         let _disconnected = stream.write_all(raw.as_bytes());
     }
 
-    fn normal_response(&self, behavior: &Behavior, method: &str, target: &str, body: Json) -> (u16, Json) {
+    fn json_response(&self, behavior: &Behavior, method: &str, target: &str, body: Json) -> (u16, Json) {
         let mut state = self.state();
         if matches!(behavior, Behavior::NoLeader) {
             return (503, json!({ "message": "Could not determine the current leader" }));

@@ -6,7 +6,7 @@ use mesos_iac::roles::Version;
 use mesos_iac::roles::flags::{self, Agent, Basis, Chronos, Flags, Form, Marathon, Master, Program};
 use std::collections::{BTreeMap, BTreeSet};
 
-const FACTS: &str = include_str!("facts/mesos-flags.txt");
+const MESOS_FLAGS_TEXT: &str = include_str!("facts/mesos-flags.txt");
 
 /// Meaning of a flag name in one release.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,7 +18,7 @@ enum Meaning {
 }
 
 /// Content of `facts/mesos-flags.txt`: the flag names of each program, and the meaning of each name in each release.
-struct Facts {
+struct MesosFlagFacts {
     releases: Vec<Version>,
     meanings: BTreeMap<(String, String, Version), Meaning>,
     names: BTreeSet<(String, String)>,
@@ -33,10 +33,10 @@ fn parse_release(text: &str) -> Version {
     }
 }
 
-fn parse_facts() -> Facts {
-    let mut lines = FACTS.lines().filter(|line| !line.starts_with('#'));
+fn parse_facts() -> MesosFlagFacts {
+    let mut lines = MESOS_FLAGS_TEXT.lines().filter(|line| !line.starts_with('#'));
     let releases: Vec<Version> = lines.next().unwrap().split(' ').skip(1).map(parse_release).collect();
-    let mut facts = Facts {
+    let mut facts = MesosFlagFacts {
         releases,
         meanings: BTreeMap::new(),
         names: BTreeSet::new(),

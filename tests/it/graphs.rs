@@ -172,9 +172,9 @@ fn arbitrary_graph() -> impl Strategy<Value = Vec<StepProperties>> {
 
 #[derive(Role, Clone)]
 #[role(name = "steps")]
-struct Steps(Vec<StepProperties>);
+struct StepsRole(Vec<StepProperties>);
 
-impl Steps {
+impl StepsRole {
     /// Declares the steps in the range, sorted by their `position`. `before` is the previous stage, if any.
     fn declare_steps(&self, steps: std::ops::Range<usize>, cx: &mut Cx<'_>, before: Option<Stage>) {
         let graph = &self.0;
@@ -205,7 +205,7 @@ impl Steps {
     }
 }
 
-impl Declares for Steps {
+impl Declares for StepsRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let graph = &self.0;
         if !has_stages(graph) {
@@ -244,7 +244,7 @@ fn dependencies_of(graph: &[StepProperties], number: usize) -> BTreeSet<usize> {
 
 fn compile(graph: &[StepProperties]) -> Catalog {
     let cluster = Cluster::new("graphs")
-        .hosts(host("one").role(Steps(graph.to_vec())))
+        .hosts(host("one").role(StepsRole(graph.to_vec())))
         .build()
         .unwrap();
     cluster.compile().unwrap().hosts.remove(0).catalog
@@ -307,14 +307,14 @@ fn read_step_files(system: &FakeSystem, count: usize) -> Vec<(Option<String>, Op
 
 /// Numbers of the steps that are expected to fail, be skipped or change. They are computed independently of the
 /// scheduler.
-struct Expected {
+struct ExpectedOutcomes {
     failed: BTreeSet<usize>,
     skipped: BTreeSet<usize>,
     changed: BTreeSet<usize>,
 }
 
-fn expected_outcomes(graph: &[StepProperties]) -> Expected {
-    let mut expected = Expected {
+fn expected_outcomes(graph: &[StepProperties]) -> ExpectedOutcomes {
+    let mut expected = ExpectedOutcomes {
         failed: BTreeSet::new(),
         skipped: BTreeSet::new(),
         changed: BTreeSet::new(),

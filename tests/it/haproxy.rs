@@ -2,7 +2,7 @@
 //! Marathon's tasks. These tests use a fake Marathon and no HAProxy; `tests/haproxy` and the testbed use a real
 //! HAProxy.
 
-use crate::marathon::{Answers, serve};
+use crate::marathon::{ResponseSettings, serve};
 use crate::support::{Lab, snapshot_settings};
 use mesos_iac::bridge::{self, BRIDGE_FORMAT, BridgeConfig, BridgeError, Done, HaProxyVersion, Routing};
 use mesos_iac::prelude::*;
@@ -21,8 +21,8 @@ use tempfile::TempDir;
 const WEB_TASKS: &str = "web\t20001\t10.0.0.1:31000\t10.0.0.2:31000\t\n";
 
 /// Returns the responses of a fake Marathon that has a leader and runs `tasks`. Its apps have no labels.
-fn answers_with_tasks(tasks: &str) -> Answers {
-    Answers {
+fn answers_with_tasks(tasks: &str) -> ResponseSettings {
+    ResponseSettings {
         tasks: Some(tasks.to_owned()),
         apps: r#"{"apps":[]}"#.to_owned(),
         leader: Some("127.0.0.1:8080".to_owned()),
@@ -31,8 +31,8 @@ fn answers_with_tasks(tasks: &str) -> Answers {
 }
 
 /// Like [`answers_with_tasks`], but Marathon requires this `Authorization` header.
-fn answers_with_authorization(authorization: &str, tasks: &str) -> Answers {
-    Answers {
+fn answers_with_authorization(authorization: &str, tasks: &str) -> ResponseSettings {
+    ResponseSettings {
         authorization: Some(authorization.to_owned()),
         ..answers_with_tasks(tasks)
     }
@@ -41,7 +41,7 @@ fn answers_with_authorization(authorization: &str, tasks: &str) -> Answers {
 /// HAProxy bridge under test, with its own temporary directory and its own fake Marathon.
 struct TestBridge {
     directory: TempDir,
-    answers: Arc<Mutex<Answers>>,
+    answers: Arc<Mutex<ResponseSettings>>,
     config: BridgeConfig,
 }
 
@@ -61,7 +61,7 @@ impl TestBridge {
             output: path("marathon.cfg"),
             // Use `grep` in place of HAProxy's syntax check. The bridge replaces `{}` with the path of the new file.
             validate: CommandLine::new(["grep", "-q", "^listen web-\\|^defaults", "{}"]).unwrap(),
-            reload: shell(&format!("echo reload >>{}", path("reloads"))),
+            reload: shell_command(&format!("echo reload >>{}", path("reloads"))),
             state: path("state"),
         };
         Self {
@@ -81,7 +81,7 @@ impl TestBridge {
         file
     }
 
-    fn set_marathon_answers(&self, answers: Answers) {
+    fn set_marathon_answers(&self, answers: ResponseSettings) {
         *self.answers.lock().unwrap() = answers;
     }
 
@@ -107,11 +107,11 @@ impl TestBridge {
     }
 }
 
-fn shell(script: &str) -> CommandLine {
+fn shell_command(script: &str) -> CommandLine {
     CommandLine::new(["sh", "-c", script]).unwrap()
 }
 
-fn start_marathon(answers: &Arc<Mutex<Answers>>) -> SocketAddr {
+fn start_marathon(answers: &Arc<Mutex<ResponseSettings>>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let answers = Arc::clone(answers);
@@ -157,12 +157,15 @@ fn bridge_rewrites_config_only_if_it_differs() {
 fn invalid_answer_leaves_configuration_unchanged() {
     let mut bridge = TestBridge::new();
     bridge.run().unwrap();
-    let no_tasks = |leader: Option<&str>| Answers {
+    let no_tasks = |leader: Option<&str>| ResponseSettings {
         leader: leader.map(ToOwned::to_owned),
         ..answers_with_tasks("")
     };
     for (answers, message) in [
-        (Answers::default(), "/v2/apps?embed=apps.tasks returned status 503"),
+        (
+            ResponseSettings::default(),
+            "/v2/apps?embed=apps.tasks returned status 503",
+        ),
         (
             no_tasks(None),
             "Marathon returned no apps and has no leader: /v2/leader returned status 404",
@@ -197,7 +200,7 @@ fn invalid_answer_leaves_configuration_unchanged() {
 fn invalid_configuration_is_not_installed() {
     let mut bridge = TestBridge::new();
     bridge.run().unwrap();
-    bridge.config.validate = shell("echo \"[ALERT] no: $0\" >&2; exit 1; {}");
+    bridge.config.validate = shell_command("echo \"[ALERT] no: $0\" >&2; exit 1; {}");
     bridge.set_marathon_answers(answers_with_tasks("new\t20002\t10.0.0.1:31001\n"));
     let error = bridge.run().unwrap_err();
     assert_eq!(error.exit_status(), 4);
@@ -212,7 +215,7 @@ fn invalid_configuration_is_not_installed() {
 #[test]
 fn failed_reload_is_retried() {
     let mut bridge = TestBridge::new();
-    let good = std::mem::replace(&mut bridge.config.reload, shell("echo wrong; exit 3"));
+    let good = std::mem::replace(&mut bridge.config.reload, shell_command("echo wrong; exit 3"));
     for _ in 0..2 {
         let error = bridge.run().unwrap_err();
         assert_eq!(error.exit_status(), 5);
@@ -232,7 +235,7 @@ fn next_run_reloads_after_a_killed_run() {
     bridge.set_marathon_answers(answers_with_tasks("own\t20011\t10.0.0.1:31000\t\n"));
     // The reload command below kills its parent process, which is the bridge. Run the bridge in a separate process, so
     // that the test itself survives.
-    let good = std::mem::replace(&mut bridge.config.reload, shell("kill -9 $PPID"));
+    let good = std::mem::replace(&mut bridge.config.reload, shell_command("kill -9 $PPID"));
     let file = bridge.path("bridge.json");
     std::fs::write(&file, serde_json::to_string(&bridge.config).unwrap()).unwrap();
     let ran = Lab::new("stacki_mesos").run(&["haproxy-bridge", "--config", file.to_str().unwrap()]);
@@ -278,7 +281,7 @@ fn port_of_another_program_is_skipped() {
 #[test]
 fn second_concurrent_run_is_rejected() {
     let mut bridge = TestBridge::new();
-    bridge.config.reload = shell(&format!(
+    bridge.config.reload = shell_command(&format!(
         "touch {0}/began; while ! [ -e {0}/end ]; do sleep 0.05; done",
         bridge.directory.path().display()
     ));
@@ -300,7 +303,7 @@ fn host_names_come_from_labels() {
         domain: "example.com".to_owned(),
         port: 20003,
     };
-    bridge.set_marathon_answers(Answers {
+    bridge.set_marathon_answers(ResponseSettings {
         apps: r#"{"apps":[{"id":"/web","labels":{"HAPROXY_0_VHOST":"shop.example.org"}}]}"#.to_owned(),
         ..answers_with_tasks(WEB_TASKS)
     });
@@ -313,7 +316,7 @@ fn host_names_come_from_labels() {
 #[test]
 fn bridge_reads_text_task_list_of_old_marathon() {
     let bridge = TestBridge::new();
-    bridge.set_marathon_answers(Answers {
+    bridge.set_marathon_answers(ResponseSettings {
         apps: r#"{"version":"0.7","apps":[{"id":"/web","ports":[20001]}]}"#.to_owned(),
         ..answers_with_tasks(WEB_TASKS)
     });
@@ -324,7 +327,7 @@ fn bridge_reads_text_task_list_of_old_marathon() {
 #[test]
 fn bridge_skips_ports_disabled_by_label() {
     let bridge = TestBridge::new();
-    bridge.set_marathon_answers(Answers {
+    bridge.set_marathon_answers(ResponseSettings {
         apps: r#"{"apps":[{"id":"/web","labels":{"HAPROXY_0_ENABLED":"false"}}]}"#.to_owned(),
         ..answers_with_tasks(&format!("{WEB_TASKS}other\t20002\t10.0.0.1:31005\n"))
     });
@@ -375,14 +378,14 @@ fn credentials_are_sent_to_no_other_marathon() {
     let mut bridge = TestBridge::new();
     // The bridge has credentials only for the second Marathon. The first Marathon answers 401 to missing credentials
     // and 403 to wrong ones, so a 401 proves that the bridge sent it none.
-    let other = Arc::new(Mutex::new(Answers::default()));
+    let other = Arc::new(Mutex::new(ResponseSettings::default()));
     let (first, second) = (start_marathon(&other), bridge.config.marathons[0]);
     bridge.config.marathons = vec![first, second];
     bridge.set_credentials(second, "anna:hunter2");
     *other.lock().unwrap() = answers_with_authorization("other", WEB_TASKS);
     bridge.set_marathon_answers(answers_with_authorization(ANNA_AUTHORIZATION, WEB_TASKS));
     assert_eq!(bridge.run().unwrap().by, second);
-    bridge.set_marathon_answers(Answers::default());
+    bridge.set_marathon_answers(ResponseSettings::default());
     let error = bridge.run().unwrap_err().to_string();
 
     assert!(
@@ -399,7 +402,7 @@ fn passwords_are_not_in_output_or_files() {
     let lab = Lab::new("stacki_mesos");
     let config = bridge.path("bridge.json");
     std::fs::write(&config, serde_json::to_string(&bridge.config).unwrap()).unwrap();
-    let run = |content: &str, answers: Answers, status: i32| {
+    let run = |content: &str, answers: ResponseSettings, status: i32| {
         std::fs::write(&credentials, content).unwrap();
         bridge.set_marathon_answers(answers);
         let ran = lab
@@ -414,7 +417,7 @@ fn passwords_are_not_in_output_or_files() {
     );
     assert!(output.contains("HAProxy updated: 1 service ports"), "{output}");
     output += &run("anna:hunter2", answers_with_authorization("other", WEB_TASKS), 3);
-    output += &run("anna:hunter2", Answers::default(), 3);
+    output += &run("anna:hunter2", ResponseSettings::default(), 3);
     output += &run(
         "anna hunter2",
         answers_with_authorization(ANNA_AUTHORIZATION, WEB_TASKS),

@@ -84,7 +84,7 @@ fn changed_definition_is_not_reported_as_drift() {
 }
 
 #[test]
-fn pending_and_orphans_commands_report_no_items() {
+fn empty_pending_and_orphan_lists_are_reported() {
     let lab = applied_lab();
     for (command, message) in [
         ("pending", "no pending restarts or reloads\n"),

@@ -64,27 +64,27 @@ impl TestHost {
     }
 
     /// Maps a path on the host to its location in the sandbox directory. Creates the parent directory of that location.
-    fn real_path(&self, path: &str) -> PathBuf {
+    fn prepare_sandbox_path(&self, path: &str) -> PathBuf {
         let real_path = self.directory.path().join("a").join(path);
         std::fs::create_dir_all(real_path.parent().unwrap()).unwrap();
         real_path
     }
 
-    fn sandbox(&self) -> Sandbox {
+    fn open_sandbox(&self) -> Sandbox {
         Sandbox::open(self.directory.path(), &self.catalog, true).unwrap()
     }
 
     fn plan(&self) -> BTreeMap<String, Planned> {
-        let plan = plan(&self.catalog, &self.sandbox(), &Ledger::default());
+        let plan = plan(&self.catalog, &self.open_sandbox(), &Ledger::default());
         let planned = plan.resources.into_iter();
         planned
             .map(|resource| (resource.id.to_string(), resource.planned))
             .collect()
     }
 
-    fn run(&mut self) -> BTreeMap<String, Outcome> {
+    fn apply_and_collect_outcomes(&mut self) -> BTreeMap<String, Outcome> {
         let mut outcomes = BTreeMap::new();
-        let sandbox = self.sandbox();
+        let sandbox = self.open_sandbox();
         let options = ConvergeOptions::default();
         converge(&self.catalog, &sandbox, &mut self.store, &options, &mut |event| {
             if let Event::ResourceFinished { id, outcome, .. } = event {
@@ -168,8 +168,8 @@ fn file_is_not_overwritten_through_package_link() {
         let one = cx.add(file("/etc/zookeeper/conf/zoo.cfg").content("one\n").after(package));
         cx.add(file("/etc/zookeeper/conf_example/zoo.cfg").content("two\n").after(one));
     });
-    host.real_path("etc/zookeeper/conf_example/log4j");
-    let first = host.run();
+    host.prepare_sandbox_path("etc/zookeeper/conf_example/log4j");
+    let first = host.apply_and_collect_outcomes();
     assert!(matches!(
         first["file[/etc/zookeeper/conf/zoo.cfg]"],
         Outcome::Changed(_)
@@ -181,13 +181,13 @@ fn file_is_not_overwritten_through_package_link() {
              /etc/zookeeper/conf_example/zoo.cfg on this host"
         )
     );
-    let written = host.real_path("etc/zookeeper/conf_example/zoo.cfg");
+    let written = host.prepare_sandbox_path("etc/zookeeper/conf_example/zoo.cfg");
     let content = || std::fs::read_to_string(&written).unwrap();
     assert_eq!(content(), "one\n");
     // In the first run, the package created the link `conf` → `conf_example`. The second run sees this link from the
     // start, so it detects the conflict before it writes either file. The first file fails, and the second is skipped.
     let planned = host.plan();
-    let second = host.run();
+    let second = host.apply_and_collect_outcomes();
     let [one, two] = ["conf", "conf_example"].map(|name| format!("file[/etc/zookeeper/{name}/zoo.cfg]"));
     let reason = "conflicts with file[/etc/zookeeper/conf_example/zoo.cfg]: both paths lead to \
                /etc/zookeeper/conf_example/zoo.cfg on this host";
@@ -210,13 +210,13 @@ fn unordered_files_with_the_same_path_both_fail() {
                 .after(package),
         );
     });
-    host.real_path("etc/zookeeper/conf_example/log4j");
-    let outcomes = host.run();
+    host.prepare_sandbox_path("etc/zookeeper/conf_example/log4j");
+    let outcomes = host.apply_and_collect_outcomes();
     let failed = outcomes
         .values()
         .filter(|outcome| matches!(outcome, Outcome::Failed(_)));
     assert_eq!(failed.count(), 2, "{outcomes:?}");
-    assert!(!host.real_path("etc/zookeeper/conf_example/zoo.cfg").exists());
+    assert!(!host.prepare_sandbox_path("etc/zookeeper/conf_example/zoo.cfg").exists());
 }
 
 #[test]
@@ -227,13 +227,13 @@ fn plan_follows_links_that_will_be_created() {
         cx.add(file("/etc/link/x").content("one\n"));
         cx.add(file("/etc/real/x").content("two\n"));
     });
-    link("real", host.real_path("etc/alias")).unwrap();
+    link("real", host.prepare_sandbox_path("etc/alias")).unwrap();
     let reason = "conflicts with file[/etc/real/x]: both paths lead to /etc/real/x on this host";
     assert_eq!(host.plan()["file[/etc/link/x]"], Planned::Failed(reason.into()));
-    let outcomes = host.run();
+    let outcomes = host.apply_and_collect_outcomes();
     assert_eq!(outcomes["file[/etc/link/x]"], failed_outcome(reason));
     assert!(matches!(outcomes["file[/etc/real/x]"], Outcome::Failed(_)));
-    assert!(!host.real_path("etc/real/x").exists());
+    assert!(!host.prepare_sandbox_path("etc/real/x").exists());
 
     // On the host, `/etc/link` points to `old`, but the run will point it to `/etc/real`. The plan must use the new
     // target.
@@ -242,20 +242,27 @@ fn plan_follows_links_that_will_be_created() {
         cx.add(file("/etc/link/x").content("new\n"));
         cx.add(file("/etc/old/x").content("other\n"));
     });
-    std::fs::write(host.real_path("etc/real/x"), "old\n").unwrap();
-    std::fs::write(host.real_path("etc/old/x"), "other\n").unwrap();
-    link("old", host.real_path("etc/link")).unwrap();
+    std::fs::write(host.prepare_sandbox_path("etc/real/x"), "old\n").unwrap();
+    std::fs::write(host.prepare_sandbox_path("etc/old/x"), "other\n").unwrap();
+    link("old", host.prepare_sandbox_path("etc/link")).unwrap();
     let planned = host.plan();
-    let outcomes = host.run();
+    let outcomes = host.apply_and_collect_outcomes();
     for id in ["symlink[/etc/link]", "file[/etc/link/x]"] {
         let (Planned::WouldChange(planned), Outcome::Changed(actual)) = (&planned[id], &outcomes[id]) else {
             panic!("{id}: {:?}, {:?}", planned[id], outcomes[id]);
         };
         assert_eq!(planned, actual, "{id}");
     }
-    assert_eq!(std::fs::read_to_string(host.real_path("etc/real/x")).unwrap(), "new\n");
+    assert_eq!(
+        std::fs::read_to_string(host.prepare_sandbox_path("etc/real/x")).unwrap(),
+        "new\n"
+    );
     assert_eq!(host.plan()["file[/etc/old/x]"], Planned::NoChange);
-    assert!(host.run().values().all(|outcome| *outcome == Outcome::NoChange));
+    assert!(
+        host.apply_and_collect_outcomes()
+            .values()
+            .all(|outcome| *outcome == Outcome::NoChange)
+    );
 }
 
 #[test]

@@ -80,9 +80,9 @@ impl Machinery for FakeConvergedMachine {
 }
 
 /// Returns the type of a message, such as `Hello` or `Event RunStarted`.
-fn type_of(message: &Value) -> String {
+fn message_type(message: &Value) -> String {
     match message.as_object().and_then(|object| object.iter().next()) {
-        Some((name, event)) if name == "Event" => format!("Event {}", type_of(event)),
+        Some((name, event)) if name == "Event" => format!("Event {}", message_type(event)),
         Some((name, _)) => name.clone(),
         None => message.to_string(),
     }
@@ -98,7 +98,11 @@ fn record_messages(stream: TcpStream) -> String {
     stream.shutdown(Shutdown::Write).ok();
     let mut lines = Vec::new();
     for (direction, recorder) in [("request", input), ("answer", output)] {
-        let types: Vec<String> = recorder.messages(&json!("Heartbeat")).iter().map(type_of).collect();
+        let types: Vec<String> = recorder
+            .messages(&json!("Heartbeat"))
+            .iter()
+            .map(message_type)
+            .collect();
         let repetitions = types.chunk_by(|one, next| one == next);
         lines.extend(repetitions.map(|same| format!("{} {direction} {}\n", same.len(), same[0])));
     }
@@ -109,7 +113,7 @@ fn record_messages(stream: TcpStream) -> String {
 fn independent_hosts_exchange_no_extra_messages() {
     const HOST_COUNT: usize = 10;
     /// Output of [`record_messages`] for each host, recorded with release 0.1.0.
-    const RELEASED_MESSAGES: &str = include_str!("../released/messages.txt");
+    const MESSAGES_OF_FIRST_RELEASE: &str = include_str!("../released/messages.txt");
 
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -139,5 +143,5 @@ fn independent_hosts_exchange_no_extra_messages() {
         command.env("PATH", path);
     })
     .expect(0);
-    assert_eq!(agents.join().unwrap(), [RELEASED_MESSAGES; HOST_COUNT]);
+    assert_eq!(agents.join().unwrap(), [MESSAGES_OF_FIRST_RELEASE; HOST_COUNT]);
 }

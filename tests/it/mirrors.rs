@@ -118,7 +118,7 @@ fn each_difference_from_lock_file_is_reported() {
 
 /// Returns the text of a lock file that lists a made-up package. Each entry of `versions` is a package format, such as
 /// `deb`, and a version.
-fn fake_lock(name: &str, versions: &[(&str, &str)]) -> String {
+fn fake_lock_file(name: &str, versions: &[(&str, &str)]) -> String {
     let package = |(format, version): &(&str, &str)| {
         let (architecture, relations) = match *format {
             "deb" => ("amd64", json!({ "Depends": ["libsvn1"] })),
@@ -138,7 +138,7 @@ fn fake_lock(name: &str, versions: &[(&str, &str)]) -> String {
 const DEB_AND_RPM_VERSIONS: &[(&str, &str)] = &[("deb", "0.22.1-1"), ("rpm", "0.22.1-1.0.centos701406")];
 
 fn mesos_mirror(versions: &[(&str, &str)]) -> Mirror {
-    Mirror::new("pallet", "missing", &fake_lock("mesos", versions)).unwrap()
+    Mirror::new("pallet", "missing", &fake_lock_file("mesos", versions)).unwrap()
 }
 
 fn cluster_with_mirror_clients(mirror: &Mirror) -> ClusterBuilder {
@@ -219,7 +219,11 @@ fn failed_upload_keeps_the_old_packages() {
 #[test]
 fn sandbox_needs_only_the_lock_file() {
     let lab = Lab::new("families");
-    fs::write(lab.path("packages.lock"), fake_lock("httpd-like", DEB_AND_RPM_VERSIONS)).unwrap();
+    fs::write(
+        lab.path("packages.lock"),
+        fake_lock_file("httpd-like", DEB_AND_RPM_VERSIONS),
+    )
+    .unwrap();
     for status in [2, 0] {
         let words = [
             "apply",
@@ -291,13 +295,13 @@ fn package_version_is_pinned_by_lock_file() {
 
 #[test]
 fn invalid_lock_files_are_rejected() {
-    let valid = fake_lock("mesos", DEB_AND_RPM_VERSIONS);
+    let valid = fake_lock_file("mesos", DEB_AND_RPM_VERSIONS);
     for (name, lock, expected) in [
         ("../x", valid.as_str(), "invalid mirror name"),
         ("x", "packages.lock", "pass the content of the file"),
         ("x", &valid[..50], "line 1 column 50"),
         ("x", r#"{"format": 2}"#, "unknown format 2"),
-        ("x", &fake_lock("mesos", &[]), "no packages"),
+        ("x", &fake_lock_file("mesos", &[]), "no packages"),
         ("x", &valid.replace("libsvn1", "a\\nSize: 1"), "invalid text"),
     ] {
         let error = Mirror::new(name, "missing", lock).unwrap_err().to_string();

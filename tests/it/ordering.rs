@@ -1,7 +1,7 @@
 //! Tests dependencies on whole roles and stages. Covers the order of resources, the number of graph edges, and the
 //! effect of failures.
 
-use crate::compile::{Recipe, RecipeRole, compile, compile_errors, edges, order};
+use crate::compile::{Recipe, RecipeRole, compile, compile_errors, direct_dependencies_of, resource_order};
 use mesos_iac::converge::{Event, Outcome, RefreshOutcome};
 use mesos_iac::plan::{Because, Planned, plan};
 use mesos_iac::prelude::*;
@@ -54,7 +54,7 @@ struct EmptyRole;
 
 const ALWAYS_FALSE: Key<bool> = Key::new("ordering.never").default(|| false);
 
-fn on_one_host(host: impl Into<Hosts>) -> Cluster {
+fn cluster_with_hosts(host: impl Into<Hosts>) -> Cluster {
     Cluster::new("x").hosts(host).build().unwrap()
 }
 
@@ -80,13 +80,13 @@ fn edge_count(compiled: &Compiled) -> usize {
 
 #[test]
 fn role_dependency_covers_included_roles() {
-    let compiled = on_one_host(host("a").role(Node).role(Zoo)).compile().unwrap();
+    let compiled = cluster_with_hosts(host("a").role(Node).role(Zoo)).compile().unwrap();
     for first in ["package[openjdk]", "package[zookeeperd]", "file[/srv/zoo]"] {
         assert!(comes_before(&compiled, first, "file[/srv/one]"), "{first}");
         assert!(!comes_before(&compiled, first, "file[/srv/two]"), "{first}");
     }
     assert_eq!(
-        edges(&compiled, "file[/srv/one]"),
+        direct_dependencies_of(&compiled, "file[/srv/one]"),
         [("anchor[end of role it.zoo]".to_owned(), Reason::Declared)]
     );
     let catalog = &compiled.hosts[0].catalog;
@@ -95,7 +95,9 @@ fn role_dependency_covers_included_roles() {
 
 #[test]
 fn role_dependency_skips_shared_resources() {
-    let compiled = on_one_host(host("a").role(AfterZoo).role(Zoo)).compile().unwrap();
+    let compiled = cluster_with_hosts(host("a").role(AfterZoo).role(Zoo))
+        .compile()
+        .unwrap();
     assert!(comes_before(&compiled, "file[/srv/zoo]", "file[/srv/late]"));
     assert!(comes_before(&compiled, "package[openjdk]", "file[/srv/late]"));
     // The resources of `AfterZoo` wait for all resources of `Zoo`. But both roles declare `zookeeperd`, and both
@@ -115,7 +117,7 @@ fn after_attribute_applies_to_the_whole_role() {
     #[resource(file("/srv/b"))]
     struct RoleWithAfterAttributes;
 
-    let compiled = on_one_host(host("a").role(RoleWithAfterAttributes).role(Zoo))
+    let compiled = cluster_with_hosts(host("a").role(RoleWithAfterAttributes).role(Zoo))
         .compile()
         .unwrap();
     for then in ["file[/srv/a]", "file[/srv/b]"] {
@@ -130,7 +132,9 @@ fn ordering_before_a_role_ignores_included_roles() {
     #[resource(file("/srv/early").before(role::<Zoo>()))]
     struct BeforeZoo;
 
-    let compiled = on_one_host(host("a").role(Zoo).role(BeforeZoo)).compile().unwrap();
+    let compiled = cluster_with_hosts(host("a").role(Zoo).role(BeforeZoo))
+        .compile()
+        .unwrap();
     assert!(comes_before(&compiled, "file[/srv/early]", "file[/srv/zoo]"));
     assert!(comes_before(&compiled, "file[/srv/early]", "package[zookeeperd]"));
     assert!(!comes_before(&compiled, "file[/srv/early]", "package[openjdk]"));
@@ -156,7 +160,7 @@ fn stage_dependency_covers_nested_stages() {
             assert!(comes_before(&compiled, first, then), "{first} {then}");
         }
     }
-    let resources: Vec<String> = order(&compiled)
+    let resources: Vec<String> = resource_order(&compiled)
         .into_iter()
         .filter(|id| id.starts_with("file"))
         .collect();
@@ -166,7 +170,7 @@ fn stage_dependency_covers_nested_stages() {
         "anchors preserve the order of declaration"
     );
     assert_eq!(
-        edges(&compiled, "anchor[end of stage base of role it.test-recipe]"),
+        direct_dependencies_of(&compiled, "anchor[end of stage base of role it.test-recipe]"),
         ["a", "b"].map(|name| (format!("file[/srv/{name}]"), Reason::Declared))
     );
 }
@@ -179,7 +183,7 @@ fn stage_returns_the_result_of_its_block() {
         cx.add(file("/srv/b").after((stage.out, empty)));
     });
     assert_eq!(
-        edges(&compiled, "file[/srv/b]"),
+        direct_dependencies_of(&compiled, "file[/srv/b]"),
         [("file[/srv/a]".to_owned(), Reason::Declared)]
     );
 }
@@ -192,7 +196,7 @@ fn role_can_depend_on_its_own_resources() {
         let other = cx.add(file("/srv/c"));
         cx.after((first, other));
     });
-    assert_eq!(order(&compiled).last().unwrap(), "file[/srv/a]");
+    assert_eq!(resource_order(&compiled).last().unwrap(), "file[/srv/a]");
     assert!(comes_before(&compiled, "file[/srv/c]", "file[/srv/a]"));
     assert!(!comes_before(&compiled, "file[/srv/c]", "file[/srv/b]"));
 }
@@ -244,7 +248,7 @@ fn error_about_empty_role_shows_its_condition() {
     #[resource(file("/srv/hopeful").after(role::<EmptyRole>()))]
     struct AfterEmptyRole;
 
-    let problems = on_one_host(host("a").role(EmptyRole).role(AfterEmptyRole))
+    let problems = cluster_with_hosts(host("a").role(EmptyRole).role(AfterEmptyRole))
         .compile()
         .unwrap_err();
     let text = problems.to_string();
@@ -279,7 +283,7 @@ fn cycle_error_shows_roles_stages_and_locations() {
         }
     }
 
-    let text = on_one_host(host("a").role(Hen).role(Egg))
+    let text = cluster_with_hosts(host("a").role(Hen).role(Egg))
         .compile()
         .unwrap_err()
         .to_string();
@@ -355,7 +359,7 @@ fn stage_of_another_host_is_rejected() {
         let stage = *saved.get_or_insert_with(|| cx.stage("one", |_| ()));
         cx.add(file("/b").after(stage));
     });
-    let text = on_one_host(hosts("a[0-1]").role(RecipeRole { recipe }))
+    let text = cluster_with_hosts(hosts("a[0-1]").role(RecipeRole { recipe }))
         .compile()
         .unwrap_err()
         .to_string();
@@ -506,7 +510,7 @@ fn any_resource_of_a_role_can_trigger_a_restart() {
     #[resource(service("zoo").running().restart_on(role::<Zoo>()))]
     struct Daemon;
 
-    let compiled = on_one_host(host("a").role(Zoo).role(Daemon)).compile().unwrap();
+    let compiled = cluster_with_hosts(host("a").role(Zoo).role(Daemon)).compile().unwrap();
     let id: ResourceId = "service[zoo]".parse().unwrap();
     let entry = compiled.hosts[0].catalog.entry(&id).unwrap();
     let causes: Vec<String> = entry.refresh_on.iter().map(|on| on.on.to_string()).collect();

@@ -124,7 +124,7 @@ fn catalog(is_removed: bool) -> Catalog {
     cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
 }
 
-fn run(
+fn apply_catalog(
     catalog: &Catalog,
     system: &dyn System,
     store: &mut Store,
@@ -153,11 +153,11 @@ fn prune_keeps_adopted_and_nonempty_paths() {
         .with_file(&path("/etc/adopted"), "adopted\n")
         .with_command(["true"], 0);
     let mut store = Store::in_memory();
-    run(&catalog(false), &system, &mut store, false);
+    apply_catalog(&catalog(false), &system, &mut store, false);
     system
         .write_file(&path("/srv/shared/foreign"), &FileWrite::new(b"foreign"))
         .unwrap();
-    let (orphans, summary) = run(&catalog(true), &system, &mut store, true);
+    let (orphans, summary) = apply_catalog(&catalog(true), &system, &mut store, true);
     let results: Vec<String> = orphans
         .iter()
         .map(|(id, outcome)| {
@@ -189,19 +189,19 @@ fn prune_keeps_adopted_and_nonempty_paths() {
     assert_eq!(system.text("/srv/shared/foreign").as_deref(), Some("foreign"));
     // `/srv/shared` is still an orphan, so the next run removes it once it is empty.
     system.remove(&path("/srv/shared/foreign")).unwrap();
-    let (orphans, _) = run(&catalog(true), &system, &mut store, true);
+    let (orphans, _) = apply_catalog(&catalog(true), &system, &mut store, true);
     assert!(matches!(orphans.as_slice(), [(id, OrphanOutcome::Removed(_))] if id == "directory[/srv/shared]"));
-    assert_eq!(run(&catalog(true), &system, &mut store, true).0, []);
+    assert_eq!(apply_catalog(&catalog(true), &system, &mut store, true).0, []);
 }
 
 #[test]
 fn prune_removes_nothing_after_a_failure() {
     let system = FakeSystem::new();
     let mut store = Store::in_memory();
-    run(&catalog(false), &system, &mut store, false);
+    apply_catalog(&catalog(false), &system, &mut store, false);
     system.remove(&path("/etc/stays")).unwrap();
     let system = system.failing_at(1);
-    let (orphans, summary) = run(&catalog(true), &system, &mut store, true);
+    let (orphans, summary) = apply_catalog(&catalog(true), &system, &mut store, true);
     assert_eq!((summary.failed, summary.pruned), (1, 0));
     assert!(
         !orphans.is_empty()
@@ -217,9 +217,9 @@ fn prune_removes_nothing_after_a_failure() {
 fn package_counts_as_removed_despite_dpkg_error() {
     let system = FakeSystem::new().with_command(["true"], 0);
     let mut store = Store::in_memory();
-    run(&catalog(false), &system, &mut store, false);
+    apply_catalog(&catalog(false), &system, &mut store, false);
     let system = system.with_unconfigured_package("foreign");
-    let (orphans, summary) = run(&catalog(true), &system, &mut store, true);
+    let (orphans, summary) = apply_catalog(&catalog(true), &system, &mut store, true);
     let package = orphans.iter().find(|(id, _)| id == "package[nginx]");
     assert!(matches!(package, Some((_, OrphanOutcome::Removed(_)))), "{orphans:?}");
     assert_eq!(summary.failed, 0);
@@ -230,7 +230,7 @@ fn package_counts_as_removed_despite_dpkg_error() {
 fn plan_predicts_which_orphans_are_pruned() {
     let system = FakeSystem::new().with_file(&path("/etc/adopted"), "adopted\n");
     let mut store = Store::in_memory();
-    run(&catalog(false), &system, &mut store, false);
+    apply_catalog(&catalog(false), &system, &mut store, false);
     let ledger: Ledger = store.ledger().clone();
     let planned = plan::plan(&catalog(true), &system, &ledger);
     let planned_removals: Vec<String> = planned
@@ -239,7 +239,7 @@ fn plan_predicts_which_orphans_are_pruned() {
         .filter(|orphan| matches!(orphan.removal, plan::Planned::WouldChange(_)))
         .map(|orphan| orphan.id.to_string())
         .collect();
-    let (orphans, _) = run(&catalog(true), &system, &mut store, true);
+    let (orphans, _) = apply_catalog(&catalog(true), &system, &mut store, true);
     let removed: Vec<String> = orphans
         .into_iter()
         .filter(|(_, outcome)| matches!(outcome, OrphanOutcome::Removed(_)))
@@ -275,11 +275,11 @@ fn owner_of_remaining_directory_is_kept() {
     };
     let system = FakeSystem::new();
     let mut store = Store::in_memory();
-    run(&catalog(false), &system, &mut store, false);
+    apply_catalog(&catalog(false), &system, &mut store, false);
     for left in ["/srv/app/foreign", "/srv/data/foreign"] {
         system.write_file(&path(left), &FileWrite::new(b"foreign")).unwrap();
     }
-    let (orphans, summary) = run(&catalog(true), &system, &mut store, true);
+    let (orphans, summary) = apply_catalog(&catalog(true), &system, &mut store, true);
     assert_eq!((summary.pruned, summary.failed), (0, 2), "{orphans:?}");
     let kept = |path: &str| OrphanOutcome::Kept(format!("it owns {path}, which could not be removed"));
     for (id, path) in [
@@ -293,7 +293,7 @@ fn owner_of_remaining_directory_is_kept() {
     for left in ["/srv/app/foreign", "/srv/data/foreign"] {
         system.remove(&path(left)).unwrap();
     }
-    let (orphans, summary) = run(&catalog(true), &system, &mut store, true);
+    let (orphans, summary) = apply_catalog(&catalog(true), &system, &mut store, true);
     assert_eq!((summary.pruned, summary.failed), (5, 0), "{orphans:?}");
 }
 
@@ -315,12 +315,12 @@ fn apply_and_prune_service(before: &[UnitAction], creates_unit_file: bool) -> (O
         system.control_unit(unit, *action).unwrap();
     }
     let catalog = |is_removed: bool| {
-        let cluster = Cluster::new("orphans").hosts(host("one").role(Daemon { is_removed }));
+        let cluster = Cluster::new("orphans").hosts(host("one").role(RemovableServiceRole { is_removed }));
         cluster.build().unwrap().compile().unwrap().hosts.remove(0).catalog
     };
     let mut store = Store::in_memory();
-    run(&catalog(false), &system, &mut store, false);
-    let (orphans, _) = run(&catalog(true), &system, &mut store, true);
+    apply_catalog(&catalog(false), &system, &mut store, false);
+    let (orphans, _) = apply_catalog(&catalog(true), &system, &mut store, true);
     let (first, outcome) = orphans.into_iter().next().unwrap();
     assert_eq!(first, "service[tenant]", "the service is removed before its unit file");
     let has_file = system.text("/etc/systemd/system/tenant.service").is_some();
@@ -331,11 +331,11 @@ const UNIT_FILE_CONTENT: &str = "[Service]\nExecStart=/bin/true\n";
 
 #[derive(Role, Clone, PartialEq)]
 #[role(name = "unit-owner")]
-struct Daemon {
+struct RemovableServiceRole {
     is_removed: bool,
 }
 
-impl Declares for Daemon {
+impl Declares for RemovableServiceRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         if !self.is_removed {
             cx.add(file("/etc/systemd/system/tenant.service").content(UNIT_FILE_CONTENT));
@@ -392,9 +392,9 @@ fn failed_first_change_leaves_no_orphan() {
     let declared = catalog_of(|cx| _ = cx.add(file("/etc/a").content("own\n")));
     for system in [FakeSystem::new(), FakeSystem::new().with_file(&path("/etc/a"), "old\n")] {
         let (system, mut store) = (system.failing_at(1), Store::in_memory());
-        assert_eq!(run(&declared, &system, &mut store, false).1.failed, 1);
+        assert_eq!(apply_catalog(&declared, &system, &mut store, false).1.failed, 1);
         let system = system.with_file(&path("/etc/a"), "foreign\n");
-        assert_eq!(run(&catalog_of(|_| {}), &system, &mut store, true).0, []);
+        assert_eq!(apply_catalog(&catalog_of(|_| {}), &system, &mut store, true).0, []);
         assert_eq!(system.text("/etc/a").as_deref(), Some("foreign\n"));
     }
 }
@@ -403,22 +403,25 @@ fn failed_first_change_leaves_no_orphan() {
 fn partly_applied_service_is_still_pruned() {
     let declared = catalog_of(|cx| _ = cx.add(service("tenant").enabled().running()));
     let (system, mut store) = (FakeSystem::new().failing_at(2), Store::in_memory());
-    assert_eq!(run(&declared, &system, &mut store, false).1.failed, 1);
+    assert_eq!(apply_catalog(&declared, &system, &mut store, false).1.failed, 1);
     // The first run changed the service only partly. Make the second run fail before it changes anything. Pruning must
     // still remove the service afterwards.
     let system = system.failing_at(1);
-    assert_eq!(run(&declared, &system, &mut store, false).1.failed, 1);
-    let (orphans, summary) = run(&catalog_of(|_| {}), &system, &mut store, true);
+    assert_eq!(apply_catalog(&declared, &system, &mut store, false).1.failed, 1);
+    let (orphans, summary) = apply_catalog(&catalog_of(|_| {}), &system, &mut store, true);
     assert_eq!(summary.pruned, 1, "{orphans:?}");
 }
 
 /// Applies the recipe `before`, and then the recipe `after` with `--prune`. Asserts that the only orphan is kept
 /// because another resource now manages the same object.
 #[track_caller]
-fn assert_taken_over(system: &dyn System, before: fn(&mut Cx<'_>), after: fn(&mut Cx<'_>)) {
+fn assert_orphan_is_taken_over(system: &dyn System, before: fn(&mut Cx<'_>), after: fn(&mut Cx<'_>)) {
     let mut store = Store::in_memory();
-    assert_eq!(run(&catalog_of(before), system, &mut store, false).1.changed, 1);
-    let (orphans, _) = run(&catalog_of(after), system, &mut store, true);
+    assert_eq!(
+        apply_catalog(&catalog_of(before), system, &mut store, false).1.changed,
+        1
+    );
+    let (orphans, _) = apply_catalog(&catalog_of(after), system, &mut store, true);
     let is_taken_over = matches!(orphans.as_slice(), [(_, OrphanOutcome::Released(why))] if why.ends_with(" now"));
     assert!(is_taken_over, "{orphans:?}");
 }
@@ -429,8 +432,8 @@ fn prune_keeps_a_file_with_managed_ssh_keys() {
     const KEYS_PATH: &str = "/srv/anna/.ssh/authorized_keys";
     let system = FakeSystem::new().with_file(&path("/srv/anna/.ssh/config"), "");
     let account = catalog_of(|cx| _ = cx.add(user("anna").home("/srv/anna")));
-    run(&account, &system, &mut Store::in_memory(), false);
-    assert_taken_over(
+    apply_catalog(&account, &system, &mut Store::in_memory(), false);
+    assert_orphan_is_taken_over(
         &system,
         |cx| _ = cx.add(file(KEYS_PATH).content(format!("{KEY}\n"))),
         |cx| _ = cx.add(authorized_keys("anna", [KEY])),
@@ -438,7 +441,7 @@ fn prune_keeps_a_file_with_managed_ssh_keys() {
     assert_eq!(system.text(KEYS_PATH), Some(format!("{KEY}\n")));
 
     let system = system.with_file(&path("/srv/source/anna"), format!("{KEY}\n"));
-    assert_taken_over(
+    assert_orphan_is_taken_over(
         &system,
         |cx| _ = cx.add(copy("/srv/keys").from("/srv/source")),
         |cx| _ = cx.add(authorized_key("anna", KEY).path("/srv/keys/anna")),
@@ -457,7 +460,7 @@ fn prune_keeps_link_on_path_to_managed_ssh_keys() {
     }
     std::fs::write(place("etc/passwd"), format!("anna:x:{uid}:{gid}::/anna:/bin/sh\n")).unwrap();
     std::fs::write(place("etc/group"), format!("anna:x:{gid}:\n")).unwrap();
-    assert_taken_over(
+    assert_orphan_is_taken_over(
         &LocalSystem::with_root(root.path()).unwrap(),
         |cx| _ = cx.add(symlink("/anna", "/data")),
         |cx| _ = cx.add(authorized_key("anna", KEY)),
@@ -485,10 +488,13 @@ fn prune_keeps_ssh_key_if_resource_kind_changes() {
         let system = FakeSystem::new().with_file(&path(KEYS_PATH), "");
         let system = system.with_file(&path("/srv/keys/authorized_keys"), format!("{KEY}\n"));
         let account = catalog_of(|cx| _ = cx.add(user("anna").home("/srv/anna")));
-        run(&account, &system, &mut Store::in_memory(), false);
+        apply_catalog(&account, &system, &mut Store::in_memory(), false);
         let mut store = Store::in_memory();
-        assert_eq!(run(&catalog_of(before), &system, &mut store, false).1.changed, 1);
-        let (orphans, _) = run(&catalog_of(after), &system, &mut store, true);
+        assert_eq!(
+            apply_catalog(&catalog_of(before), &system, &mut store, false).1.changed,
+            1
+        );
+        let (orphans, _) = apply_catalog(&catalog_of(after), &system, &mut store, true);
         assert_eq!(orphans.len(), 1);
         assert_eq!(system.text(KEYS_PATH), Some(format!("{KEY}\n")), "{orphans:?}");
     }
@@ -500,11 +506,11 @@ fn prune_revokes_key_redeclared_as_restricted() {
     const KEYS_PATH: &str = "/srv/anna/.ssh/authorized_keys";
     let (system, mut store) = (FakeSystem::new().with_file(&path(KEYS_PATH), ""), Store::in_memory());
     let account = catalog_of(|cx| _ = cx.add(user("anna").home("/srv/anna")));
-    run(&account, &system, &mut Store::in_memory(), false);
+    apply_catalog(&account, &system, &mut Store::in_memory(), false);
     let unlimited = catalog_of(|cx| _ = cx.add(authorized_key("anna", KEY)));
-    assert_eq!(run(&unlimited, &system, &mut store, false).1.changed, 1);
+    assert_eq!(apply_catalog(&unlimited, &system, &mut store, false).1.changed, 1);
     let limited = catalog_of(|cx| _ = cx.add(file(KEYS_PATH).content(format!("restrict {KEY}\n")).only_if_missing()));
-    run(&limited, &system, &mut store, true);
+    apply_catalog(&limited, &system, &mut store, true);
     assert_eq!(system.text(KEYS_PATH).unwrap(), "");
 }
 
@@ -517,22 +523,22 @@ fn prune_keeps_files_managed_through_a_link() {
         system.write_symlink(&path("/srv/to-old"), "/srv/real/old").unwrap();
         system
     };
-    assert_taken_over(
+    assert_orphan_is_taken_over(
         &linked(),
         |cx| _ = cx.add(file("/srv/real/new").content("a\n")),
         |cx| _ = cx.add(file("/srv/alias/new").content("a\n")),
     );
-    assert_taken_over(
+    assert_orphan_is_taken_over(
         &linked(),
         |cx| _ = cx.add(file("/srv/real/new").content("a\n")),
         |cx| _ = cx.add(line("/srv/to-new").content("a")),
     );
-    assert_taken_over(
+    assert_orphan_is_taken_over(
         &linked(),
         |cx| _ = cx.add(line("/srv/real/old").content("a")),
         |cx| _ = cx.add(line("/srv/to-old").content("a")),
     );
-    assert_taken_over(
+    assert_orphan_is_taken_over(
         &linked(),
         |cx| _ = cx.add(line("/srv/to-old").content("a")),
         |cx| _ = cx.add(file("/srv/real/old").content("a\n")),
@@ -551,7 +557,7 @@ fn prune_keeps_trees_managed_through_a_link() {
         std::fs::create_dir(place("source")).unwrap();
         std::fs::write(place("source/new"), "a\n").unwrap();
         std::os::unix::fs::symlink("real", place("alias")).unwrap();
-        assert_taken_over(&LocalSystem::with_root(root.path()).unwrap(), before, after);
+        assert_orphan_is_taken_over(&LocalSystem::with_root(root.path()).unwrap(), before, after);
         assert_eq!(std::fs::read_to_string(place("real/app/new")).unwrap(), "a\n");
     }
 }

@@ -2,16 +2,16 @@
 
 use crate::support::{Lab, assert_snapshot};
 
-fn assert_output(name: &str, arguments: &[&str], status: i32) {
+fn assert_output_matches_snapshot(name: &str, arguments: &[&str], status: i32) {
     let ran = Lab::new("stacki_mesos").run(arguments).expect(status);
     assert_snapshot(&format!("output__{name}"), ran);
 }
 
 #[test]
 fn output_of_check_matches_snapshots() {
-    assert_output("check", &["check"], 0);
-    assert_output("check_json", &["check", "--format", "json"], 0);
-    assert_output(
+    assert_output_matches_snapshot("check", &["check"], 0);
+    assert_output_matches_snapshot("check_json", &["check", "--format", "json"], 0);
+    assert_output_matches_snapshot(
         "check_json_problems",
         &["check", "--format", "json", "--set", "rack=1"],
         1,
@@ -21,15 +21,15 @@ fn output_of_check_matches_snapshots() {
 #[test]
 fn output_of_list_matches_snapshots() {
     for what in ["hosts", "roles", "attributes", "resources"] {
-        assert_output(&format!("list_{what}"), &["list", what], 0);
+        assert_output_matches_snapshot(&format!("list_{what}"), &["list", what], 0);
     }
-    assert_output("list_attributes_all", &["list", "attributes", "--all"], 0);
-    assert_output("list_hosts_all", &["list", "hosts", "--all"], 1);
+    assert_output_matches_snapshot("list_attributes_all", &["list", "attributes", "--all"], 0);
+    assert_output_matches_snapshot("list_hosts_all", &["list", "hosts", "--all"], 1);
     // The definition reads only one attribute of the ZooKeeper role, but `list attributes` must show all attributes of
     // that role.
     let with_zookeeper = Lab::new("stacki_appliances").run(&["list", "attributes"]).expect(0);
     assert!(with_zookeeper.stdout.contains("zookeeper.observer"), "{with_zookeeper}");
-    assert_output(
+    assert_output_matches_snapshot(
         "list_hosts_json",
         &["list", "hosts", "--format", "json", "--limit", "backend-0-0"],
         0,
@@ -38,24 +38,24 @@ fn output_of_list_matches_snapshots() {
 
 #[test]
 fn output_of_explain_matches_snapshots() {
-    assert_output("explain_attribute", &["explain", "backend-0-0", "is_mesos_master"], 0);
-    assert_output(
+    assert_output_matches_snapshot("explain_attribute", &["explain", "backend-0-0", "is_mesos_master"], 0);
+    assert_output_matches_snapshot(
         "explain_resource",
         &["explain", "backend-0-0", "file[/etc/mesos/zk]"],
         0,
     );
-    assert_output(
+    assert_output_matches_snapshot(
         "explain_service",
         &["explain", "backend-0-0", "service[mesos-master]"],
         0,
     );
-    assert_output(
+    assert_output_matches_snapshot(
         "explain_left_out",
         &["explain", "backend-0-1", "/etc/mesos-master/ip"],
         0,
     );
-    assert_output("explain_block", &["explain", "backend-0-1", "service[zookeeper]"], 0);
-    assert_output(
+    assert_output_matches_snapshot("explain_block", &["explain", "backend-0-1", "service[zookeeper]"], 0);
+    assert_output_matches_snapshot(
         "explain_block_everywhere",
         &[
             "explain",
@@ -66,14 +66,14 @@ fn output_of_explain_matches_snapshots() {
         ],
         1,
     );
-    assert_output("explain_host", &["explain", "backend-0-1"], 0);
-    assert_output(
+    assert_output_matches_snapshot("explain_host", &["explain", "backend-0-1"], 0);
+    assert_output_matches_snapshot(
         "explain_unknown_resource",
         &["explain", "backend-0-1", "file[/etc/mesos/zkk]"],
         1,
     );
-    assert_output("explain_unknown", &["explain", "backend-0-1", "zookeper_ip"], 1);
-    assert_output(
+    assert_output_matches_snapshot("explain_unknown", &["explain", "backend-0-1", "zookeper_ip"], 1);
+    assert_output_matches_snapshot(
         "explain_attribute_json",
         &["explain", "backend-0-0", "is_mesos_master", "--format", "json"],
         0,
@@ -82,7 +82,7 @@ fn output_of_explain_matches_snapshots() {
 
 #[test]
 fn output_of_render_matches_snapshots() {
-    assert_output("render", &["render", "--limit", "backend-0-[0-1]"], 0);
+    assert_output_matches_snapshot("render", &["render", "--limit", "backend-0-[0-1]"], 0);
     let lab = Lab::new("stacki_mesos");
     lab.run(&["render", "-o", "{lab}/files"]).expect(0);
     assert_eq!(lab.read("files/backend-0-2/etc/mesos-slave/ip"), "10.1.255.252\n");
@@ -90,8 +90,8 @@ fn output_of_render_matches_snapshots() {
 
 #[test]
 fn output_of_graph_matches_snapshots() {
-    assert_output("graph_dot", &["graph", "--limit", "backend-0-0"], 0);
-    assert_output(
+    assert_output_matches_snapshot("graph_dot", &["graph", "--limit", "backend-0-0"], 0);
+    assert_output_matches_snapshot(
         "graph_mermaid",
         &["graph", "--as", "mermaid", "--limit", "backend-0-1"],
         0,
@@ -100,8 +100,8 @@ fn output_of_graph_matches_snapshots() {
 
 #[test]
 fn output_of_apply_matches_snapshots() {
-    assert_output("apply", &["apply", "--sandbox", "{lab}/hosts"], 0);
-    assert_output(
+    assert_output_matches_snapshot("apply", &["apply", "--sandbox", "{lab}/hosts"], 0);
+    assert_output_matches_snapshot(
         "apply_verbose",
         &["apply", "-v", "--sandbox", "{lab}/hosts", "--limit", "backend-0-1"],
         0,
@@ -128,9 +128,9 @@ fn output_of_apply_matches_snapshots() {
 
 #[test]
 fn help_and_usage_match_snapshots() {
-    assert_output("help", &["--help"], 0);
-    assert_output("usage_unknown_command", &["aply"], 1);
-    assert_output("usage_no_command", &[], 1);
+    assert_output_matches_snapshot("help", &["--help"], 0);
+    assert_output_matches_snapshot("usage_unknown_command", &["aply"], 1);
+    assert_output_matches_snapshot("usage_no_command", &[], 1);
 }
 
 #[test]

@@ -45,7 +45,7 @@ fn version_diff(from: Option<&str>, to: &str) -> Diff {
 }
 
 /// Returns which aspect of a planned change is unknown, and why. Panics unless `planned` is `Planned::Unknown`.
-fn doubt_and_reason(planned: &Planned) -> (Doubt, String) {
+fn unknown_aspect_and_reason(planned: &Planned) -> (Doubt, String) {
     match planned {
         Planned::Unknown { doubt, because, .. } => (*doubt, because.to_string()),
         planned => panic!("expected an unknown plan, found {planned:?}"),
@@ -178,11 +178,11 @@ fn changed_repository_makes_versions_unknown() {
     let plan = plan_first_host(&compiled, &host_with_repository());
     let source = "depends on the change of file[/etc/apt/sources.list.d/lab.list]";
     assert_eq!(
-        doubt_and_reason(find_planned(&plan, "package[nosuch]")),
+        unknown_aspect_and_reason(find_planned(&plan, "package[nosuch]")),
         (Doubt::Whether, source.to_owned())
     );
     assert_eq!(
-        doubt_and_reason(find_planned(&plan, "package[zookeeper]")),
+        unknown_aspect_and_reason(find_planned(&plan, "package[zookeeper]")),
         (Doubt::How, source.to_owned())
     );
     // `libzookeeper` is declared with a fixed version, so its plan is exact even though the repository changes.
@@ -202,7 +202,7 @@ fn plan_is_unknown_if_package_is_a_dependency() {
     assert_eq!(plan.transactions.len(), 2);
     let first = "depends on the change of package[zookeeperd]";
     assert_eq!(
-        doubt_and_reason(find_planned(&plan, "package[libzookeeper]")),
+        unknown_aspect_and_reason(find_planned(&plan, "package[libzookeeper]")),
         (Doubt::Whether, first.to_owned())
     );
     host.converge(&compiled.hosts[0]);
@@ -241,7 +241,7 @@ fn plan_is_unknown_for_contents_of_new_package() {
         "file[/srv/data]",
         "file[/etc/zookeeperd/old]",
     ] {
-        assert_eq!(doubt_and_reason(find_planned(&plan, id)), because, "{id}");
+        assert_eq!(unknown_aspect_and_reason(find_planned(&plan, id)), because, "{id}");
     }
     // No package provides `other.service`, so the plan predicts a failure.
     let missing = "unknown unit `other.service`: it does not exist on the host";
@@ -273,7 +273,10 @@ fn guard_result_is_unknown_if_dependency_changes() {
         .with_command(["convert"], 0);
     let plan = plan_first_host(&compiled, &system);
     let because = (Doubt::Whether, "depends on the change of file[/srv/input]".to_owned());
-    assert_eq!(doubt_and_reason(find_planned(&plan, "command[convert]")), because);
+    assert_eq!(
+        unknown_aspect_and_reason(find_planned(&plan, "command[convert]")),
+        because
+    );
     assert!(matches!(find_planned(&plan, "command[other]"), Planned::WouldChange(_)));
 }
 
@@ -434,7 +437,7 @@ fn service_plan_is_unknown_if_unit_file_is_new() {
     let plan = plan_first_host(&compiled, &FakeSystem::new());
     let first = "depends on the change of file[/etc/systemd/system/own.service]";
     assert_eq!(
-        doubt_and_reason(find_planned(&plan, "service[own]")),
+        unknown_aspect_and_reason(find_planned(&plan, "service[own]")),
         (Doubt::Whether, first.to_owned())
     );
     assert!(matches!(find_planned(&plan, "service[other]"), Planned::WouldChange(_)));

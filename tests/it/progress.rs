@@ -1,7 +1,7 @@
 //! Tests the output of runs in which hosts depend on each other. Covers waiting hosts, batches, unfinished work, and
 //! the status lines that are redrawn on a terminal.
 
-use crate::support::{Lab, ProgramOutput, assert_snapshot, example};
+use crate::support::{Lab, ProgramOutput, assert_snapshot, example_program_path};
 use mesos_iac::state::Hold;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -152,7 +152,7 @@ fn printed_command_continues_a_paused_update() {
         let mut shell = Command::new("bash");
         shell
             .args(["-c", &command])
-            .arg(example("coordinated"))
+            .arg(example_program_path("coordinated"))
             .current_dir(lab.path(""));
         let continued = ProgramOutput::new(&shell.output().unwrap(), "{lab}").expect(0);
         assert!(!continued.stdout.contains("left undone"), "{continued}");
@@ -186,7 +186,7 @@ fn update_on_terminal(kind: &str, rows: usize, columns: usize) -> String {
     script
         .args(["--quiet", "--return", "--command", &command, "/dev/null"])
         .envs([("TERM", kind), ("NO_COLOR", "1"), ("SHELL", "/bin/sh")])
-        .env("PROGRAM", example("coordinated"))
+        .env("PROGRAM", example_program_path("coordinated"))
         .current_dir(lab.path(""));
     ProgramOutput::new(&script.output().expect("cannot run `script`"), "{lab}")
         .expect(0)

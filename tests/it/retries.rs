@@ -66,7 +66,7 @@ fn host_with_running_service() -> FakeSystem {
     system
 }
 
-fn run(catalog: &Catalog, system: &dyn System, control: Control) -> (Summary, Vec<Event>) {
+fn apply_catalog(catalog: &Catalog, system: &dyn System, control: Control) -> (Summary, Vec<Event>) {
     let options = ConvergeOptions {
         control,
         ..ConvergeOptions::default()
@@ -78,7 +78,7 @@ fn run(catalog: &Catalog, system: &dyn System, control: Control) -> (Summary, Ve
     (summary, events)
 }
 
-fn retries(events: &[Event]) -> Vec<String> {
+fn format_retries(events: &[Event]) -> Vec<String> {
     let retries = events.iter().filter_map(|event| match event {
         Event::Retrying { id, nth, of, .. } => Some(format!("{id} {nth}/{of}")),
         _ => None,
@@ -99,8 +99,8 @@ fn failed_change_and_refresh_are_retried() {
     for (nth, retry) in [(1, "file[/etc/a.conf] 1/2"), (3, "service[a] 1/2")] {
         let system = host_with_running_service().with_file(&AbsPath::new("/run/late").unwrap(), "");
         let system = system.failing_at(nth);
-        let (summary, events) = run(&catalog(2, SHORT_PAUSE), &system, Control::new());
-        assert_eq!(retries(&events), [retry], "{events:#?}");
+        let (summary, events) = apply_catalog(&catalog(2, SHORT_PAUSE), &system, Control::new());
+        assert_eq!(format_retries(&events), [retry], "{events:#?}");
         assert!(summary.is_success(), "{summary:?}");
         assert_eq!(system.text("/etc/a.conf").as_deref(), Some("a\n"));
         assert!(events.iter().any(|event| matches!(
@@ -116,16 +116,16 @@ fn failed_change_and_refresh_are_retried() {
 #[test]
 fn nothing_is_retried_with_limit_zero() {
     let system = host_with_running_service().failing_at(1);
-    let (summary, events) = run(&catalog(0, SHORT_PAUSE), &system, Control::new());
-    assert!(retries(&events).is_empty());
+    let (summary, events) = apply_catalog(&catalog(0, SHORT_PAUSE), &system, Control::new());
+    assert!(format_retries(&events).is_empty());
     assert_eq!(summary.failed, 2, "{summary:?}");
 }
 
 #[test]
 fn resource_fails_after_its_last_retry() {
-    let (_, events) = run(&catalog(3, SHORT_PAUSE), &host_with_running_service(), Control::new());
+    let (_, events) = apply_catalog(&catalog(3, SHORT_PAUSE), &host_with_running_service(), Control::new());
     let late = "it.late[late]";
-    assert_eq!(retries(&events), [1, 2, 3].map(|nth| format!("{late} {nth}/3")));
+    assert_eq!(format_retries(&events), [1, 2, 3].map(|nth| format!("{late} {nth}/3")));
     assert!(matches!(outcome(&events, late), Outcome::Failed(reason) if reason.contains("is not up yet")));
     assert!(matches!(outcome(&events, "file[/etc/b.conf]"), Outcome::Skipped { .. }));
 }
@@ -142,7 +142,7 @@ fn stopped_run_does_not_wait_for_a_retry() {
     // A fake host normally skips the pause between attempts. As a side effect, `with_real_http` makes the fake host
     // count as a real one, so it does pause.
     let system = host_with_running_service().with_real_http();
-    let (summary, _) = run(&catalog(1, Duration::from_secs(600)), &system, control);
+    let (summary, _) = apply_catalog(&catalog(1, Duration::from_secs(600)), &system, control);
     thread.join().unwrap();
     assert!(
         summary.stopped && started.elapsed() < Duration::from_secs(60),
@@ -157,8 +157,8 @@ fn simulated_hosts_retry_without_a_pause() {
     let sandbox = Sandbox::open(directory.path(), &catalog, true).unwrap();
     for system in [&host_with_running_service() as &dyn System, &sandbox] {
         let started = Instant::now();
-        let (_, events) = run(&catalog, system, Control::new());
-        assert_eq!(retries(&events), ["it.late[late] 1/1"]);
+        let (_, events) = apply_catalog(&catalog, system, Control::new());
+        assert_eq!(format_retries(&events), ["it.late[late] 1/1"]);
         assert!(started.elapsed() < pause);
     }
 }

@@ -90,7 +90,7 @@ impl Declares for Proxy {
 }
 
 /// Fake cluster with the hosts `h1`, `h2` … behind the proxy host `lb`.
-struct Site {
+struct FakeSite {
     fake: FakeCluster,
     size: usize,
     front: RoleSettings,
@@ -106,7 +106,7 @@ fn site_definition(size: usize, front: RoleSettings, store: Option<RoleSettings>
     cluster.hosts(host("lb").role(Proxy)).hosts(servers).build().unwrap()
 }
 
-impl Site {
+impl FakeSite {
     fn new(size: usize, front: RoleSettings) -> Self {
         Self::with_store(size, front, None)
     }
@@ -171,7 +171,7 @@ fn last_turn_outcome(run: &FakeRun, host: &str) -> TurnOutcome {
 }
 
 #[track_caller]
-fn assert_stopped(run: &FakeRun, host: &str, text: &str) {
+fn assert_turn_stopped(run: &FakeRun, host: &str, text: &str) {
     let outcome = last_turn_outcome(run, host);
     assert!(
         matches!(&outcome, TurnOutcome::Stopped(reason) if reason.contains(text)),
@@ -182,7 +182,7 @@ fn assert_stopped(run: &FakeRun, host: &str, text: &str) {
 
 #[test]
 fn canary_precedes_larger_batches_as_planned() {
-    let mut site = Site::new(5, CANARY);
+    let mut site = FakeSite::new(5, CANARY);
     assert_eq!(format_batches(&site.set_version("2").plan()), "h1|h2 h3|h4 h5");
     assert_eq!(format_batches(&site.fake.apply()), "h1|h2 h3|h4 h5");
     let again = site.fake.apply();
@@ -196,7 +196,7 @@ fn drain_and_hooks_run_before_and_after_update() {
             .before_turn(file("/etc/away").content(""))
             .after_turn(file("/etc/away").absent())
     };
-    let run = Site::new(2, settings_with_update(steps))
+    let run = FakeSite::new(2, settings_with_update(steps))
         .set_version("2")
         .limit("h2")
         .apply();
@@ -213,7 +213,7 @@ fn drain_and_hooks_run_before_and_after_update() {
 #[test]
 fn leader_goes_last_even_in_an_ensemble_of_two() {
     for (size, expected) in [(1, "h1"), (2, "h2|h1"), (3, "h2|h3|h1")] {
-        let mut site = Site::new(size, QUORUM);
+        let mut site = FakeSite::new(size, QUORUM);
         site.write_file("h1", "/leader", "yes");
         assert_eq!(format_batches(&site.set_version("2").plan()), expected);
         assert_eq!(format_batches(&site.fake.apply()), expected);
@@ -222,15 +222,15 @@ fn leader_goes_last_even_in_an_ensemble_of_two() {
 
 #[test]
 fn broken_release_never_reaches_a_second_host() {
-    let mut site = Site::new(4, CANARY);
+    let mut site = FakeSite::new(4, CANARY);
     for _ in 0..2 {
         let run = site.set_version(BROKEN_VERSION).apply();
         assert_eq!([format_batches(&run), site.drained_hosts()], ["h1", "h1"]);
         assert!(run.failures()[0].contains("the health check did not pass within 2m"));
-        assert_stopped(&run, "h2", "the update of front failed on h1");
+        assert_turn_stopped(&run, "h2", "the update of front failed on h1");
     }
-    assert_stopped(&site.fake.limit("h2").apply(), "h2", "h1: unfinished update");
-    assert_stopped(&site.fake.disconnect("h1").apply(), "h2", "h1: unreachable");
+    assert_turn_stopped(&site.fake.limit("h2").apply(), "h2", "h1: unfinished update");
+    assert_turn_stopped(&site.fake.disconnect("h1").apply(), "h2", "h1: unreachable");
     assert_eq!(site.fake.limit("lb").apply().changes(), [""; 0]);
     assert_eq!(format_batches(&site.set_version("3").apply()), "h1|h2 h3|h4");
     assert_eq!(site.drained_hosts(), "");
@@ -240,7 +240,7 @@ fn broken_release_never_reaches_a_second_host() {
 fn interrupted_partial_update_resumes_safely() {
     for only in ["/etc/front", "service[front]", "role=front"] {
         for events in [0, 30, 40, 50, 60, 70] {
-            let mut site = Site::with_store(3, QUORUM, Some(ONE_AT_A_TIME));
+            let mut site = FakeSite::with_store(3, QUORUM, Some(ONE_AT_A_TIME));
             site.write_file("h1", "/leader", "yes");
             assert_eq!(format_batches(&site.set_version("2").only(only).plan()), "h2|h3|h1");
             let mut auditor = TurnChecker::default();
@@ -257,7 +257,7 @@ fn interrupted_partial_update_resumes_safely() {
 
 #[test]
 fn partial_runs_leave_a_broken_host_drained() {
-    let mut site = Site::with_store(3, ONE_AT_A_TIME, Some(ONE_AT_A_TIME));
+    let mut site = FakeSite::with_store(3, ONE_AT_A_TIME, Some(ONE_AT_A_TIME));
     for (only, turns) in [("role=front", "h1"), ("/etc/front", "h1"), ("role=front-proxy", "")] {
         let run = site.set_version(BROKEN_VERSION).only(only).apply();
         assert_eq!([format_batches(&run), site.drained_hosts()], [turns, "h1"], "{only}");
@@ -265,16 +265,16 @@ fn partial_runs_leave_a_broken_host_drained() {
     site.set_version("2").only("role=store").apply();
     assert_eq!(site.drained_hosts(), "h1");
     let other = site.fake.only("/etc/front").limit("h2").apply();
-    assert_stopped(&other, "h2", "h1: unfinished update");
+    assert_turn_stopped(&other, "h2", "h1: unfinished update");
     assert_eq!(format_batches(&site.fake.only("role=front").apply()), "h1|h2|h3");
     assert_eq!(site.drained_hosts(), "");
 }
 
 #[test]
 fn unhealthy_host_blocks_update_unless_allowed() {
-    let mut site = Site::new(3, ONE_AT_A_TIME);
+    let mut site = FakeSite::new(3, ONE_AT_A_TIME);
     site.write_file("h3", "/sick", "");
-    assert_stopped(&site.set_version("2").limit("h[1-2]").apply(), "h1", "h3: unhealthy");
+    assert_turn_stopped(&site.set_version("2").limit("h[1-2]").apply(), "h1", "h3: unhealthy");
     assert_eq!(
         format_batches(&site.fake.limit("h[1-2]").allow_down(1).apply()),
         "h1|h2"
@@ -284,26 +284,26 @@ fn unhealthy_host_blocks_update_unless_allowed() {
 #[test]
 fn allow_down_option_never_risks_the_quorum() {
     let run = |size| {
-        Site::new(size, QUORUM)
+        FakeSite::new(size, QUORUM)
             .set_version("2")
             .disconnect("h1")
             .allow_down(1)
             .apply()
     };
-    assert_stopped(&run(3), "h2", "would lose its quorum");
+    assert_turn_stopped(&run(3), "h2", "would lose its quorum");
     assert_eq!(format_batches(&run(5)), "h2|h3|h4|h5");
 }
 
 #[test]
 fn unhealthy_hosts_are_updated_first_one_by_one() {
-    let mut site = Site::new(3, ONE_AT_A_TIME);
+    let mut site = FakeSite::new(3, ONE_AT_A_TIME);
     site.write_file("h[2-3]", "/etc/front.works", "false");
     assert_eq!(format_batches(&site.set_version("2").apply()), "h2|h3|h1");
 }
 
 #[test]
 fn stopped_ensemble_starts_in_a_single_batch() {
-    let mut site = Site::new(3, QUORUM);
+    let mut site = FakeSite::new(3, QUORUM);
     for host in ["h1", "h2", "h3"] {
         stop_unit(&site.fake, host, "front.service");
     }
@@ -312,7 +312,7 @@ fn stopped_ensemble_starts_in_a_single_batch() {
 
 #[test]
 fn tolerated_failure_reduces_the_batch_size() {
-    let mut site = Site::new(3, TWO_AT_A_TIME);
+    let mut site = FakeSite::new(3, TWO_AT_A_TIME);
     site.write_file("h2", "/sick", "");
     assert_eq!(format_batches(&site.set_version("2").apply()), "h2");
     assert_eq!(format_batches(&site.fake.max_failures(1).apply()), "h2|h1|h3");
@@ -320,16 +320,16 @@ fn tolerated_failure_reduces_the_batch_size() {
 
 #[test]
 fn update_stops_after_too_many_failures() {
-    let mut site = Site::new(4, ONE_AT_A_TIME);
+    let mut site = FakeSite::new(4, ONE_AT_A_TIME);
     let run = site.set_version(BROKEN_VERSION).max_failures(1).allow_down(4).apply();
     assert_eq!([format_batches(&run), site.drained_hosts()], ["h1|h2", "h1 h2"]);
-    assert_stopped(&run, "h3", "the update of front failed on h[1-2]");
+    assert_turn_stopped(&run, "h3", "the update of front failed on h[1-2]");
 }
 
 #[test]
 fn pause_separates_the_batches() {
     const PAUSE: Duration = Duration::from_millis(200);
-    let mut site = Site::new(3, settings_with_update(|| RollingUpdate::one_at_a_time().pause(PAUSE)));
+    let mut site = FakeSite::new(3, settings_with_update(|| RollingUpdate::one_at_a_time().pause(PAUSE)));
     // A fake host normally skips the pause between batches. As a side effect, `with_real_http` makes the fake host
     // count as a real one, so it does pause.
     let fake = site.set_version("2").prepare("h*", FakeSystem::with_real_http);
@@ -384,12 +384,12 @@ fn rollout_of_a_role_sets_limit_and_health_check() {
     stop_unit(&fake, "h2", "gate.service");
     let run = fake.redefine(&cluster("3")).unwrap().apply();
     assert!(run.failures()[0].contains("gate.service is inactive"), "{run:?}");
-    assert_stopped(&run, "h1", "the update of described failed on h2");
+    assert_turn_stopped(&run, "h1", "the update of described failed on h2");
 }
 
 #[test]
 fn host_is_not_updated_if_its_drain_fails() {
-    let mut site = Site::new(2, ONE_AT_A_TIME);
+    let mut site = FakeSite::new(2, ONE_AT_A_TIME);
     let unreachable = site.set_version("2").disconnect("lb").apply();
     site.fake.prepare("lb", |system| system.failing_at(1));
     for run in [unreachable, site.fake.apply()] {
@@ -401,7 +401,7 @@ fn host_is_not_updated_if_its_drain_fails() {
 
 #[test]
 fn update_fails_if_drain_cannot_be_ended() {
-    let mut site = Site::new(1, ONE_AT_A_TIME);
+    let mut site = FakeSite::new(1, ONE_AT_A_TIME);
     // The load balancer `lb` drains `h1` with two changes: it writes a file and reloads its service. The third change
     // on `lb` is the first step of ending the drain, so make that change fail.
     let run = site
@@ -418,7 +418,7 @@ fn update_fails_if_drain_cannot_be_ended() {
 
 #[test]
 fn next_run_retries_reload_of_unselected_proxy() {
-    let mut site = Site::new(1, ONE_AT_A_TIME);
+    let mut site = FakeSite::new(1, ONE_AT_A_TIME);
     let fake = site.set_version("2").prepare("lb", |system| system.failing_at(4));
     assert!(!fake.limit("h1").apply().failures().is_empty());
     assert_eq!(
@@ -429,7 +429,7 @@ fn next_run_retries_reload_of_unselected_proxy() {
 
 #[test]
 fn peers_are_contacted_only_if_update_is_needed() {
-    let mut site = Site::new(2, ONE_AT_A_TIME);
+    let mut site = FakeSite::new(2, ONE_AT_A_TIME);
     assert_eq!(site.fake.limit("h1").apply().summary("h2"), None);
     assert!(site.set_version("2").limit("h1").apply().summary("h2").is_some());
 }
@@ -565,7 +565,7 @@ fn host_with_stopped_service_counts_as_unhealthy() {
     let mut fake = installed_cluster(&two_minimal_hosts(recipe, "1"));
     stop_unit(&fake, "h2", "app.service");
     fake.redefine(&two_minimal_hosts(recipe, "2")).unwrap();
-    assert_stopped(&fake.limit("h1").apply(), "h1", "h2: unhealthy");
+    assert_turn_stopped(&fake.limit("h1").apply(), "h1", "h2: unhealthy");
     assert_eq!(format_batches(&fake.apply()), "h2|h1");
 }
 
@@ -591,16 +591,16 @@ fn partly_installed_hosts_are_updated_one_by_one() {
 
 #[test]
 fn unfinished_role_is_updated_before_other_roles() {
-    let mut site = Site::with_store(2, AFTER_STORE, Some(ONE_AT_A_TIME));
+    let mut site = FakeSite::with_store(2, AFTER_STORE, Some(ONE_AT_A_TIME));
     site.set_version(BROKEN_VERSION).apply();
     site.front = ONE_AT_A_TIME;
-    assert_eq!(restarts(&site.set_version("2").apply())[0], "h1[store]");
+    assert_eq!(restarted_services(&site.set_version("2").apply())[0], "h1[store]");
 }
 
 #[test]
 fn pruning_is_done_one_host_at_a_time() {
     for version in ["1", "2"] {
-        let mut site = Site::new(
+        let mut site = FakeSite::new(
             2,
             RoleSettings {
                 extra: declare_shared_package,
@@ -659,7 +659,7 @@ fn saved_plan_can_be_paused_and_continued() {
 
 #[test]
 fn paused_update_continues_in_the_next_run() {
-    let mut site = Site::new(5, TWO_AT_A_TIME);
+    let mut site = FakeSite::new(5, TWO_AT_A_TIME);
     let run = site.set_version("2").pause_after(1).apply();
     assert_eq!([format_batches(&run), site.drained_hosts()], ["h1 h2", ""]);
     assert_eq!(last_turn_outcome(&run, "h3"), TurnOutcome::Paused);
@@ -669,21 +669,21 @@ fn paused_update_continues_in_the_next_run() {
 #[test]
 #[should_panic(expected = "invalid number of batches 0: expected 1 or more")]
 fn fake_cluster_rejects_pause_after_zero_batches() {
-    Site::new(1, ONE_AT_A_TIME).fake.pause_after(0);
+    FakeSite::new(1, ONE_AT_A_TIME).fake.pause_after(0);
 }
 
 fn declare_shared_package(cx: &mut Cx<'_>) {
     cx.add(package(format!("runtime-{}", cx.get(VERSION).unwrap())));
 }
 
-fn restarts(run: &FakeRun) -> Vec<String> {
+fn restarted_services(run: &FakeRun) -> Vec<String> {
     let restarts = run.changes().into_iter().filter(|line| line.contains("restart"));
     restarts.map(|line| line.replace(": restart of service", "")).collect()
 }
 
 #[test]
-fn plan_lists_roles_in_update_order() {
-    let run = Site::with_store(1, AFTER_STORE, Some(ONE_AT_A_TIME))
+fn plan_shows_roles_in_update_order() {
+    let run = FakeSite::with_store(1, AFTER_STORE, Some(ONE_AT_A_TIME))
         .set_version("2")
         .plan();
     let roles = run.events().iter().filter_map(|(_, event)| match event {
@@ -699,14 +699,14 @@ fn roles_with_a_shared_package_keep_their_order() {
         extra: declare_shared_package,
         ..recipe
     };
-    let mut site = Site::with_store(2, sharing(AFTER_STORE), Some(sharing(ONE_AT_A_TIME)));
+    let mut site = FakeSite::with_store(2, sharing(AFTER_STORE), Some(sharing(ONE_AT_A_TIME)));
     assert_eq!(
-        restarts(&site.set_version("2").apply()),
+        restarted_services(&site.set_version("2").apply()),
         ["h1[store]", "h2[store]", "h1[front]", "h2[front]"]
     );
     let run = site.set_version(BROKEN_VERSION).apply();
-    assert_eq!(restarts(&run), ["h1[store]"]);
-    assert_stopped(&run, "h1", "the update of store failed on h1");
+    assert_eq!(restarted_services(&run), ["h1[store]"]);
+    assert_turn_stopped(&run, "h1", "the update of store failed on h1");
 }
 
 #[test]
@@ -919,7 +919,7 @@ fn assert_update_survives_faults(size: usize, front: usize, store: Option<usize>
         extra: extras[index],
         ..QUORUM
     });
-    let mut site = Site::with_store(
+    let mut site = FakeSite::with_store(
         size,
         RoleSettings {
             extra: declare_shared_package,

@@ -152,7 +152,7 @@ fn apply_writes_nothing_outside_of_the_sandbox() {
 }
 
 #[test]
-fn invalid_machine_json_is_rejected_and_kept() {
+fn invalid_machine_json_is_not_overwritten() {
     for (text, reason) in [
         ("{", "EOF"),
         ("[]", "expected a JSON object with the number `format`"),
@@ -277,9 +277,9 @@ struct OverwritesStateThroughLink;
 fn sandbox_records_users_groups_and_modes() {
     #[derive(Role, Clone)]
     #[role(name = "site")]
-    struct Site;
+    struct FileWithOwner;
 
-    impl Declares for Site {
+    impl Declares for FileWithOwner {
         fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
             cx.add(group("web").gid(4000));
             cx.add(user("anna").group("web").home("/srv/anna"));
@@ -290,9 +290,9 @@ fn sandbox_records_users_groups_and_modes() {
     }
 
     let directory = tempfile::tempdir().unwrap();
-    let first = apply_role(directory.path(), Site);
+    let first = apply_role(directory.path(), FileWithOwner);
     assert!(first.contains("unchanged: 0, changed: 4, "), "{first}");
-    let again = apply_role(directory.path(), Site);
+    let again = apply_role(directory.path(), FileWithOwner);
     assert!(again.contains("unchanged: 4, changed: 0, "), "{again}");
     let model = std::fs::read_to_string(directory.path().join("a/.mesos-iac/machine.json")).unwrap();
     let model: serde_json::Value = serde_json::from_str(&model).unwrap();

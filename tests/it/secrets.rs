@@ -30,7 +30,7 @@ struct SecretAttributes {
 #[resource(file("/etc/db.conf").content(template!(source = "user = db\npassword = {{ password }}\n", SecretAttributes)))]
 struct WithSecret;
 
-fn compile_host() -> CompiledHost {
+fn compile_host_with_secret() -> CompiledHost {
     let cluster = Cluster::new("x").hosts(host("a").role(WithSecret)).build().unwrap();
     cluster.compile().unwrap().hosts.remove(0)
 }
@@ -41,7 +41,7 @@ fn secret_source() -> SecretSource {
 
 #[test]
 fn catalog_and_snapshot_show_only_secret_source() {
-    let host = compile_host();
+    let host = compile_host_with_secret();
     assert_eq!(
         host.catalog.secrets().unwrap().into_iter().collect::<Vec<_>>(),
         [secret_source()]
@@ -53,7 +53,7 @@ fn catalog_and_snapshot_show_only_secret_source() {
 
 #[test]
 fn events_do_not_contain_the_secret() {
-    let host = compile_host();
+    let host = compile_host_with_secret();
     let system = FakeSystem::new().with_secret(secret_source(), SECRET_VALUE);
     let redactor = Redactor::new(&BTreeMap::from([(
         secret_source(),
@@ -109,7 +109,7 @@ fn secret_in_old_file_content_is_redacted() {
 
 #[test]
 fn file_is_not_written_if_its_secret_is_missing() {
-    let host = compile_host();
+    let host = compile_host_with_secret();
     let system = FakeSystem::new();
     let summary = converge(
         &host.catalog,

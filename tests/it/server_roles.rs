@@ -9,7 +9,7 @@ use mesos_iac::system::FakeSystem;
 
 /// One entry per role: the role's name, its template files, and the line counts of the original files from which the
 /// role was ported. `docs/server-roles.md` lists the original files.
-const ROLES: [(&str, &[&str], &[usize]); 5] = [
+const PORTED_ROLES: [(&str, &[&str], &[usize]); 5] = [
     ("docker", &[], &[26, 6, 103, 55, 53, 27, 6]),
     (
         "postgresql",
@@ -42,7 +42,7 @@ fn count_code_lines(name: &str, comment: &str) -> usize {
 #[test]
 fn roles_are_at_most_half_as_long_as_originals() {
     let page = read_repository_file("docs/server-roles.md");
-    for (role, templates, files) in ROLES {
+    for (role, templates, files) in PORTED_ROLES {
         let source = read_repository_file(&format!("examples/server_roles/{role}.rs"));
         assert_eq!(source.matches(".j2\"").count(), templates.len(), "templates of {role}");
         let templates = templates

@@ -21,9 +21,9 @@ const PASSWORD: &str = "hunter {} '2";
 type DeclareFn = dyn Fn(&mut Cx<'_>) + Send + Sync;
 
 #[derive(Clone)]
-struct Declarations(Arc<DeclareFn>);
+struct SharedDeclareFn(Arc<DeclareFn>);
 
-impl PartialEq for Declarations {
+impl PartialEq for SharedDeclareFn {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
@@ -31,11 +31,11 @@ impl PartialEq for Declarations {
 
 #[derive(Role, Clone)]
 #[role(name = "declared-steps")]
-struct Steps {
-    declarations: Declarations,
+struct StepsRole {
+    declarations: SharedDeclareFn,
 }
 
-impl Declares for Steps {
+impl Declares for StepsRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         self.declarations.0(cx);
         Ok(())
@@ -43,8 +43,8 @@ impl Declares for Steps {
 }
 
 pub(crate) fn cluster(declare: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> ClusterBuilder {
-    let declarations = Declarations(Arc::new(declare));
-    Cluster::new("lab").hosts(host("a").role(Steps { declarations }))
+    let declarations = SharedDeclareFn(Arc::new(declare));
+    Cluster::new("lab").hosts(host("a").role(StepsRole { declarations }))
 }
 
 fn cluster_with(resource: impl Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
@@ -105,7 +105,7 @@ fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
 
 /// Starts an HTTP server and returns its address. The server answers each request with the next status and body in
 /// `responses`.
-fn serve(responses: &'static [(u16, &str)]) -> SocketAddr {
+fn start_http_server(responses: &'static [(u16, &str)]) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     std::thread::spawn(move || {
@@ -169,7 +169,7 @@ fn port_wait_detects_open_and_closed_ports() {
 
 #[test]
 fn http_wait_accepts_only_the_given_status() {
-    let address = serve(&[(200, ""), (401, "")]);
+    let address = start_http_server(&[(200, ""), (401, "")]);
     let wait = wait_for().http_status(format!("http://{address}"), 401);
     let mut has_waited = false;
     let outcomes = apply_with_wait_hook(
@@ -183,7 +183,7 @@ fn http_wait_accepts_only_the_given_status() {
 
 #[test]
 fn http_wait_needs_both_status_and_text() {
-    let address = serve(&[(503, "UP"), (200, "DOWN\r\n\x1b"), (503, ""), (200, "\u{feff}UP\r\n")]);
+    let address = start_http_server(&[(503, "UP"), (200, "DOWN\r\n\x1b"), (503, ""), (200, "\u{feff}UP\r\n")]);
     let wait = catalog(cluster_with(
         wait_for()
             .http(format!("http://{address}"))
@@ -457,10 +457,10 @@ fn hosts_with_rolling_roles_reboot_one_at_a_time() {
     }
     rolling_role!(Queue, "rebooted-queue");
     rolling_role!(Cache, "rebooted-cache");
-    let declarations = Declarations(Arc::new(|cx| {
+    let declarations = SharedDeclareFn(Arc::new(|cx| {
         cx.add(reboot().if_exists("/run/flag"));
     }));
-    let nodes = hosts("a[1-2]").role(Queue).role(Cache).role(Steps { declarations });
+    let nodes = hosts("a[1-2]").role(Queue).role(Cache).role(StepsRole { declarations });
     let mut fakes = FakeCluster::new(&Cluster::new("lab").hosts(nodes).build().unwrap()).unwrap();
     assert_eq!(fakes.apply().failures(), [""; 0]);
     fakes.prepare("*", |system| system.with_file(&AbsPath::new("/run/flag").unwrap(), ""));

@@ -12,7 +12,7 @@ pub(crate) fn repository() -> &'static Path {
 }
 
 /// Returns the path of an example program. The first call builds all examples, so that no test runs an outdated one.
-pub(crate) fn example(name: &str) -> PathBuf {
+pub(crate) fn example_program_path(name: &str) -> PathBuf {
     static EXAMPLES_DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
     let directory = EXAMPLES_DIRECTORY.get_or_init(|| {
         let built = Command::new(env!("CARGO"))
@@ -42,7 +42,7 @@ impl Lab {
     pub(crate) fn new(program: &str) -> Self {
         Self {
             directory: tempfile::tempdir().expect("cannot create a temporary directory"),
-            program: example(program),
+            program: example_program_path(program),
         }
     }
 

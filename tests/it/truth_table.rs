@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-const TABLE: &str = include_str!("../../mesos-iac/core/src/converge/refreshes.md");
+const TRUTH_TABLE: &str = include_str!("../../mesos-iac/core/src/converge/refreshes.md");
 
 /// Resource that writes a file. A test can make its `apply` or `refresh` fail by creating a marker file; see
 /// [`must_fail`].
@@ -79,9 +79,9 @@ impl Reload for TestFile {}
 impl Rerun for TestFile {}
 
 /// Declaration of a [`TestFile`]. The fields are the file's name and text.
-struct Declaration(&'static str, String);
+struct TestFileDeclaration(&'static str, String);
 
-impl Declare for Declaration {
+impl Declare for TestFileDeclaration {
     type Out = TestFile;
 
     fn identity(&self) -> Result<ResourceId> {
@@ -120,16 +120,16 @@ struct RefreshRole {
 
 impl Declares for RefreshRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let root = cx.add(Declaration("root", "root".into()));
-        let other = cx.add(Declaration("other", "other".into()));
-        let _apart = cx.add(Declaration("apart", "apart".into()));
-        let cause = Declaration("cause", self.text.into());
+        let root = cx.add(TestFileDeclaration("root", "root".into()));
+        let other = cx.add(TestFileDeclaration("other", "other".into()));
+        let _apart = cx.add(TestFileDeclaration("apart", "apart".into()));
+        let cause = TestFileDeclaration("cause", self.text.into());
         let cause = match self.refreshes_cause {
             true => cx.add(cause.restart_on(root)),
             false => cx.add(cause.after(root)),
         };
-        let target = Declaration("target", "target".into()).after(other);
-        let target: Declared<Declaration> = match self.relation.action {
+        let target = TestFileDeclaration("target", "target".into()).after(other);
+        let target: Declared<TestFileDeclaration> = match self.relation.action {
             RefreshAction::Restart => target.restart_on(cause),
             RefreshAction::Reload => target.reload_on(cause),
             RefreshAction::Rerun => target.rerun_on(cause),
@@ -388,9 +388,9 @@ fn run_row(row: &str, relation: RefreshKind) -> (String, String) {
     (first, host.run_to_the_end())
 }
 
-/// Parses the Markdown table in `TABLE`, and returns the cells of each row below the header.
+/// Parses the Markdown table in `TRUTH_TABLE`, and returns the cells of each row below the header.
 fn table_rows() -> Vec<[&'static str; 3]> {
-    let lines = TABLE.lines().filter(|line| line.starts_with('|')).skip(2);
+    let lines = TRUTH_TABLE.lines().filter(|line| line.starts_with('|')).skip(2);
     let cells = |line: &'static str| {
         let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
         cells.try_into().unwrap()
@@ -408,7 +408,7 @@ fn refresh_kinds() -> impl Iterator<Item = RefreshKind> {
 #[test]
 fn every_row_is_correct_for_all_refreshes() {
     let rows = table_rows();
-    assert!(rows.len() > 10, "no table found in {TABLE}");
+    assert!(rows.len() > 10, "no table found in {TRUTH_TABLE}");
     let mut wrong = Vec::new();
     println!(
         "truth-table: {} rows, each for {} relations",

@@ -12,9 +12,9 @@ use std::time::Duration;
 /// Role that makes every kind of revertible change, including changes that can lock out an operator.
 #[derive(Role, Clone)]
 #[role(name = "lockout")]
-struct Lockout;
+struct LockoutRole;
 
-impl Declares for Lockout {
+impl Declares for LockoutRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let config = cx.add(
             file("/etc/ssh/sshd_config")
@@ -49,7 +49,7 @@ fn host_before_run() -> FakeSystem {
 }
 
 fn catalog() -> Catalog {
-    let cluster = Cluster::new("x").hosts(host("a").role(Lockout)).build().unwrap();
+    let cluster = Cluster::new("x").hosts(host("a").role(LockoutRole)).build().unwrap();
     cluster.compile().unwrap().hosts.remove(0).catalog
 }
 
@@ -102,8 +102,8 @@ fn revertible_state(system: &FakeSystem) -> String {
 fn irreversible_changes_are_listed_in_the_plan() {
     #[derive(Role, Clone)]
     #[role(name = "lasting")]
-    struct Irreversible;
-    impl Declares for Irreversible {
+    struct IrreversibleChanges;
+    impl Declares for IrreversibleChanges {
         fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
             cx.add(user("mesos"));
             let conf = cx.add(file("/etc/conf").content("x\n"));
@@ -119,7 +119,7 @@ fn irreversible_changes_are_listed_in_the_plan() {
         }
     }
     let cluster = Cluster::new("x")
-        .hosts(host("a").role(Lockout).role(Irreversible))
+        .hosts(host("a").role(LockoutRole).role(IrreversibleChanges))
         .build();
     let catalog = cluster.unwrap().compile().unwrap().hosts.remove(0).catalog;
     let system = host_before_run().with_package("there", "1");

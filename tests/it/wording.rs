@@ -392,7 +392,7 @@ fn doubtful_wording_is_discouraged() {
 }
 
 #[test]
-fn counts_must_equal_the_maxima() {
+fn finding_counts_must_equal_the_maxima() {
     let files = ["top.md", "a/b/c/one.md", "a/b/c/d/two.md"];
     let findings: Vec<_> = files
         .iter()

@@ -248,7 +248,7 @@ impl Declares for Master {
 
 #[derive(Attributes)]
 #[attributes(prefix = "workloads")]
-struct Lab {
+struct AgentAttributes {
     /// Rack of the agent.
     #[attr(default = "r1")]
     rack: String,
@@ -260,8 +260,8 @@ struct Agent;
 
 impl Declares for Agent {
     fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
-        let rack: String = cx.get(Lab::RACK)?;
-        let view = AgentView::new(cx.name().as_str()).attribute(Lab::RACK.name(), &rack);
+        let rack: String = cx.get(AgentAttributes::RACK)?;
+        let view = AgentView::new(cx.name().as_str()).attribute(AgentAttributes::RACK.name(), &rack);
         cx.expose(view);
         Ok(())
     }
@@ -275,7 +275,7 @@ fn lab_cluster() -> ClusterBuilder {
     Cluster::new("lab")
         .hosts(hosts("master-[0-1]").role(Master))
         .hosts(hosts("agent-[0-2]").role(Agent))
-        .hosts_matching("agent-2", |host| host.set(Lab::RACK, "r2"))
+        .hosts_matching("agent-2", |host| host.set(AgentAttributes::RACK, "r2"))
 }
 
 fn app_with_fixed_port(id: &str) -> App {
@@ -333,7 +333,9 @@ fn conflicts_between_apps_are_rejected() {
         ),
         (
             "no agent with this value",
-            compile_errors(lab_cluster().workload(plain("/web").constraint(Constraint::cluster(Lab::RACK, "r3")))),
+            compile_errors(
+                lab_cluster().workload(plain("/web").constraint(Constraint::cluster(AgentAttributes::RACK, "r3"))),
+            ),
         ),
         (
             "no agent with this attribute",
@@ -342,7 +344,11 @@ fn conflicts_between_apps_are_rejected() {
         (
             "too many instances for the racks",
             compile_errors(
-                lab_cluster().workload(plain("/web").instances(3).constraint(Constraint::unique(Lab::RACK))),
+                lab_cluster().workload(
+                    plain("/web")
+                        .instances(3)
+                        .constraint(Constraint::unique(AgentAttributes::RACK)),
+                ),
             ),
         ),
         (
@@ -357,7 +363,7 @@ fn conflicts_between_apps_are_rejected() {
                 lab_cluster().workload(
                     plain("/web")
                         .instances(3)
-                        .constraint(Constraint::group_by(Lab::RACK, 3)),
+                        .constraint(Constraint::group_by(AgentAttributes::RACK, 3)),
                 ),
             ),
         ),
@@ -432,7 +438,7 @@ fn constraints_use_attributes_of_mesos_agents() {
     let with = |rack: &str| {
         let agent = host("agent-0")
             .addr("10.0.0.11")
-            .role(mesos.agent().attribute("rack", Lab::RACK));
+            .role(mesos.agent().attribute("rack", AgentAttributes::RACK));
         Cluster::new("lab")
             .hosts(host("master-0").role(Master))
             .hosts(agent)
@@ -453,7 +459,10 @@ fn apps_too_large_for_all_agents_are_rejected() {
     let zookeeper = "zk://10.0.0.1:2181/mesos".parse().unwrap();
     let mesos = Mesos::new(Version::new(1, 4, 0), MesosLayout::mesosphere()).zookeeper(zookeeper);
     let agent = |name: &'static str, address: &'static str, resources| {
-        let agent = mesos.agent().attribute("rack", Lab::RACK).resources(resources);
+        let agent = mesos
+            .agent()
+            .attribute("rack", AgentAttributes::RACK)
+            .resources(resources);
         host(name).addr(address).role(agent)
     };
     let with = |app: App| {
@@ -486,6 +495,6 @@ fn apps_too_large_for_all_agents_are_rejected() {
     );
     let unknown = host("agent-2")
         .addr("10.0.0.13")
-        .role(mesos.agent().attribute("rack", Lab::RACK));
+        .role(mesos.agent().attribute("rack", AgentAttributes::RACK));
     assert!(is_valid(with(app("/web").cpus(64.0)).hosts(unknown)));
 }

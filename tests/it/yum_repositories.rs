@@ -1,6 +1,6 @@
 //! Tests of yum repositories on fake hosts. For a test with the real dnf, see `tests/testbed/yum.rs`.
 
-use crate::compile::{compile, compile_errors, order};
+use crate::compile::{compile, compile_errors, resource_order};
 use mesos_iac::YumRepositoryBuilder;
 use mesos_iac::prelude::*;
 use mesos_iac::system::FakeSystem;
@@ -37,7 +37,7 @@ fn yum_repository_writes_definition_and_key() {
     assert_eq!(repository.key().unwrap().text().unwrap(), SIGNING_KEY);
     // The repository is set up before packages are installed.
     assert_eq!(
-        order(&compile(declare)),
+        resource_order(&compile(declare)),
         ["yum-repository[mesosphere]", "package[mesos]"]
     );
 

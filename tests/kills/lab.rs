@@ -139,11 +139,11 @@ impl Declare for DaemonBuilder {
 
 #[derive(Role, Clone)]
 #[role(name = "daemons")]
-struct Daemons {
+struct DaemonsRole {
     edition: Edition,
 }
 
-impl Declares for Daemons {
+impl Declares for DaemonsRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         for daemon in 0..DAEMON_COUNT {
             let directory = format!("/etc/daemon-{daemon}");
@@ -190,9 +190,9 @@ pub(crate) const RECOVERED_PREFIX: &str = "recovered ";
 
 /// Applies an edition to the simulated host at `root`. Uses a single thread, so that the system calls always occur in
 /// the same order.
-pub(crate) fn converge_at(root: &Path, edition: Edition) -> ExitCode {
+pub(crate) fn apply_edition(root: &Path, edition: Edition) -> ExitCode {
     let cluster = Cluster::new("kills")
-        .hosts(host("victim").addr("198.18.0.1").role(Daemons { edition }))
+        .hosts(host("victim").addr("198.18.0.1").role(DaemonsRole { edition }))
         .build()
         .unwrap();
     let compiled = cluster.compile().unwrap();

@@ -50,7 +50,7 @@ pub(crate) const DISK_SYSCALLS: [&str; 18] = [
 fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
-        ["converge", root, edition] => lab::converge_at(root.as_ref(), edition.parse().unwrap()),
+        ["converge", root, edition] => lab::apply_edition(root.as_ref(), edition.parse().unwrap()),
         // Any other arguments are options that Cargo passes to test programs. Ignore them and run all scenarios.
         _ => run_all_scenarios(),
     }

@@ -11,7 +11,7 @@ const PORT: Key<String> = Key::new("database_port");
 const AWAITS_SCHEMA: Key<bool> = Key::new("awaits_schema");
 /// If true, the app hosts have more than the app to update. The app also restarts when a certificate changes, the cache
 /// gets its own rolling update, and `ssh` restarts after both updates.
-const HAS_NEIGHBORS: Key<bool> = Key::new("has_neighbors");
+const HAS_EXTRA_UPDATES: Key<bool> = Key::new("has_neighbors");
 /// If true, `ssh` has two more restart triggers: a changed certificate, and the removal of a file from an exclusive
 /// directory.
 const HAS_EXTRA_SSH_TRIGGERS: Key<bool> = Key::new("has_ssh_extras");
@@ -86,7 +86,7 @@ impl Declares for App {
         cx.add(file("/etc/works").content((release != "broken").to_string()));
         let release = cx.add(file("/etc/release").content(format!("{release}\n")));
         let mut app = service("app").running().restart_on(release);
-        if cx.get(HAS_NEIGHBORS)? {
+        if cx.get(HAS_EXTRA_UPDATES)? {
             app = app.restart_on(resource::<File>("/etc/certificate"));
         }
         cx.add(app);
@@ -101,11 +101,11 @@ struct Cache;
 impl Declares for Cache {
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
         let update = RollingUpdate::one_at_a_time().after::<App>();
-        Ok(cx.get(HAS_NEIGHBORS)?.then_some(update))
+        Ok(cx.get(HAS_EXTRA_UPDATES)?.then_some(update))
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        if cx.get(HAS_NEIGHBORS)? {
+        if cx.get(HAS_EXTRA_UPDATES)? {
             let config = cx.add(file("/etc/cache").content("new"));
             cx.add(service("cache").running().restart_on(config));
         }
@@ -119,7 +119,7 @@ struct SshAccess;
 
 impl Declares for SshAccess {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        if cx.get(HAS_NEIGHBORS)? {
+        if cx.get(HAS_EXTRA_UPDATES)? {
             let certificate = cx.add(file("/etc/certificate").content("new"));
             let config = cx.add(file("/etc/sshd_config").content("new"));
             let mut ssh = service("ssh").running().restart_on(config).unless_anything_failed();
@@ -161,7 +161,7 @@ fn cluster() -> Result<Cluster> {
         .set(RELEASE, "1")
         .set(PORT, "5432")
         .set(AWAITS_SCHEMA, false)
-        .set(HAS_NEIGHBORS, false)
+        .set(HAS_EXTRA_UPDATES, false)
         .set(HAS_EXTRA_SSH_TRIGGERS, false)
         .hosts(host("lb").role(Balancer))
         .hosts(hosts("app-[1-4]").role(App).role(Greeting).role(Cache).role(SshAccess))

@@ -4,12 +4,12 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 /// An ssh-agent for a single test.
-pub(crate) struct Agent {
+pub(crate) struct SshAgent {
     pub(crate) socket: PathBuf,
     process: Child,
 }
 
-impl Agent {
+impl SshAgent {
     pub(crate) fn start(directory: &Path) -> Self {
         let socket = directory.join("agent");
         let process = Command::new("ssh-agent")
@@ -37,7 +37,7 @@ impl Agent {
     }
 }
 
-impl Drop for Agent {
+impl Drop for SshAgent {
     fn drop(&mut self) {
         self.process.kill().ok();
         self.process.wait().ok();

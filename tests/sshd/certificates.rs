@@ -7,16 +7,16 @@ use std::process::{Command, Stdio};
 use mesos_iac::transport::{Method, SshOptions};
 use tempfile::TempDir;
 
-use crate::agent::Agent;
-use crate::sshd::{METHODS, Sshd, current_user, generate_key, on_ssh_thread, try_connect};
+use crate::agent::SshAgent;
+use crate::sshd::{SSH_CLIENTS, Sshd, current_user, generate_key, on_ssh_thread, try_connect};
 
 /// A certificate authority and an SSH server. The server accepts only keys that this authority has certified.
-struct Authority {
+struct CertificateAuthority {
     directory: TempDir,
     sshd: Sshd,
 }
 
-impl Authority {
+impl CertificateAuthority {
     fn new() -> Self {
         let directory = TempDir::new().unwrap();
         let key = directory.path().join("authority");
@@ -52,11 +52,11 @@ impl Authority {
 
 #[test]
 fn certificate_beside_the_key_is_used() {
-    let authority = Authority::new();
+    let authority = CertificateAuthority::new();
     for kind in ["ed25519", "ecdsa", "rsa"] {
         let options = authority.options_with_key(&authority.issue_certified_key(kind, &[]));
         on_ssh_thread(async || {
-            for method in METHODS {
+            for method in SSH_CLIENTS {
                 let outcome = try_connect(method, &authority.sshd.target(), &options).await;
                 assert!(outcome.is_ok(), "{kind} {method:?}: {}", outcome.unwrap_err());
             }
@@ -66,8 +66,8 @@ fn certificate_beside_the_key_is_used() {
 
 #[test]
 fn encrypted_certified_key_uses_ssh_agent() {
-    let authority = Authority::new();
-    let agent = Agent::start(authority.directory.path());
+    let authority = CertificateAuthority::new();
+    let agent = SshAgent::start(authority.directory.path());
     for kind in ["ed25519", "ecdsa", "rsa"] {
         let key = authority.issue_certified_key(kind, &[]);
         agent.add_key(&key);
@@ -83,7 +83,7 @@ fn encrypted_certified_key_uses_ssh_agent() {
             ..authority.options_with_key(&key)
         };
         on_ssh_thread(async || {
-            for method in METHODS {
+            for method in SSH_CLIENTS {
                 let outcome = try_connect(method, &authority.sshd.target(), &options).await;
                 assert!(outcome.is_ok(), "{kind} {method:?}: {}", outcome.unwrap_err());
             }
@@ -93,7 +93,7 @@ fn encrypted_certified_key_uses_ssh_agent() {
 
 #[test]
 fn expired_certificate_is_named_in_error() {
-    let authority = Authority::new();
+    let authority = CertificateAuthority::new();
     let options = authority.options_with_key(&authority.issue_certified_key("ed25519", &["-V", "20200101:20200102"]));
     let error =
         on_ssh_thread(async || try_connect(Method::Libssh2, &authority.sshd.target(), &options).await).unwrap_err();

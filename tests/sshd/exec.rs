@@ -5,7 +5,7 @@ use std::time::Duration;
 use mesos_iac::transport::{Channel, ExitStatus, Method, Session, TransportError};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::sshd::{METHODS, Sshd, on_ssh_thread};
+use crate::sshd::{SSH_CLIENTS, Sshd, on_ssh_thread};
 
 const MEGABYTE: usize = 1 << 20;
 
@@ -28,7 +28,7 @@ async fn run(session: &Session, command: &str) -> (String, String, ExitStatus) {
 fn exec_returns_outputs_and_status() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = sshd.open_session(method).await;
             let (stdout, stderr, status) = run(&session, "echo out; echo err >&2; exit 3").await;
             assert_eq!((stdout.as_str(), stderr.as_str()), ("out\n", "err\n"), "{method:?}");
@@ -60,7 +60,7 @@ fn exec_reports_fatal_signal() {
 fn stdin_is_closed_by_shutdown_or_drop() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = sshd.open_session(method).await;
             let mut channel = session.exec("cat; echo end").await.unwrap();
             channel.stdin.write_all(b"in ").await.unwrap();
@@ -89,7 +89,7 @@ fn stdin_is_closed_by_shutdown_or_drop() {
 fn stdin_works_after_outputs_are_closed() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = sshd.open_session(method).await;
             let file = sshd.path(&format!("{method:?}"));
             let command = format!("exec >&- 2>&-; cat > {}; exit 4", file.display());
@@ -121,7 +121,7 @@ fn unread_input_does_not_block() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         let input = vec![b'x'; 20 << 20];
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = sshd.open_session(method).await;
             let channel = session.exec("echo done").await.unwrap();
             let captured = channel.capture(&input, MEGABYTE).await.unwrap();
@@ -137,7 +137,7 @@ fn unread_input_does_not_block() {
 fn concurrent_commands_get_their_own_outputs() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = std::rc::Rc::new(sshd.open_session(method).await);
             let rounds = if method == Method::Libssh2 { 12 } else { 1 };
             for round in 0..rounds {
@@ -166,7 +166,7 @@ fn concurrent_commands_get_their_own_outputs() {
 fn session_is_usable_after_channel_is_dropped() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = sshd.open_session(method).await;
             for command in ["yes", "cat", "sleep 30", "yes >&2", "cat /dev/zero | tee /dev/stderr"] {
                 let mut channel = session.exec(command).await.unwrap();
@@ -206,7 +206,7 @@ fn session_limit_is_reported() {
 fn channel_survives_dropped_session() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = sshd.open_session(method).await;
             let mut channel = session.exec("cat").await.unwrap();
             drop(session);
@@ -222,7 +222,7 @@ fn channel_survives_dropped_session() {
 
 #[test]
 fn host_crash_is_reported_as_lost_connection() {
-    for method in METHODS {
+    for method in SSH_CLIENTS {
         let mut sshd = Sshd::start();
         on_ssh_thread(async || {
             let session = sshd.open_session(method).await;
@@ -245,7 +245,7 @@ fn host_crash_is_reported_as_lost_connection() {
 fn invalid_commands_are_rejected() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = sshd.open_session(method).await;
             for command in ["", "a\0b"] {
                 let refused = session.exec(command).await.err().unwrap();
@@ -260,7 +260,7 @@ fn timeout_closes_stdin_of_the_command() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
         let second = Duration::from_secs(1);
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = sshd.open_session(method).await;
             let run = async |command: &str, time_out, grace| {
                 let channel = session.exec(command).await.unwrap();

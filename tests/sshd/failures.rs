@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use mesos_iac::transport::{Method, Session, SshOptions, Stage, Target, TransportError, scan_host_key};
 
-use crate::impostor::listen;
-use crate::sshd::{METHODS, Sshd, free_port, on_ssh_thread, try_connect};
+use crate::impostor::start_tcp_server;
+use crate::sshd::{SSH_CLIENTS, Sshd, free_port, on_ssh_thread, try_connect};
 
 fn options() -> SshOptions {
     SshOptions {
@@ -60,7 +60,7 @@ fn connection_error(method: Method, address: SocketAddr) -> TransportError {
 
 #[test]
 fn closed_port_is_reported() {
-    for method in METHODS {
+    for method in SSH_CLIENTS {
         let error = connection_error(method, ([127, 0, 0, 1], free_port()).into());
         assert_eq!(error.kind(), "connect", "{error}");
         assert!(error.to_string().contains("Connection refused"), "{error}");
@@ -70,12 +70,12 @@ fn closed_port_is_reported() {
 
 #[test]
 fn silent_server_times_out() {
-    let address = listen(|connection| {
+    let address = start_tcp_server(|connection| {
         thread::sleep(Duration::from_secs(60));
         drop(connection);
         Ok(())
     });
-    for method in METHODS {
+    for method in SSH_CLIENTS {
         let error = connection_error(method, address);
         let silent = matches!(
             error,
@@ -91,8 +91,8 @@ fn silent_server_times_out() {
 #[test]
 fn disconnect_during_handshake_is_reported() {
     for word in ["", "bye\n", "SSH-2.0-x\r\n", "SSH-2.0"] {
-        let address = listen(move |mut connection| connection.write_all(word.as_bytes()));
-        for method in METHODS {
+        let address = start_tcp_server(move |mut connection| connection.write_all(word.as_bytes()));
+        for method in SSH_CLIENTS {
             let error = connection_error(method, address);
             assert_eq!(error.kind(), "handshake", "{method:?}, {word:?}: {error}");
         }
@@ -109,7 +109,7 @@ fn other_protocols_are_reported() {
         "SSH-2.0-x\r\ngarbage",
     ] {
         for repeated in [false, true] {
-            let address = listen(move |mut connection| {
+            let address = start_tcp_server(move |mut connection| {
                 connection.write_all(word.as_bytes())?;
                 if !repeated {
                     return connection.read_exact(&mut vec![0; 100_000]);
@@ -129,7 +129,7 @@ fn other_protocols_are_reported() {
 #[test]
 fn unknown_host_name_is_reported() {
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let target = Target {
                 // A DNS label of 64 characters is invalid, so no DNS server is queried.
                 address: format!("{}.example", "x".repeat(64)),
@@ -158,7 +158,7 @@ fn missing_ssh_program_is_reported() {
 #[test]
 fn address_that_looks_like_an_option_is_rejected() {
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let target = Target {
                 address: "-oProxyCommand=touch /tmp/owned".to_owned(),
                 ..target_at(([127, 0, 0, 1], 22).into())
@@ -194,7 +194,7 @@ fn dropped_session_closes_hanging_connection() {
     let is_closed = Arc::new(AtomicBool::new(false));
     let closed = Arc::clone(&is_closed);
     // Start a proxy that forwards the login and then goes silent.
-    let address = listen(move |client| {
+    let address = start_tcp_server(move |client| {
         let upstream = std::net::TcpStream::connect(server)?;
         let (mut client_copy, mut server_copy) = (client.try_clone()?, upstream.try_clone()?);
         let open_until = Instant::now() + Duration::from_secs(2);

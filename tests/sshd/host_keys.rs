@@ -4,7 +4,7 @@ use std::fs;
 
 use mesos_iac::transport::{HostKeyError, Method, SshOptions, Target, TransportError, append, entry, scan_host_key};
 
-use crate::sshd::{METHODS, Sshd, on_ssh_thread, try_connect};
+use crate::sshd::{SSH_CLIENTS, Sshd, on_ssh_thread, try_connect};
 
 /// Returns a short label for the result of a connection attempt, such as `accepted` or `revoked`.
 fn describe_outcome(outcome: Result<(), TransportError>) -> &'static str {
@@ -23,7 +23,7 @@ fn describe_outcome(outcome: Result<(), TransportError>) -> &'static str {
 /// Connects with libssh2 and with OpenSSH, asserts that the outcomes are equal, and returns that outcome. Also asserts
 /// that no login is attempted if the host key is rejected.
 fn connect_with_both_clients(sshd: &Sshd, target: &Target, options: &SshOptions) -> &'static str {
-    let [first, second] = METHODS.map(|method| {
+    let [first, second] = SSH_CLIENTS.map(|method| {
         let before = sshd.log().matches("userauth-request").count();
         let outcome = describe_outcome(on_ssh_thread(async || try_connect(method, target, options).await));
         let after = sshd.log().matches("userauth-request").count();
@@ -167,7 +167,7 @@ fn host_key_error_includes_key_and_location() {
         let line = entry(&sshd.target(), &stranger.host_key("ed25519"));
         write_known_hosts(&sshd, &format!("# a comment\n{line}\n"));
         let place = format!("{}:2", sshd.path("known_hosts").display());
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let refused = try_connect(method, &sshd.target(), &sshd.options()).await.unwrap_err();
             let text = refused.to_string();
             assert!(text.contains(&known.fingerprint().to_string()), "{text}");
@@ -185,7 +185,7 @@ fn invalid_known_hosts_file_is_an_error() {
     let sshd = Sshd::start();
     sshd.trust("ed25519");
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let options = SshOptions {
                 known_hosts: vec![sshd.path("known_hosts"), "/".into()],
                 ..sshd.options()
@@ -195,7 +195,7 @@ fn invalid_known_hosts_file_is_an_error() {
         }
         let text = fs::read_to_string(sshd.path("known_hosts")).unwrap();
         write_known_hosts(&sshd, &format!("{text}@revoked * junk\n"));
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let error = try_connect(method, &sshd.target(), &sshd.options()).await.unwrap_err();
             assert_eq!(error.kind(), "known-hosts", "{error}");
         }
@@ -210,7 +210,7 @@ fn trusted_key_is_accepted() {
         assert_eq!(key, sshd.host_key("ed25519"));
         assert!(!sshd.log().contains("userauth-request"));
         assert!(append(&sshd.path("known_hosts"), &sshd.target(), &key).unwrap());
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             try_connect(method, &sshd.target(), &sshd.options()).await.unwrap();
         }
     });

@@ -9,7 +9,7 @@ use rustix::net::sockopt::set_socket_recv_buffer_size;
 
 /// Listens on a free port and returns its address. Calls `handle` on a new thread for each connection. The listener
 /// runs until the process ends.
-pub(crate) fn listen(handle: impl Fn(TcpStream) -> io::Result<()> + Clone + Send + 'static) -> SocketAddr {
+pub(crate) fn start_tcp_server(handle: impl Fn(TcpStream) -> io::Result<()> + Clone + Send + 'static) -> SocketAddr {
     serve(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap(), handle)
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use mesos_iac::transport::{Route, Target, TransportError, append};
 
-use crate::agent::Agent;
+use crate::agent::SshAgent;
 use crate::config::{Home, options, target};
 use crate::sshd::{Sshd, current_user, on_ssh_thread};
 
@@ -174,7 +174,7 @@ fn jump_host_timeout_also_fails_queued_hosts() {
 #[test]
 fn ssh_config_sets_agent_and_host_key_alias() {
     let sshd = Sshd::start();
-    let agent = Agent::start(&sshd.path(""));
+    let agent = SshAgent::start(&sshd.path(""));
     agent.add_key(&sshd.path("id_ed25519"));
     fs::remove_file(sshd.path("id_ed25519")).unwrap();
     fs::remove_file(sshd.path("id_ed25519.pub")).unwrap();

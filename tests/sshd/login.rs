@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use mesos_iac::transport::{Attempt, Method, Session, SshOptions, Target, TransportError};
 
-use crate::agent::Agent;
-use crate::sshd::{METHODS, Sshd, current_user, generate_key, generate_key_with, on_ssh_thread, try_connect};
+use crate::agent::SshAgent;
+use crate::sshd::{SSH_CLIENTS, Sshd, current_user, generate_key, generate_key_with, on_ssh_thread, try_connect};
 
 fn login_attempts(error: TransportError) -> Vec<Attempt> {
     match error {
@@ -41,7 +41,7 @@ fn all_key_types_and_formats_are_accepted() {
             ..sshd.options()
         };
         on_ssh_thread(async || {
-            for method in METHODS {
+            for method in SSH_CLIENTS {
                 let outcome = try_connect(method, &sshd.target(), &options).await;
                 assert!(
                     outcome.is_ok(),
@@ -63,7 +63,7 @@ fn login_error_includes_attempted_keys() {
         ..sshd.options()
     };
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let error = try_connect(method, &sshd.target(), &options).await.unwrap_err();
             assert!(
                 error.to_string().starts_with("cannot log in to testhost at 127.0.0.1:"),
@@ -87,7 +87,7 @@ fn encrypted_key_requires_ssh_agent() {
     let key = sshd.path("encrypted");
     generate_key("ed25519", &key);
     fs::copy(sshd.path("encrypted.pub"), sshd.path("authorized_keys")).unwrap();
-    let agent = Agent::start(sshd.path(".").as_path());
+    let agent = SshAgent::start(sshd.path(".").as_path());
     agent.add_key(&key);
     let status = Command::new("ssh-keygen")
         .args(["-q", "-p", "-P", "", "-N", "a passphrase", "-f"])
@@ -108,7 +108,7 @@ fn encrypted_key_requires_ssh_agent() {
             agent_socket: Some(agent.socket.clone()),
             ..alone
         };
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             try_connect(method, &sshd.target(), &with_agent).await.unwrap();
         }
     });
@@ -118,7 +118,7 @@ fn encrypted_key_requires_ssh_agent() {
 fn ssh_agent_works_without_key_files() {
     let sshd = Sshd::start();
     sshd.trust("ed25519");
-    let agent = Agent::start(sshd.path(".").as_path());
+    let agent = SshAgent::start(sshd.path(".").as_path());
     for kind in ["ed25519", "ecdsa", "rsa"] {
         generate_key(kind, &sshd.path(kind));
         agent.add_key(&sshd.path(kind));
@@ -131,7 +131,7 @@ fn ssh_agent_works_without_key_files() {
     for kind in ["ed25519", "ecdsa", "rsa"] {
         fs::copy(sshd.path(&format!("{kind}.pub")), sshd.path("authorized_keys")).unwrap();
         on_ssh_thread(async || {
-            for method in METHODS {
+            for method in SSH_CLIENTS {
                 try_connect(method, &sshd.target(), &options).await.unwrap();
             }
         });
@@ -142,7 +142,7 @@ fn ssh_agent_works_without_key_files() {
 fn other_agent_keys_do_not_prevent_login() {
     let sshd = Sshd::start_with_config("MaxAuthTries 3");
     sshd.trust("ed25519");
-    let agent = Agent::start(sshd.path(".").as_path());
+    let agent = SshAgent::start(sshd.path(".").as_path());
     for number in 0..8 {
         let key = sshd.path(&format!("other{number}"));
         generate_key("ed25519", &key);

@@ -12,7 +12,7 @@ use mesos_iac::transport::{
 use tempfile::TempDir;
 
 /// The two SSH clients that the transport can use.
-pub(crate) const METHODS: [Method; 2] = [Method::Libssh2, Method::OpenSsh];
+pub(crate) const SSH_CLIENTS: [Method; 2] = [Method::Libssh2, Method::OpenSsh];
 
 /// A running SSH server, which is stopped on drop. The current user can log in with the key `id_ed25519` from the
 /// server's directory.

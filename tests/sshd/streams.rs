@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::impostor::start_slow_proxy;
-use crate::sshd::{METHODS, Sshd, on_ssh_thread};
+use crate::sshd::{SSH_CLIENTS, Sshd, on_ssh_thread};
 
 const MEGABYTE: usize = 1 << 20;
 
@@ -67,7 +67,7 @@ fn large_streams_arrive_intact() {
     let data = random_bytes(20 * MEGABYTE, 1);
     std::fs::write(sshd.path("data"), &data).unwrap();
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = sshd.open_session(method).await;
             let down = session
                 .exec(&format!("cat {}", sshd.path("data").display()))
@@ -94,7 +94,7 @@ fn large_streams_arrive_intact() {
 fn large_stdout_and_stderr_are_captured() {
     let sshd = Sshd::start();
     on_ssh_thread(async || {
-        for method in METHODS {
+        for method in SSH_CLIENTS {
             let session = sshd.open_session(method).await;
             let command = "head -c 8000000 /dev/zero & head -c 9000000 /dev/zero >&2; wait";
             let captured = session

@@ -41,7 +41,7 @@ impl<'b> Host<'b> {
 
     /// Returns a copy of this host that runs the cluster program with an extra environment variable, such as a secret.
     #[allow(dead_code, reason = "not every suite has secrets")]
-    pub(crate) fn with_variable(&self, name: &'static str, value: &str) -> Self {
+    pub(crate) fn with_env_var(&self, name: &'static str, value: &str) -> Self {
         let program = self.program.clone().with_env_var(name, value);
         Self {
             program,

@@ -136,12 +136,12 @@ fn run_area_tests(host: &Host<'_>, tests: &[SelectedTest]) -> Vec<String> {
 
 /// Builds an example program and returns the path of a copy with its symbols stripped.
 pub(crate) fn build_stripped_program(example: &str) -> Result<PathBuf, String> {
-    build(example).and_then(strip)
+    build_example(example).and_then(create_stripped_copy)
 }
 
 /// Creates a stripped copy of the program and returns its path. A smaller file speeds up the tests: each run hashes the
 /// program, and uploads it to the hosts unless `cargo agent` has built a separate agent.
-fn strip(program: PathBuf) -> Result<PathBuf, String> {
+fn create_stripped_copy(program: PathBuf) -> Result<PathBuf, String> {
     let copy = program.with_extension("stripped");
     match Command::new("strip").arg("-o").args([&copy, &program]).status() {
         Ok(status) if status.success() => Ok(copy),
@@ -151,7 +151,7 @@ fn strip(program: PathBuf) -> Result<PathBuf, String> {
 
 /// Builds the example program and returns its path. If `MESOS_IAC_TESTBED_PROGRAM` is set, returns the path in that
 /// variable without building.
-fn build(example: &str) -> Result<PathBuf, String> {
+fn build_example(example: &str) -> Result<PathBuf, String> {
     if let Some(program) = std::env::var_os("MESOS_IAC_TESTBED_PROGRAM") {
         return std::fs::canonicalize(&program)
             .map_err(|error| format!("invalid MESOS_IAC_TESTBED_PROGRAM {}: {error}", program.display()));

@@ -27,9 +27,9 @@ pub(crate) fn host_name(host: &str) -> &str {
 }
 
 /// Path of `testbed.sh`.
-struct Script(PathBuf);
+struct TestbedScript(PathBuf);
 
-impl Script {
+impl TestbedScript {
     fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.0);
         command
@@ -60,7 +60,7 @@ impl Script {
 
 /// The testbed: a set of running test hosts, and a temporary directory for the files that tests write.
 pub(crate) struct Bed {
-    script: Script,
+    script: TestbedScript,
     scratch: TempDir,
     key: String,
     known_hosts: String,
@@ -75,7 +75,7 @@ impl Bed {
     /// `testbed.sh` fails, or one of the hosts already exists.
     pub(crate) fn create(hosts: &[&str]) -> Result<Self, String> {
         let names: Vec<&str> = hosts.iter().copied().map(host_name).collect();
-        let script = Script(repository().join("tests/testbed/testbed.sh"));
+        let script = TestbedScript(repository().join("tests/testbed/testbed.sh"));
         for line in script.run(&["list"])?.lines() {
             let name = line.split('\t').next().unwrap_or_default();
             if names.contains(&name) {
@@ -119,7 +119,7 @@ impl Bed {
     }
 
     /// Returns the path of the private key that every host accepts.
-    pub(crate) fn key(&self) -> &str {
+    pub(crate) fn private_key_path(&self) -> &str {
         &self.key
     }
 
@@ -135,11 +135,11 @@ impl Bed {
     /// Writes an inputs file with the addresses of these hosts and returns its path.
     pub(crate) fn write_inputs_file(&self, name: &str, hosts: &[&str]) -> String {
         let of_host = |host: &&str| format!("[host.{host}]\naddress = \"{}\"\n", self.address(host));
-        self.write(&format!("{name}.toml"), hosts.iter().map(of_host).collect::<String>())
+        self.write_temp_file(&format!("{name}.toml"), hosts.iter().map(of_host).collect::<String>())
     }
 
     /// Writes a file to the testbed's temporary directory and returns its path.
-    pub(crate) fn write(&self, name: &str, content: impl AsRef<[u8]>) -> String {
+    pub(crate) fn write_temp_file(&self, name: &str, content: impl AsRef<[u8]>) -> String {
         let path = self.path(name);
         std::fs::write(&path, content).unwrap();
         path.to_str().expect("the path is UTF-8").to_owned()
@@ -292,7 +292,7 @@ pub(crate) fn eventually(what: &str, limit: Duration, mut is_so: impl FnMut() ->
 struct Cleanup(Child);
 
 impl Cleanup {
-    fn start(script: &Script, names: &[&str]) -> Result<Self, String> {
+    fn start(script: &TestbedScript, names: &[&str]) -> Result<Self, String> {
         let child = Command::new("sh")
             .args(["-c", "cat; exec \"$0\" down \"$@\""])
             .arg(&script.0)

@@ -2,7 +2,7 @@
 
 use crate::bed::eventually;
 use crate::program::Program;
-use crate::suite::{LAB, Suite, TRANSPORTS};
+use crate::suite::{LAB_HOSTS, Suite, TRANSPORTS};
 use std::fmt::Write as _;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
@@ -21,7 +21,7 @@ const SECRET_PATTERN: &str = "canary-[efcs]";
 
 /// Script that prints every secret found in the arguments or environment of a process. It also lists every temporary
 /// file that other users can read.
-const CHECK_PROCESSES: &str = r"for process in /proc/[0-9]*; do
+const FIND_LEAKS_IN_PROCESSES: &str = r"for process in /proc/[0-9]*; do
     tr '\0' '\n' <$process/cmdline 2>/dev/null | grep -e 'canary-[efcs]' | grep -v grep
     tr '\0' '\n' <$process/environ 2>/dev/null | grep -e 'canary-[efcs]'
 done
@@ -32,19 +32,19 @@ true";
 
 /// Script that lists all core dumps. It also lists every log line or file that contains a secret, except for the file
 /// that is meant to hold the secrets.
-const FIND_LEAKS: &str = "journalctl --quiet --no-pager 2>/dev/null | grep -e 'canary-[efcs]'
+const FIND_LEAKS_IN_FILES: &str = "journalctl --quiet --no-pager 2>/dev/null | grep -e 'canary-[efcs]'
 grep -rl -e 'canary-[efcs]' /var /run /tmp /root /home /opt /usr/local /etc --exclude-dir=journal | grep -vx /etc/canary/all
 find / -xdev -type f '(' -name core -o -name 'core.[0-9]*' ')' -size +0
 true";
 
 pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
-    let host = LAB[9];
+    let host = LAB_HOSTS[9];
     let [environment, file, command] = SECRET_VALUES;
-    suite.bed.write("canary.secret", file);
-    suite.bed.write("canary.command", command);
+    suite.bed.write_temp_file("canary.secret", file);
+    suite.bed.write_temp_file("canary.command", command);
     let canary = Program::new(&suite.bed, &suite.builds.canary)
-        .with_options(["--inputs", &suite.bed.write_inputs_file("canary", &LAB)])
-        .agent(&suite.builds.agent)
+        .with_options(["--inputs", &suite.bed.write_inputs_file("canary", &LAB_HOSTS)])
+        .with_agent(&suite.builds.agent)
         .limit(&[host])
         .with_env_var("CANARY_ENVIRONMENT", environment);
     suite.bed.run_on(host, "rm -rf /var/lib/mesos-iac /etc/canary");
@@ -66,7 +66,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
                 let ran = thread::scope(|scope| {
                     let sampler = scope.spawn(|| {
                         while !is_over.load(Ordering::Relaxed) {
-                            assert_eq!(bed.run_on(host, CHECK_PROCESSES), "", "during {words:?}");
+                            assert_eq!(bed.run_on(host, FIND_LEAKS_IN_PROCESSES), "", "during {words:?}");
                             samples.fetch_add(1, Ordering::Relaxed);
                         }
                     });
@@ -107,7 +107,7 @@ pub(crate) fn secrets_appear_only_in_their_file(suite: &Suite) -> String {
     );
     canary.run(&["apply"], 0);
     assert_eq!(suite.bed.run_on(host, "stat -c %a /etc/canary/all"), "600\n");
-    assert_eq!(suite.bed.run_on(host, FIND_LEAKS), "");
+    assert_eq!(suite.bed.run_on(host, FIND_LEAKS_IN_FILES), "");
     assert!(
         printed.contains("it is«") || printed.contains("it is «"),
         "the redacted output of the command is missing:\n{printed}"
@@ -134,12 +134,12 @@ const DUMP_CORE: &str = "mkdir -p /run/canary && cd /run/canary && ulimit -c unl
                        ls core* && rm -r /run/canary";
 
 pub(crate) fn aborted_agent_leaves_no_core_dump(suite: &Suite) -> String {
-    let host = LAB[9];
-    suite.bed.write("canary.secret", SECRET_VALUES[1]);
-    suite.bed.write("canary.command", SECRET_VALUES[2]);
+    let host = LAB_HOSTS[9];
+    suite.bed.write_temp_file("canary.secret", SECRET_VALUES[1]);
+    suite.bed.write_temp_file("canary.command", SECRET_VALUES[2]);
     let canary = Program::new(&suite.bed, &suite.builds.canary)
-        .with_options(["--inputs", &suite.bed.write_inputs_file("canary", &LAB)])
-        .agent(&suite.builds.agent)
+        .with_options(["--inputs", &suite.bed.write_inputs_file("canary", &LAB_HOSTS)])
+        .with_agent(&suite.builds.agent)
         .limit(&[host])
         .with_env_var("CANARY_ENVIRONMENT", SECRET_VALUES[0]);
     let bed = &suite.bed;
@@ -169,7 +169,7 @@ pub(crate) fn aborted_agent_leaves_no_core_dump(suite: &Suite) -> String {
         assert_eq!(cores.split_whitespace().nth(4), Some("0"), "{limits}");
         assert!(bed.succeeds_on(host, "pkill -ABRT --full '[/]mesos-iac/agents/.* agent$'"));
         run.wait();
-        assert_eq!(bed.run_on(host, FIND_LEAKS), "");
+        assert_eq!(bed.run_on(host, FIND_LEAKS_IN_FILES), "");
         canary.run(&["apply"], 0);
         bed.run_on(host, "rm -f /etc/canary/all");
     }

@@ -1,6 +1,6 @@
 //! Tests of `run -- CMD` and `facts`.
 
-use crate::suite::{LAB, Suite, TRANSPORTS};
+use crate::suite::{LAB_HOSTS, Suite, TRANSPORTS};
 use serde_json::Value;
 
 /// Arguments that a shell would expand, split or unquote.
@@ -20,9 +20,9 @@ const SPECIAL_ARGUMENTS: [&str; 12] = [
 ];
 
 pub(crate) fn run_passes_arguments_without_a_shell(suite: &Suite) -> String {
-    let hosts = &LAB[1..4];
+    let hosts = &LAB_HOSTS[1..4];
     for transport in TRANSPORTS {
-        let lab = suite.lab().limit(hosts).with_transport(transport);
+        let lab = suite.lab_program().limit(hosts).with_transport(transport);
         let ran = lab.run(
             &[
                 "run",
@@ -86,10 +86,13 @@ pub(crate) fn run_passes_arguments_without_a_shell(suite: &Suite) -> String {
 pub(crate) fn facts_command_ignores_the_declared_os(suite: &Suite) -> String {
     // The definition declares Ubuntu for the host `foreign`. Give that host the address of a test host that runs
     // Debian.
-    let inputs = format!("[host.foreign]\naddress = \"{}\"\n", suite.bed.address(LAB[3]));
-    let inputs = suite.bed.write("facts.toml", inputs);
-    let (known, foreign) = (LAB[2], "foreign");
-    let lab = suite.lab().with_options(["--inputs", &inputs]).limit(&[known, foreign]);
+    let inputs = format!("[host.foreign]\naddress = \"{}\"\n", suite.bed.address(LAB_HOSTS[3]));
+    let inputs = suite.bed.write_temp_file("facts.toml", inputs);
+    let (known, foreign) = (LAB_HOSTS[2], "foreign");
+    let lab = suite
+        .lab_program()
+        .with_options(["--inputs", &inputs])
+        .limit(&[known, foreign]);
     suite.bed.run_on(known, "rm -rf /var/lib/mesos-iac/*.json");
     for transport in TRANSPORTS {
         let ran = lab.clone().with_transport(transport).run(&["facts"], 0);
@@ -106,7 +109,7 @@ pub(crate) fn facts_command_ignores_the_declared_os(suite: &Suite) -> String {
         assert_eq!((of(0, "host"), of(0, "hostname")), (known.to_owned(), known.to_owned()));
         assert_eq!(
             (of(1, "host"), of(1, "hostname")),
-            (foreign.to_owned(), LAB[3].to_owned())
+            (foreign.to_owned(), LAB_HOSTS[3].to_owned())
         );
         assert!(facts[1]["addresses"].as_array().is_some_and(|all| !all.is_empty()));
     }
@@ -114,7 +117,7 @@ pub(crate) fn facts_command_ignores_the_declared_os(suite: &Suite) -> String {
         !suite.bed.succeeds_on(known, "ls /var/lib/mesos-iac/*.json"),
         "`facts` wrote state files"
     );
-    let dead = suite.bed.disrupt("cut", "mend", LAB[3]);
+    let dead = suite.bed.disrupt("cut", "mend", LAB_HOSTS[3]);
     let ran = lab.run(&["facts", "--connect-timeout", "2s"], 5);
     ran.assert_output_contains("foreign  UNREACHABLE")
         .assert_output_contains(known);

@@ -2,25 +2,25 @@
 //! tables on first use. Static builds have crashed when several threads triggered that initialization at once.
 
 use crate::program::FinishedRun;
-use crate::suite::{LAB, Suite};
+use crate::suite::{LAB_HOSTS, Suite};
 use mesos_iac::fleet::Elf;
 use std::path::Path;
 
-const PROCESSES: usize = 10;
+const PROCESS_COUNT: usize = 10;
 
 /// Number of times that the test repeats. If a bug crashes one process in five, a single round of ten processes misses
 /// the bug 10 % of the time.
 const ROUNDS: usize = 5;
 
-/// Starts [`PROCESSES`] copies of `program` at once, and returns how many fail. Each copy connects to all hosts.
+/// Starts [`PROCESS_COUNT`] copies of `program` at once, and returns how many fail. Each copy connects to all hosts.
 fn count_failed_programs(suite: &Suite, program: &Path) -> usize {
     // Use a long timeout, because a hundred concurrent key exchanges are slow on a small machine.
     let lab = suite
-        .lab_with_executable(program)
-        .limit(&LAB)
+        .lab_program_with_executable(program)
+        .limit(&LAB_HOSTS)
         .with_options(["--connect-timeout", "60s"]);
-    let running: Vec<_> = (0..PROCESSES).map(|_| lab.start(&["run", "--", "true"])).collect();
-    let ended: Vec<FinishedRun> = running.into_iter().map(super::program::Running::wait).collect();
+    let running: Vec<_> = (0..PROCESS_COUNT).map(|_| lab.start(&["run", "--", "true"])).collect();
+    let ended: Vec<FinishedRun> = running.into_iter().map(super::program::RunningProgram::wait).collect();
     let crashed = ended.iter().filter(|ran| ran.status != Some(0));
     crashed
         .inspect(|ran| println!("  {:?}: {}{}", ran.status, ran.stdout, ran.stderr))
@@ -43,9 +43,9 @@ pub(crate) fn concurrent_first_connections_do_not_crash(suite: &Suite) -> String
     let dynamic_crashes = repeat(&suite.builds.lab);
     assert_eq!((static_crashes, dynamic_crashes), (0, 0));
     format!(
-        "{} concurrent first connections by {PROCESSES} processes, {ROUNDS} times: {static_crashes} of {all} processes crashed with \
+        "{} concurrent first connections by {PROCESS_COUNT} processes, {ROUNDS} times: {static_crashes} of {all} processes crashed with \
          the static build, {dynamic_crashes} with the dynamic one",
-        PROCESSES * LAB.len(),
-        all = PROCESSES * ROUNDS
+        PROCESS_COUNT * LAB_HOSTS.len(),
+        all = PROCESS_COUNT * ROUNDS
     )
 }

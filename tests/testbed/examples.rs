@@ -85,7 +85,7 @@ fn expected_master_arguments(stage: &Stage<'_>, host: &str, masters: &[&str; 3],
 /// Asserts that ZooKeeper on `host` runs with the default settings of the `ZooKeeper` role.
 fn assert_default_settings_are_used(stage: &Stage<'_>, host: &str, id: u8) {
     let own = format!("serverId={id}");
-    stage.assert_settings_are_used(
+    stage.assert_zookeeper_uses_settings(
         host,
         &[
             "clientPort=2181",
@@ -140,7 +140,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
             ("marathon", &[masters[0], masters[2], masters[1]]),
         ],
     );
-    stage.assert_unchanged();
+    stage.assert_apply_changes_nothing();
     for host in STORAGE_HOSTS {
         assert_eq!(stage.run_on(host, "cat /usr/share/mesos/fixture/version"), "0.22.0-1\n");
     }
@@ -182,7 +182,7 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     assert_eq!(stage.wait_for_leader(&masters), second);
     let known = stage.run_zookeeper_cli(first, "ls /");
     assert!(known.contains("before") && known.contains("meanwhile"), "{known}");
-    stage.assert_unchanged();
+    stage.assert_apply_changes_nothing();
     format!(
         "storage_profiles: {changed} changes on 7 hosts, then 0; upgrade: 10 changes and 10 restarts in order, then 0; after the ZooKeeper \
          leader lost power, a new one was elected after {:.0} s; the old one followed after its reboot; apply: 0",
@@ -198,9 +198,9 @@ const DISABLE_DOCKER_FORWARDING: &str = "mkdir -p /etc/docker && \
      echo '{\"ip-forward\": false, \"iptables\": false, \"bridge\": \"none\"}' >/etc/docker/daemon.json";
 
 /// A process that simulates Marathon's API on a host. It is killed on drop.
-struct MarathonApi(Child);
+struct FakeMarathonProcess(Child);
 
-impl MarathonApi {
+impl FakeMarathonProcess {
     fn start(bed: &Bed, host: &str, addr: &str) -> Self {
         let mut command = Command::new("nsenter");
         command
@@ -212,7 +212,7 @@ impl MarathonApi {
     }
 }
 
-impl Drop for MarathonApi {
+impl Drop for FakeMarathonProcess {
     fn drop(&mut self) {
         // Ignore errors: the process may already have exited.
         self.0.kill().ok();
@@ -281,14 +281,14 @@ pub(crate) fn ansible_mesos_is_updated_and_deploys_an_app(suite: &Suite) -> Stri
         .assert_output_contains("trying master-3")
         .assert_output_contains("Connection refused");
     let addr = format!("{}:8080", stage.address(masters[1]));
-    let api = MarathonApi::start(&suite.bed, stage.test_host(masters[1]), &addr);
+    let api = FakeMarathonProcess::start(&suite.bed, stage.test_host(masters[1]), &addr);
     eventually("Marathon's API", Duration::from_secs(10), || {
         let asked = stage.program.start(&["deploy", "--plan"]).wait();
         asked.stdout.contains("/www") && asked.status == Some(0)
     });
     deploy(&["--detailed-exitcode"], 2)
         .assert_output_contains("/www")
-        .assert_safe_output();
+        .assert_no_control_characters();
     deploy(&["--detailed-exitcode"], 0);
     drop(api);
     format!(
@@ -466,7 +466,7 @@ const SUPER_DIGEST: &str = "super:vj2Twc2lQjSrH72zpcKdVtrT1Pc=";
 /// Debian's ZooKeeper lacks the servlet API and cannot start that server.
 pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
     let stage = Stage::new(suite, "testbed_zookeeper", &ENSEMBLE_HOSTS)
-        .client_port(2281)
+        .with_zookeeper_client_port(2281)
         .with_env_var("ENSEMBLE_SUPER", SUPER_DIGEST);
     let (_, changed) = stage.converge();
     let voters = [ENSEMBLE_HOSTS[0], ENSEMBLE_HOSTS[1], ENSEMBLE_HOSTS[2]];
@@ -485,7 +485,7 @@ pub(crate) fn zookeeper_accepts_every_setting(suite: &Suite) -> String {
             "observer" => "peerType=1",
             _ => "peerType=0",
         };
-        stage.assert_settings_are_used(
+        stage.assert_zookeeper_uses_settings(
             host,
             &[
                 "clientPort=2281",
@@ -582,7 +582,7 @@ pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
     stage.program = stage
         .program
         .clone()
-        .with_options(["--inputs", &suite.bed.write("shop.toml", inputs)]);
+        .with_options(["--inputs", &suite.bed.write_temp_file("shop.toml", inputs)]);
     let (_, changed) = stage.converge();
 
     let page = |stage: &Stage<'_>| {
@@ -638,7 +638,7 @@ pub(crate) fn web_shop_upgrades_its_app(suite: &Suite) -> String {
         page(&stage).contains("shop 1.5.0")
     });
     assert_eq!(query_as_app(&stage, "SELECT item FROM orders"), "teapot\n");
-    stage.assert_unchanged();
+    stage.assert_apply_changes_nothing();
     format!(
         "{changed} changes on {} hosts; an upgrade changes 2 packages and restarts 2 services; 0 after a reboot",
         SHOP_HOSTS.len()

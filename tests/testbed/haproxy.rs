@@ -1,9 +1,9 @@
 //! Tests HAProxy with tasks from a simulated Marathon.
 
 use crate::bed::{Bed, eventually};
-use crate::marathon::{Answers, serve};
+use crate::marathon::{ResponseSettings, serve};
 use crate::program::Program;
-use crate::suite::{STAGE, Suite};
+use crate::suite::{STAGE_HOSTS, Suite};
 use std::cell::Cell;
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
@@ -30,19 +30,19 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Host on which HAProxy routes requests to apps by port.
-const BY_PORT_HOST: &str = STAGE[8];
+const PORT_ROUTING_HOST: &str = STAGE_HOSTS[8];
 
 /// Host on which HAProxy routes each request to an app by the request's `Host` header.
-const BY_NAME_HOST: &str = STAGE[9];
+const NAME_ROUTING_HOST: &str = STAGE_HOSTS[9];
 
 /// Simulates Marathon or its tasks until the process is killed.
-pub(crate) fn simulate(arguments: &[String]) -> ExitCode {
+pub(crate) fn simulate_marathon_or_tasks(arguments: &[String]) -> ExitCode {
     let listen = |port| TcpListener::bind((SUITE_ADDRESS, port)).unwrap();
     match arguments {
         [role, directory] if role == "marathon" => {
             let directory = directory.clone();
             let read = move |name: &str| std::fs::read_to_string(format!("{directory}/marathon-{name}")).ok();
-            serve(listen(8080), move || Answers {
+            serve(listen(8080), move || ResponseSettings {
                 tasks: read("tasks"),
                 apps: read("apps").unwrap_or_else(|| r#"{"apps":[]}"#.to_owned()),
                 leader: read("leader"),
@@ -93,7 +93,7 @@ impl Drop for Simulator {
 
 /// Replaces the task list of Marathon atomically.
 fn set_tasks(bed: &Bed, tasks: &str) {
-    let fresh = bed.write("marathon-tasks-new", tasks);
+    let fresh = bed.write_temp_file("marathon-tasks-new", tasks);
     std::fs::rename(&fresh, fresh.trim_end_matches("-new")).unwrap();
 }
 
@@ -142,13 +142,13 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
     let program = Program::new(bed, &suite.builds.haproxy)
         .with_options([
             "--inputs",
-            &bed.write_inputs_file("haproxy", &[BY_PORT_HOST, BY_NAME_HOST]),
+            &bed.write_inputs_file("haproxy", &[PORT_ROUTING_HOST, NAME_ROUTING_HOST]),
         ])
-        .agent(&suite.builds.agent);
-    for host in [BY_PORT_HOST, BY_NAME_HOST] {
+        .with_agent(&suite.builds.agent);
+    for host in [PORT_ROUTING_HOST, NAME_ROUTING_HOST] {
         bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
     }
-    let file = bed.write("marathon-leader", format!("{SUITE_ADDRESS}:8080"));
+    let file = bed.write_temp_file("marathon-leader", format!("{SUITE_ADDRESS}:8080"));
     let directory = Path::new(&file).parent().unwrap().to_str().unwrap();
     set_tasks(
         bed,
@@ -167,18 +167,18 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         |host: &str, port: u16, name: &str, expected: &[&str]| collect_answers(bed, host, port, name) == expected;
     let both = ["task 31000", "task 31001"];
     eventually("serving the first tasks", Duration::from_secs(30), || {
-        send_request(bed, BY_PORT_HOST, 80, "x").is_some_and(|answer| both.contains(&answer.as_str()))
-            && send_request(bed, BY_NAME_HOST, 80, name).is_some_and(|answer| both.contains(&answer.as_str()))
+        send_request(bed, PORT_ROUTING_HOST, 80, "x").is_some_and(|answer| both.contains(&answer.as_str()))
+            && send_request(bed, NAME_ROUTING_HOST, 80, name).is_some_and(|answer| both.contains(&answer.as_str()))
     });
-    assert!(serves(BY_PORT_HOST, 80, "whatever", &both));
-    assert!(serves(BY_PORT_HOST, 10001, "whatever", &["task 31002"]));
-    assert!(serves(BY_NAME_HOST, 80, name, &both));
-    assert!(serves(BY_NAME_HOST, 80, "WWW.example.com:8080", &both));
+    assert!(serves(PORT_ROUTING_HOST, 80, "whatever", &both));
+    assert!(serves(PORT_ROUTING_HOST, 10001, "whatever", &["task 31002"]));
+    assert!(serves(NAME_ROUTING_HOST, 80, name, &both));
+    assert!(serves(NAME_ROUTING_HOST, 80, "WWW.example.com:8080", &both));
     // HAProxy must route by the whole host name, so `www2` must not reach the app `www`.
-    assert!(serves(BY_NAME_HOST, 80, "www2.example.com", &["task 31002"]));
-    assert!(serves(BY_NAME_HOST, 80, "ww.example.com", &["503"]));
-    assert!(serves(BY_NAME_HOST, 80, "www.example.com.evil.org", &["503"]));
-    for host in [BY_PORT_HOST, BY_NAME_HOST] {
+    assert!(serves(NAME_ROUTING_HOST, 80, "www2.example.com", &["task 31002"]));
+    assert!(serves(NAME_ROUTING_HOST, 80, "ww.example.com", &["503"]));
+    assert!(serves(NAME_ROUTING_HOST, 80, "www.example.com.evil.org", &["503"]));
+    for host in [PORT_ROUTING_HOST, NAME_ROUTING_HOST] {
         let verify = "systemd-analyze verify /etc/systemd/system/mesos-iac-haproxy-bridge.* 2>&1";
         assert_eq!(bed.run_on(host, verify), "", "{host}");
     }
@@ -190,13 +190,13 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         &[task_line("www", 80, &[31003]), task_line("new", 10002, &[31004])].concat(),
     );
     eventually("serving the second task list", UPDATE_TIMEOUT, || {
-        send_request(bed, BY_PORT_HOST, 10002, "x").as_deref() == Some("task 31004")
-            && send_request(bed, BY_NAME_HOST, 80, "new.example.com").as_deref() == Some("task 31004")
+        send_request(bed, PORT_ROUTING_HOST, 10002, "x").as_deref() == Some("task 31004")
+            && send_request(bed, NAME_ROUTING_HOST, 80, "new.example.com").as_deref() == Some("task 31004")
     });
     let followed = began.elapsed();
-    assert!(serves(BY_PORT_HOST, 80, "x", &["task 31003"]));
+    assert!(serves(PORT_ROUTING_HOST, 80, "x", &["task 31003"]));
     assert_eq!(
-        send_request(bed, BY_PORT_HOST, 10001, "x"),
+        send_request(bed, PORT_ROUTING_HOST, 10001, "x"),
         None,
         "a removed app is still served"
     );
@@ -206,23 +206,30 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
 
     // HAProxy must keep the last task list while Marathon is stopped, has no leader or is still starting. The list must
     // also survive a reboot.
-    let kept = [BY_PORT_HOST, BY_NAME_HOST].map(&configuration);
+    let kept = [PORT_ROUTING_HOST, NAME_ROUTING_HOST].map(&configuration);
     let times = Cell::new(0);
     let assert_tasks_are_kept = |what: &str| {
         eventually(what, UPDATE_TIMEOUT * 2, || {
-            [BY_PORT_HOST, BY_NAME_HOST]
+            [PORT_ROUTING_HOST, NAME_ROUTING_HOST]
                 .iter()
                 .all(|host| exit_status_of_bridge(bed, host) == "3")
         });
         std::thread::sleep(UPDATE_INTERVAL);
-        assert_eq!([BY_PORT_HOST, BY_NAME_HOST].map(&configuration), kept, "{what}");
-        assert!(serves(BY_PORT_HOST, 10002, "x", &["task 31004"]), "{what}");
-        assert!(serves(BY_NAME_HOST, 80, "new.example.com", &["task 31004"]), "{what}");
+        assert_eq!(
+            [PORT_ROUTING_HOST, NAME_ROUTING_HOST].map(&configuration),
+            kept,
+            "{what}"
+        );
+        assert!(serves(PORT_ROUTING_HOST, 10002, "x", &["task 31004"]), "{what}");
+        assert!(
+            serves(NAME_ROUTING_HOST, 80, "new.example.com", &["task 31004"]),
+            "{what}"
+        );
         times.set(times.get() + 1);
     };
     drop(marathon);
     assert_tasks_are_kept("Marathon stopped");
-    bed.run_subcommand(&["reboot", BY_PORT_HOST]);
+    bed.run_subcommand(&["reboot", PORT_ROUTING_HOST]);
     assert_tasks_are_kept("reboot while Marathon is stopped");
     std::fs::remove_file(format!("{directory}/marathon-tasks")).unwrap();
     let _marathon = Simulator::start(bed, &["marathon", directory]);
@@ -240,17 +247,20 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         task_line("www", 80, &[31001]),
     ];
     bed.run_on(
-        BY_PORT_HOST,
+        PORT_ROUTING_HOST,
         "systemd-run --quiet --unit other --property=StandardInput=null /usr/sbin/sshd -D -p 5999",
     );
     set_tasks(bed, &hostile.concat());
-    bed.write("marathon-leader", format!("{SUITE_ADDRESS}:8080"));
+    bed.write_temp_file("marathon-leader", format!("{SUITE_ADDRESS}:8080"));
     eventually("serving the valid apps", UPDATE_TIMEOUT * 2, || {
-        serves(BY_PORT_HOST, 80, "x", &["task 31001"]) && serves(BY_NAME_HOST, 80, name, &["task 31001"])
+        serves(PORT_ROUTING_HOST, 80, "x", &["task 31001"]) && serves(NAME_ROUTING_HOST, 80, name, &["task 31001"])
     });
-    let now = configuration(BY_PORT_HOST);
+    let now = configuration(PORT_ROUTING_HOST);
     assert_eq!(now.matches("listen ").count(), 1, "{now}");
-    let journal = bed.run_on(BY_PORT_HOST, "journalctl --no-pager -o cat -u mesos-iac-haproxy-bridge");
+    let journal = bed.run_on(
+        PORT_ROUTING_HOST,
+        "journalctl --no-pager -o cat -u mesos-iac-haproxy-bridge",
+    );
     for message in [
         "not served: a b: invalid app name",
         "not served: ssh, port 22: lower than 80, the lowest served port",
@@ -261,19 +271,19 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
 
     // If a manual edit makes the configuration invalid, HAProxy keeps running with the previous configuration, and the
     // next `apply` reverts the edit.
-    bed.run_on(BY_PORT_HOST, "echo nonsense >>/etc/haproxy/haproxy.cfg");
+    bed.run_on(PORT_ROUTING_HOST, "echo nonsense >>/etc/haproxy/haproxy.cfg");
     set_tasks(bed, &task_line("www", 80, &[31002]));
     eventually("rejecting the configuration", UPDATE_TIMEOUT * 2, || {
-        exit_status_of_bridge(bed, BY_PORT_HOST) == "4"
+        exit_status_of_bridge(bed, PORT_ROUTING_HOST) == "4"
     });
-    assert_eq!(configuration(BY_PORT_HOST), now);
+    assert_eq!(configuration(PORT_ROUTING_HOST), now);
     // Stop the unit `other`, which occupies port 5999. Do this only now that the app `listener` is gone from the task
     // list. Any earlier, the bridge would have started to serve that app on the freed port.
-    bed.run_on(BY_PORT_HOST, "systemctl stop other");
-    assert!(serves(BY_PORT_HOST, 80, "x", &["task 31001"]));
+    bed.run_on(PORT_ROUTING_HOST, "systemctl stop other");
+    assert!(serves(PORT_ROUTING_HOST, 80, "x", &["task 31001"]));
     program.run(&["apply"], 0);
     eventually("serving tasks after the edit was reverted", UPDATE_TIMEOUT * 2, || {
-        serves(BY_PORT_HOST, 80, "x", &["task 31002"])
+        serves(PORT_ROUTING_HOST, 80, "x", &["task 31002"])
     });
     program.run(&["apply", "--detailed-exitcode"], 0);
     format!(

@@ -2,20 +2,20 @@
 //! that the output cannot control the terminal.
 
 use crate::program::Program;
-use crate::suite::{LAB, Suite, TRANSPORTS};
+use crate::suite::{LAB_HOSTS, Suite, TRANSPORTS};
 use mesos_iac::agent::{Frame, GREETING, PROTOCOL, encode};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-const HOST: &str = LAB[8];
+const HOST: &str = LAB_HOSTS[8];
 
 /// Control characters that clear the screen, set the window title, reverse the text direction, and return to the start
 /// of the line.
-const ESCAPES: &str = "\u{1b}[2J\u{1b}]0;owned\u{7}\u{9b}31m\u{202e}\r";
+const CONTROL_CHARACTERS: &str = "\u{1b}[2J\u{1b}]0;owned\u{7}\u{9b}31m\u{202e}\r";
 
 /// Returns the cluster program, limited to the host on which these tests replace the agent.
 fn program_for_host(suite: &Suite) -> Program<'_> {
-    suite.lab().limit(&[HOST])
+    suite.lab_program().limit(&[HOST])
 }
 
 /// Replaces the agent on the host with a shell script.
@@ -58,12 +58,12 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
                 "it uses protocol version {other}, but this program uses version {PROTOCOL}"
             ))
             .assert_output_contains("from the same release of mesos-iac")
-            .assert_safe_output();
+            .assert_no_control_characters();
     }
     // Simulate an agent whose first message has a type that this release does not know.
     install_fake_agent(
         suite,
-        &encode_frames(&[json!({ "Salutation": { "protocol": other, "text": ESCAPES } })]),
+        &encode_frames(&[json!({ "Salutation": { "protocol": other, "text": CONTROL_CHARACTERS } })]),
     );
     for transport in TRANSPORTS {
         program_for_host(suite)
@@ -71,7 +71,7 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
             .run(&["apply"], 5)
             .assert_output_contains("invalid response from the host")
             .assert_output_contains("Salutation")
-            .assert_safe_output();
+            .assert_no_control_characters();
     }
     format!(
         "an agent of protocol {other}: exit 4 over both transports, with a hint; one with an unknown message: exit 5"
@@ -79,7 +79,7 @@ pub(crate) fn other_agent_protocol_is_rejected(suite: &Suite) -> String {
 }
 
 pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> String {
-    let text = format!("{ESCAPES} not an agent");
+    let text = format!("{CONTROL_CHARACTERS} not an agent");
     suite.bed.write_file(HOST, "/root/garbage", "600", text.as_bytes());
     let mut shown = 0;
     let mut expect = |what: &str| {
@@ -90,7 +90,9 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> Str
                 .with_options(["--silence", "3s"])
                 .start(&["apply"])
                 .wait_at_most(Duration::from_secs(9));
-            ran.expect(5).assert_output_contains(what).assert_safe_output();
+            ran.expect(5)
+                .assert_output_contains(what)
+                .assert_no_control_characters();
         }
         shown += 1;
     };
@@ -120,20 +122,20 @@ pub(crate) fn invalid_agent_output_is_reported_and_escaped(suite: &Suite) -> Str
 
 pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
     let id = |key: &str| json!({ "kind": "core.file", "key": key });
-    let diff = json!({ "changes": [{ "property": ESCAPES, "from": { "Text": format!("{ESCAPES}\n") }, "to": { "Value": ESCAPES } }] });
-    let facts = json!({ "hostname": ESCAPES, "os": { "id": ESCAPES, "version": null }, "arch": ESCAPES, "addresses": [], "init": ESCAPES });
-    let welcome = json!({ "Welcome": { "version": ESCAPES, "facts": facts } });
+    let diff = json!({ "changes": [{ "property": CONTROL_CHARACTERS, "from": { "Text": format!("{CONTROL_CHARACTERS}\n") }, "to": { "Value": CONTROL_CHARACTERS } }] });
+    let facts = json!({ "hostname": CONTROL_CHARACTERS, "os": { "id": CONTROL_CHARACTERS, "version": null }, "arch": CONTROL_CHARACTERS, "addresses": [], "init": CONTROL_CHARACTERS });
+    let welcome = json!({ "Welcome": { "version": CONTROL_CHARACTERS, "facts": facts } });
     let finished = |outcome: Value| json!({ "Event": { "ResourceFinished": { "id": id("/etc/lab/greeting"), "outcome": outcome, "cause": null, "milliseconds": 0 } } });
     let summary = json!({ "Event": { "RunFinished": { "unchanged": 0, "changed": 1, "out_of_bounds": 0, "unknown": 0, "failed": 1, "skipped": 0,
         "pruned": 0, "refreshed": 0, "refreshes_failed": 0, "refreshes_owed": 0, "stopped": false } } });
     let events = [
         welcome.clone(),
-        json!({ "Event": { "Noted": ESCAPES } }),
+        json!({ "Event": { "Noted": CONTROL_CHARACTERS } }),
         finished(json!({ "Changed": diff })),
-        finished(json!({ "Failed": ESCAPES })),
-        finished(json!({ "Unknown": ESCAPES })),
-        json!({ "Event": { "OrphanFinished": { "id": id("/z"), "ownership": "Adopted", "outcome": { "Released": ESCAPES } } } }),
-        json!({ "Event": { "RefreshFinished": { "target": id("/x"), "action": "Restart", "because": [id("/y")], "is_recovered": false, "outcome": { "Failed": ESCAPES } } } }),
+        finished(json!({ "Failed": CONTROL_CHARACTERS })),
+        finished(json!({ "Unknown": CONTROL_CHARACTERS })),
+        json!({ "Event": { "OrphanFinished": { "id": id("/z"), "ownership": "Adopted", "outcome": { "Released": CONTROL_CHARACTERS } } } }),
+        json!({ "Event": { "RefreshFinished": { "target": id("/x"), "action": "Restart", "because": [id("/y")], "is_recovered": false, "outcome": { "Failed": CONTROL_CHARACTERS } } } }),
         summary.clone(),
     ];
     install_fake_agent(suite, &encode_frames(&events));
@@ -141,15 +143,15 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         .with_options(["-v"])
         .run(&["apply"], 4)
         .assert_output_contains("owned")
-        .assert_safe_output();
+        .assert_no_control_characters();
 
     let plan = json!({ "resources": [
         { "id": id("/etc/lab/greeting"), "planned": { "WouldChange": diff }, "cause": null },
-        { "id": id("/etc/lab/other"), "planned": { "Failed": ESCAPES }, "cause": null },
-        { "id": id("/etc/lab/third"), "planned": { "Unknown": { "doubt": "How", "because": { "Unknowable": ESCAPES }, "as_it_stands": null } }, "cause": null },
-    ], "transactions": [{ "of": [id("/etc/lab/x")], "along": [{ "name": ESCAPES, "from": null, "to": ESCAPES }], "unknown": ESCAPES }],
-        "refreshes": [], "orphans": [{ "id": id("/etc/lab/orphan"), "ownership": "Created", "removal": { "Failed": ESCAPES } }],
-        "generation": 1, "applied": ESCAPES });
+        { "id": id("/etc/lab/other"), "planned": { "Failed": CONTROL_CHARACTERS }, "cause": null },
+        { "id": id("/etc/lab/third"), "planned": { "Unknown": { "doubt": "How", "because": { "Unknowable": CONTROL_CHARACTERS }, "as_it_stands": null } }, "cause": null },
+    ], "transactions": [{ "of": [id("/etc/lab/x")], "along": [{ "name": CONTROL_CHARACTERS, "from": null, "to": CONTROL_CHARACTERS }], "unknown": CONTROL_CHARACTERS }],
+        "refreshes": [], "orphans": [{ "id": id("/etc/lab/orphan"), "ownership": "Created", "removal": { "Failed": CONTROL_CHARACTERS } }],
+        "generation": 1, "applied": CONTROL_CHARACTERS });
     install_fake_agent(
         suite,
         &encode_frames(&[welcome.clone(), json!({ "Event": { "Planned": plan } })]),
@@ -158,33 +160,36 @@ pub(crate) fn agent_messages_are_escaped(suite: &Suite) -> String {
         .with_options(["-v"])
         .run(&["plan"], 4)
         .assert_output_contains("owned")
-        .assert_safe_output();
+        .assert_no_control_characters();
 
     // If the agent refuses the run, the text of its refusal must be escaped too.
-    install_fake_agent(suite, &encode_frames(&[json!({ "Refused": { "Kinds": ESCAPES } })]));
+    install_fake_agent(
+        suite,
+        &encode_frames(&[json!({ "Refused": { "Kinds": CONTROL_CHARACTERS } })]),
+    );
     program_for_host(suite)
         .run(&["apply"], 4)
         .assert_output_contains("owned")
-        .assert_safe_output();
+        .assert_no_control_characters();
 
     install_fake_agent(
         suite,
         &encode_frames(&[
-            json!({ "Refused": { "Plan": [{ "id": id("/x"), "planned": [ESCAPES], "now": [ESCAPES] }] } }),
+            json!({ "Refused": { "Plan": [{ "id": id("/x"), "planned": [CONTROL_CHARACTERS], "now": [CONTROL_CHARACTERS] }] } }),
         ]),
     );
     program_for_host(suite)
         .run(&["apply"], 4)
         .assert_output_contains("owned")
-        .assert_safe_output();
+        .assert_no_control_characters();
 
     // Make the agent report resource names that contain control characters. No valid definition can have such names.
-    for key in [ESCAPES, "/etc/\u{1b}[2J", "/etc/\u{202e}x"] {
+    for key in [CONTROL_CHARACTERS, "/etc/\u{1b}[2J", "/etc/\u{202e}x"] {
         let named = json!({ "Event": { "ResourceFinished": { "id": id(key), "outcome": "NoChange", "cause": null, "milliseconds": 0 } } });
         install_fake_agent(suite, &encode_frames(&[welcome.clone(), named, summary.clone()]));
         let ran = program_for_host(suite).with_options(["-v"]).start(&["apply"]).wait();
         assert!(matches!(ran.status, Some(4 | 5)), "{:?}", ran.status);
-        ran.assert_safe_output();
+        ran.assert_no_control_characters();
     }
     "reports, plans, rejections and names with escape sequences: none is printed".to_owned()
 }

@@ -1,7 +1,7 @@
 //! Tests of the cluster `examples/stacki_mesos.rs` on five hosts.
 
 use crate::bed::eventually;
-use crate::suite::{STACKI, Suite};
+use crate::suite::{STACKI_HOSTS, Suite};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ for unit in mesos-master mesos-slave marathon zookeeper; do
 done"#;
 
 fn expected_state(suite: &Suite, host: &str, cluster: &str) -> String {
-    let (zookeeper, address) = (suite.bed.address(STACKI[0]), suite.bed.address(host));
-    if host == STACKI[0] {
+    let (zookeeper, address) = (suite.bed.address(STACKI_HOSTS[0]), suite.bed.address(host));
+    if host == STACKI_HOSTS[0] {
         format!(
             "/run/mesos-fixture/marathon.argv\n  --zk\n  zk://{zookeeper}:2181/marathon\n  --master\n  zk://{zookeeper}:2181/mesos\n\
              /run/mesos-fixture/mesos-master.argv\n  --zk=zk://{zookeeper}:2181/mesos\n  --port=5050\n  --log_dir=/var/log/mesos\n  \
@@ -43,7 +43,7 @@ fn expected_state(suite: &Suite, host: &str, cluster: &str) -> String {
 /// Asserts that every host has exactly the expected state, and that ZooKeeper answers.
 #[track_caller]
 fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
-    for host in STACKI {
+    for host in STACKI_HOSTS {
         let expected = expected_state(suite, host, cluster);
         let mut state = String::new();
         // Poll, because a daemon may record its arguments a moment after systemd reports the daemon as active.
@@ -58,11 +58,11 @@ fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
     }
     let ask = format!(
         "exec bash -c 'exec 3<>/dev/tcp/{}/2181 && echo srvr >&3 && timeout 5 cat <&3' | grep -q '^Mode: standalone'",
-        suite.bed.address(STACKI[0])
+        suite.bed.address(STACKI_HOSTS[0])
     );
     // Query ZooKeeper from a different host, because the Mesos slaves must reach it over the network.
     eventually("ZooKeeper answers", Duration::from_secs(60), || {
-        suite.bed.succeeds_on(STACKI[1], &ask)
+        suite.bed.succeeds_on(STACKI_HOSTS[1], &ask)
     });
 }
 
@@ -70,7 +70,7 @@ fn assert_cluster_is_up(suite: &Suite, cluster: &str) {
 #[track_caller]
 fn assert_nothing_to_do(suite: &Suite, transport: (&str, &str)) -> u64 {
     let report = suite
-        .stacki()
+        .stacki_program()
         .with_transport(transport)
         .run_and_parse_report(&["apply", "--detailed-exitcode"], 0);
     assert_eq!(
@@ -79,7 +79,7 @@ fn assert_nothing_to_do(suite: &Suite, transport: (&str, &str)) -> u64 {
             report.summary_number("refreshes"),
             report.results_by_host().len()
         ),
-        (0, 0, STACKI.len())
+        (0, 0, STACKI_HOSTS.len())
     );
     report.summary_number("unchanged")
 }
@@ -87,7 +87,7 @@ fn assert_nothing_to_do(suite: &Suite, transport: (&str, &str)) -> u64 {
 /// Returns the time at which each unit became active on each host. Tests compare these times to detect restarts.
 fn unit_start_times(suite: &Suite) -> BTreeMap<String, String> {
     let mut starts = BTreeMap::new();
-    for host in STACKI {
+    for host in STACKI_HOSTS {
         let output = suite.bed.run_on(
             host,
             "for unit in mesos-master mesos-slave marathon zookeeper; do
@@ -111,10 +111,10 @@ fn units_restarted_since(suite: &Suite, before: &BTreeMap<String, String>) -> Ve
 }
 
 pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
-    let report = suite.first_apply();
-    assert_eq!(report.results_by_host().len(), STACKI.len());
+    let report = suite.first_apply_report();
+    assert_eq!(report.results_by_host().len(), STACKI_HOSTS.len());
     assert_eq!(
-        report.changed_resources(STACKI[1]),
+        report.changed_resources(STACKI_HOSTS[1]),
         [
             "package[mesos] version",
             "file[/etc/mesos/zk] content",
@@ -129,12 +129,12 @@ pub(crate) fn first_apply_starts_the_cluster(suite: &Suite) -> String {
     format!(
         "first apply: {} changes on {} hosts over libssh2 as root; every simulated daemon has the expected arguments, ZooKeeper answers",
         report.summary_number("changed"),
-        STACKI.len()
+        STACKI_HOSTS.len()
     )
 }
 
 pub(crate) fn package_installation_does_not_start_zookeeper(suite: &Suite) -> String {
-    let changed = suite.first_apply().changed_resources(STACKI[0]);
+    let changed = suite.first_apply_report().changed_resources(STACKI_HOSTS[0]);
     let place = |wanted: &str| {
         let found = changed.iter().position(|change| change.starts_with(wanted));
         found.unwrap_or_else(|| panic!("{wanted} did not change: {changed:?}"))
@@ -146,7 +146,7 @@ pub(crate) fn package_installation_does_not_start_zookeeper(suite: &Suite) -> St
         "{changed:?}"
     );
     let journal = suite.bed.run_on(
-        STACKI[0],
+        STACKI_HOSTS[0],
         "journalctl --sync; journalctl --no-pager --output cat --unit zookeeper",
     );
     let started = journal
@@ -155,40 +155,40 @@ pub(crate) fn package_installation_does_not_start_zookeeper(suite: &Suite) -> St
         .count();
     let running = suite
         .bed
-        .run_on(STACKI[0], "pgrep --count --full [o]rg.apache.zookeeper.server");
+        .run_on(STACKI_HOSTS[0], "pgrep --count --full [o]rg.apache.zookeeper.server");
     assert_eq!((started, running.trim()), (1, "1"), "{journal}");
     format!("ZooKeeper was stopped after the installation of its package, and was started {started} time")
 }
 
 pub(crate) fn second_apply_changes_nothing(suite: &Suite) -> String {
-    suite.first_apply();
+    suite.first_apply_report();
     let before = unit_start_times(suite);
     let unchanged = assert_nothing_to_do(suite, ("libssh2", "root"));
     assert_eq!(units_restarted_since(suite, &before), [""; 0]);
     format!(
         "second apply: 0 changes on {} hosts, {unchanged} resources unchanged",
-        STACKI.len()
+        STACKI_HOSTS.len()
     )
 }
 
 pub(crate) fn cluster_survives_reboot(suite: &Suite) -> String {
-    suite.first_apply();
-    suite.bed.run_subcommand(&["reboot", STACKI[0], STACKI[1]]);
+    suite.first_apply_report();
+    suite.bed.run_subcommand(&["reboot", STACKI_HOSTS[0], STACKI_HOSTS[1]]);
     assert_nothing_to_do(suite, ("libssh2", "root"));
     assert_cluster_is_up(suite, "MesosCluster");
     format!(
         "apply after a reboot of {} and {}: 0 changes, every simulated daemon runs",
-        STACKI[0], STACKI[1]
+        STACKI_HOSTS[0], STACKI_HOSTS[1]
     )
 }
 
 pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
-    suite.first_apply();
-    let (master, before) = (STACKI[0], unit_start_times(suite));
+    suite.first_apply_report();
+    let (master, before) = (STACKI_HOSTS[0], unit_start_times(suite));
     suite
         .bed
         .run_on(master, "echo zk://10.9.9.9:2181/elsewhere >/etc/mesos/zk");
-    let stacki = suite.stacki();
+    let stacki = suite.stacki_program();
     let plan = stacki.run_and_parse_report(&["plan", "--detailed-exitcode"], 2);
     assert_eq!(plan.planned_resources(), [format!("{master}: file[/etc/mesos/zk]")]);
     let zookeeper = suite.bed.address(master);
@@ -196,7 +196,7 @@ pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
         .run(&["plan", "--detailed-exitcode"], 2)
         .assert_output_contains("-zk://10.9.9.9:2181/elsewhere")
         .assert_output_contains(&format!("+zk://{zookeeper}:2181/mesos"))
-        .assert_safe_output();
+        .assert_no_control_characters();
     // Check that `plan` has not changed the host.
     assert_eq!(
         suite.bed.run_on(master, "cat /etc/mesos/zk"),
@@ -226,18 +226,18 @@ pub(crate) fn apply_reverts_manual_edit(suite: &Suite) -> String {
 }
 
 pub(crate) fn edited_definition_uploads_no_agent(suite: &Suite) -> String {
-    let (first, before) = (suite.first_apply(), unit_start_times(suite));
+    let (first, before) = (suite.first_apply_report(), unit_start_times(suite));
     assert!(
         first.summary_number("agent_bytes") > 0,
         "the first apply uploads the agent"
     );
     let name = ["--set", "mesos_cluster_name=Other"];
     let edited = suite
-        .stacki()
+        .stacki_program()
         .with_options(name)
         .run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
     assert_eq!(
-        edited.changed_resources(STACKI[0]),
+        edited.changed_resources(STACKI_HOSTS[0]),
         ["file[/etc/mesos-master/cluster] content"]
     );
     assert_eq!(
@@ -246,7 +246,7 @@ pub(crate) fn edited_definition_uploads_no_agent(suite: &Suite) -> String {
     );
     assert_eq!(
         units_restarted_since(suite, &before),
-        [format!("{}: mesos-master", STACKI[0])]
+        [format!("{}: mesos-master", STACKI_HOSTS[0])]
     );
     assert_eq!(edited.summary_number("agent_bytes"), 0);
     assert!(
@@ -256,10 +256,10 @@ pub(crate) fn edited_definition_uploads_no_agent(suite: &Suite) -> String {
             .all(|host| host["sent"]["agent_bytes"] == 0)
     );
     assert_cluster_is_up(suite, "Other");
-    suite.stacki().run_and_parse_report(&["apply"], 0);
+    suite.stacki_program().run_and_parse_report(&["apply"], 0);
     format!(
         "bytes sent to {} hosts: first apply {} of agents and {} of messages, edited definition {} of agents and {} of messages",
-        STACKI.len(),
+        STACKI_HOSTS.len(),
         first.summary_number("agent_bytes"),
         first.summary_number("message_bytes"),
         edited.summary_number("agent_bytes"),
@@ -269,14 +269,14 @@ pub(crate) fn edited_definition_uploads_no_agent(suite: &Suite) -> String {
 
 pub(crate) fn cluster_converges_over_openssh_with_sudo(suite: &Suite) -> String {
     let transport = ("openssh", "deploy");
-    suite.bed.run_subcommand(&[&["reset"], &STACKI[..]].concat());
+    suite.bed.run_subcommand(&[&["reset"], &STACKI_HOSTS[..]].concat());
     let first = suite
-        .stacki()
+        .stacki_program()
         .with_transport(transport)
         .run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
     assert_cluster_is_up(suite, "MesosCluster");
     assert_nothing_to_do(suite, transport);
-    suite.bed.run_subcommand(&["reboot", STACKI[0], STACKI[1]]);
+    suite.bed.run_subcommand(&["reboot", STACKI_HOSTS[0], STACKI_HOSTS[1]]);
     assert_nothing_to_do(suite, transport);
     assert_cluster_is_up(suite, "MesosCluster");
     format!(

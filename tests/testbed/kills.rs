@@ -3,7 +3,7 @@
 
 use crate::bed::{Bed, eventually, rounds};
 use crate::program::Program;
-use crate::suite::{LAB, Suite};
+use crate::suite::{LAB_HOSTS, Suite};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -26,7 +26,7 @@ true
 ";
 
 /// A host on which the tests interrupt runs. Each run applies a new version (`edition`) of the definition.
-struct Victim<'b> {
+struct InterruptedHost<'b> {
     bed: &'b Bed,
     program: Program<'b>,
     host: &'static str,
@@ -34,11 +34,11 @@ struct Victim<'b> {
     state: u64,
 }
 
-impl<'b> Victim<'b> {
+impl<'b> InterruptedHost<'b> {
     fn new(suite: &'b Suite, host: &'static str) -> Self {
         let program = Program::new(&suite.bed, &suite.builds.kills)
-            .with_options(["--inputs", &suite.bed.write_inputs_file("kills", &LAB)])
-            .agent(&suite.builds.agent)
+            .with_options(["--inputs", &suite.bed.write_inputs_file("kills", &LAB_HOSTS)])
+            .with_agent(&suite.builds.agent)
             .limit(&[host]);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         // Seed the generator of random delays from the clock, so that the delays differ between hosts and between runs
@@ -82,7 +82,7 @@ impl<'b> Victim<'b> {
 
     /// Repeats an interrupted run and checks the host. Returns the number of completed refreshes.
     #[track_caller]
-    fn repeat_run(&self, program: &Program<'_>) -> u64 {
+    fn repeat_run_and_check_host(&self, program: &Program<'_>) -> u64 {
         let report = program.run_and_parse_report(&["apply"], 0);
         let problems = self.bed.run_on(self.host, LIST_PROBLEMS);
         assert_eq!(
@@ -110,7 +110,7 @@ impl<'b> Victim<'b> {
 pub(crate) fn apply_recovers_from_killed_agent(suite: &Suite) -> String {
     let (killed, delivered, in_apt) = (AtomicUsize::new(0), AtomicUsize::new(0), AtomicUsize::new(0));
     let began = Instant::now();
-    on_each_host(suite, &LAB[5..9], |victim| {
+    on_each_host(suite, &LAB_HOSTS[5..9], |victim| {
         let duration = victim.measure_run();
         while killed.load(Ordering::Relaxed) < rounds(KILL_COUNT) {
             let program = victim.program_for_next_edition();
@@ -123,7 +123,7 @@ pub(crate) fn apply_recovers_from_killed_agent(suite: &Suite) -> String {
                 in_apt.fetch_add(usize::from(was_in_apt), Ordering::Relaxed);
             }
             run.wait();
-            let refreshes = victim.repeat_run(&program);
+            let refreshes = victim.repeat_run_and_check_host(&program);
             delivered.fetch_add(usize::try_from(refreshes).unwrap(), Ordering::Relaxed);
         }
     });
@@ -137,7 +137,7 @@ pub(crate) fn apply_recovers_from_killed_agent(suite: &Suite) -> String {
 
 pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
     const LIST_STRAY_PROCESSES: &str = "pgrep --list-full --full '^sleep 424[23]$'";
-    let mut victim = Victim::new(suite, LAB[5]);
+    let mut victim = InterruptedHost::new(suite, LAB_HOSTS[5]);
     let program = victim.program_for_next_edition();
     let run = program
         .clone()
@@ -193,7 +193,7 @@ pub(crate) fn apply_stops_processes_of_killed_run(suite: &Suite) -> String {
 pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
     let (cuts, tried) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let began = Instant::now();
-    on_each_host(suite, &LAB[5..10], |victim| {
+    on_each_host(suite, &LAB_HOSTS[5..10], |victim| {
         let duration = victim.measure_run();
         while cuts.load(Ordering::Relaxed) < rounds(DISCONNECT_COUNT) {
             assert!(
@@ -216,7 +216,7 @@ pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
                     .bed
                     .succeeds_on(victim.host, "! pgrep --full '[/]mesos-iac/agents/'")
             });
-            victim.repeat_run(&program);
+            victim.repeat_run_and_check_host(&program);
         }
     });
     let cuts = cuts.into_inner();
@@ -228,8 +228,8 @@ pub(crate) fn apply_recovers_from_network_failure(suite: &Suite) -> String {
 }
 
 /// Runs `work` on all `hosts` in parallel.
-fn on_each_host(suite: &Suite, hosts: &[&'static str], work: impl Fn(&mut Victim<'_>) + Sync) {
-    let victims: Vec<Victim<'_>> = hosts.iter().map(|host| Victim::new(suite, host)).collect();
+fn on_each_host(suite: &Suite, hosts: &[&'static str], work: impl Fn(&mut InterruptedHost<'_>) + Sync) {
+    let victims: Vec<InterruptedHost<'_>> = hosts.iter().map(|host| InterruptedHost::new(suite, host)).collect();
     thread::scope(|scope| {
         let work = &work;
         let running: Vec<_> = victims

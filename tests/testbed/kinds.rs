@@ -3,7 +3,7 @@
 use crate::bed::eventually;
 use crate::packages::PackageRepository;
 use crate::program::Program;
-use crate::suite::{LAB, Suite};
+use crate::suite::{LAB_HOSTS, Suite};
 use std::path::Path;
 use std::time::Duration;
 
@@ -24,15 +24,15 @@ fn kinds_program<'s>(suite: &'s Suite, file: &Path, host: &str, key: &str) -> Pr
     let hosts = std::fs::read_to_string(inputs).unwrap();
     let inputs = suite
         .bed
-        .write("kinds.toml", format!("[set]\n\"kinds.key\" = '''\n{key}'''\n\n{hosts}"));
+        .write_temp_file("kinds.toml", format!("[set]\n\"kinds.key\" = '''\n{key}'''\n\n{hosts}"));
     Program::new(&suite.bed, file)
         .with_options(["--inputs", &inputs])
-        .agent(&suite.builds.agent)
+        .with_agent(&suite.builds.agent)
         .limit(&[host])
 }
 
 /// Script that prints the errors that systemd and apt report for the generated files.
-const CHECK_FILES: &str = "
+const LIST_ERRORS_IN_GENERATED_FILES: &str = "
 systemd-analyze verify --man=no /etc/systemd/system/own-flags.service /etc/systemd/system/own-job.service \
     /etc/systemd/system/own-job.timer 2>&1 | grep own-
 LC_ALL=C apt-cache policy own-flags | grep -q 'Candidate: 1.1' || echo 'apt has no candidate'
@@ -40,7 +40,7 @@ LC_ALL=C apt-cache policy own-flags | grep -q ' 1001$' || echo 'the pin has no e
 true";
 
 pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
-    let (host, bed) = (LAB[9], &suite.bed);
+    let (host, bed) = (LAB_HOSTS[9], &suite.bed);
     bed.run_on(host, "rm -rf /var/lib/mesos-iac");
     let repository = PackageRepository::build(CREATE_PACKAGES);
     repository.copy_to(bed, host, "/srv/own");
@@ -59,7 +59,7 @@ pub(crate) fn resource_kinds_converge_on_a_host(suite: &Suite) -> String {
         .assert_output_contains("apt-repository[own]");
     let first = program.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
     let changes = first.summary_number("changed");
-    assert_eq!(bed.run_on(host, CHECK_FILES), "");
+    assert_eq!(bed.run_on(host, LIST_ERRORS_IN_GENERATED_FILES), "");
     assert_eq!(
         bed.run_on(host, "ls /etc/own-flags"),
         "quorum\nzk.local\n",

@@ -60,7 +60,8 @@ macro_rules! tests {
     };
 }
 
-/// Tests that run on the `STACKI` and `LAB` hosts. The order matters: later tests use what earlier ones install.
+/// Tests that run on the `STACKI_HOSTS` and `LAB_HOSTS` hosts. The order matters: later tests use what earlier ones
+/// install.
 const LAB_TESTS: &[Test] = tests![
     hosts:
         first_apply_starts_the_cluster,
@@ -152,7 +153,7 @@ const EXCLUSIVE_TESTS: &[Test] = tests![
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match arguments.split_first() {
-        Some((first, rest)) if first == haproxy::SIMULATE_OPTION => return haproxy::simulate(rest),
+        Some((first, rest)) if first == haproxy::SIMULATE_OPTION => return haproxy::simulate_marathon_or_tasks(rest),
         Some((first, rest)) if first == examples::SIMULATE_OPTION => return examples::simulate_marathon(rest),
         _ => {}
     }
@@ -184,7 +185,7 @@ fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     match Suite::prepare() {
-        Ok(suite) => run_all(&suite, &chosen),
+        Ok(suite) => run_all_test_groups(&suite, &chosen),
         Err(why) => {
             eprintln!("testbed: no test was run: {why}");
             ExitCode::FAILURE
@@ -235,7 +236,7 @@ fn run_tests(suite: &Suite, chosen: &[&Test]) -> Vec<&'static str> {
     failed
 }
 
-fn run_all(suite: &Suite, [lab, stage, alone]: &[Vec<&Test>; 3]) -> ExitCode {
+fn run_all_test_groups(suite: &Suite, [lab, stage, alone]: &[Vec<&Test>; 3]) -> ExitCode {
     std::panic::set_hook(Box::new(record_panic));
     let began = Instant::now();
     let rows = std::thread::scope(|scope| {
@@ -243,8 +244,8 @@ fn run_all(suite: &Suite, [lab, stage, alone]: &[Vec<&Test>; 3]) -> ExitCode {
         [run_tests(suite, lab), stage.join().expect("panics of tests are caught")]
     });
     if !alone.is_empty() && !lab.is_empty() {
-        // The tests in `alone` reuse the `LAB` hosts, so remove the state that the tests in `lab` left there.
-        suite.bed.reset(&suite::LAB);
+        // The tests in `alone` reuse the `LAB_HOSTS` hosts, so remove the state that the tests in `lab` left there.
+        suite.bed.reset(&suite::LAB_HOSTS);
     }
     let failed = [rows.concat(), run_tests(suite, alone)].concat();
     let all = lab.len() + stage.len() + alone.len();

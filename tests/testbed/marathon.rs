@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 /// Settings that determine how the simulated Marathon server responds.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Answers {
+pub(crate) struct ResponseSettings {
     /// Task list in the text format of `GET /v2/tasks`. With `None`, the server responds with status 503, as Marathon
     /// does when it has no leader.
     pub(crate) tasks: Option<String>,
@@ -23,7 +23,7 @@ pub(crate) struct Answers {
 }
 
 /// Serves HTTP requests on background threads until the program ends.
-pub(crate) fn serve(listener: TcpListener, answers: impl Fn() -> Answers + Send + Sync + 'static) {
+pub(crate) fn serve(listener: TcpListener, answers: impl Fn() -> ResponseSettings + Send + Sync + 'static) {
     let answers = Arc::new(answers);
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -34,7 +34,7 @@ pub(crate) fn serve(listener: TcpListener, answers: impl Fn() -> Answers + Send 
     });
 }
 
-fn answer_request(mut stream: &TcpStream, answers: &Answers) -> std::io::Result<()> {
+fn answer_request(mut stream: &TcpStream, answers: &ResponseSettings) -> std::io::Result<()> {
     let mut lines = BufReader::new(stream).lines();
     let request = lines.next().transpose()?.unwrap_or_default();
     let path = request.split(' ').nth(1).unwrap_or_default().to_owned();

@@ -45,7 +45,7 @@ pub(crate) fn assert_update_order(report: &Report, expected: &[(&str, &[&str])])
 }
 
 /// Writes an unmanaged flag file for a daemon, so that the next run removes the flag and restarts the daemon.
-fn add_stray_flag(stage: &Stage<'_>, host: &str, daemon: &str) {
+fn add_unmanaged_flag(stage: &Stage<'_>, host: &str, daemon: &str) {
     stage.run_on(host, &format!("echo 1 >/etc/{daemon}/logbufsecs"));
 }
 
@@ -64,10 +64,10 @@ pub(crate) fn assert_rolling_update_of_cluster(stage: &Stage<'_>, masters: [&'st
             .run_on(agents[1], &format!("cat {AGENT_EVENTS_FILE}"))
             .contains("1.8.1")
     });
-    add_stray_flag(stage, agents[0], "mesos-slave");
+    add_unmanaged_flag(stage, agents[0], "mesos-slave");
     make_first_host_leader(stage, &masters, "mesos-master", 5050);
     for host in masters {
-        add_stray_flag(stage, host, "mesos-master");
+        add_unmanaged_flag(stage, host, "mesos-master");
         stage.run_on(
             host,
             &format!("echo '# edited' >>/etc/zookeeper/conf/zoo.cfg && echo '{OPERATOR_SCHEDULE}' >{MAINTENANCE_SCHEDULE_FILE}"),
@@ -104,7 +104,7 @@ pub(crate) fn assert_rolling_update_of_cluster(stage: &Stage<'_>, masters: [&'st
 /// affected role, and that a later run finishes updating the agents.
 pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3], agents: [&str; 2]) {
     stage.run_on(masters[2], "systemctl stop mesos-master");
-    add_stray_flag(stage, masters[0], "mesos-master");
+    add_unmanaged_flag(stage, masters[0], "mesos-master");
     let program = stage.program.clone().replace_limit(masters[0]);
     program
         .run(&["apply", "--allow-down", "1"], 4)
@@ -119,7 +119,7 @@ pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3]
         ),
     );
     for host in agents {
-        add_stray_flag(stage, host, "mesos-slave");
+        add_unmanaged_flag(stage, host, "mesos-slave");
     }
     stage.program.run(&["apply"], 4);
     let events = || agents.map(|host| take_agent_events(stage, host));
@@ -137,5 +137,5 @@ pub(crate) fn assert_failures_stop_updates(stage: &Stage<'_>, masters: [&str; 3]
             "DRAIN_AGENT, task ended, started 1.11.0-1, REACTIVATE_AGENT"
         ]
     );
-    stage.assert_unchanged();
+    stage.assert_apply_changes_nothing();
 }

@@ -1,15 +1,15 @@
 //! Tests that `apply` does not change a host whose operating system or address differs from the definition.
 
 use crate::program::Program;
-use crate::suite::{LAB, Suite, TRANSPORTS};
+use crate::suite::{LAB_HOSTS, Suite, TRANSPORTS};
 
 /// Test host for which the tests declare a wrong operating system or address.
-const HOST: &str = LAB[9];
+const HOST: &str = LAB_HOSTS[9];
 
 /// Asserts that the host `name` is rejected with `reason` and stays unchanged, while another host converges.
 #[track_caller]
 fn assert_rejected(suite: &Suite, lab: &Program<'_>, name: &str, reason: &str) {
-    let other = LAB[1];
+    let other = LAB_HOSTS[1];
     suite.bed.run_on(HOST, "touch /run/before && rm -rf /etc/lab");
     for (number, transport) in TRANSPORTS.into_iter().enumerate() {
         let greeting = format!("lab.greeting=not {name} {number}");
@@ -52,8 +52,8 @@ pub(crate) fn host_with_other_os_is_not_changed(suite: &Suite) -> String {
         suite.bed.address(HOST)
     );
     let lab = suite
-        .lab()
-        .with_options(["--inputs", &suite.bed.write("foreign.toml", inputs)]);
+        .lab_program()
+        .with_options(["--inputs", &suite.bed.write_temp_file("foreign.toml", inputs)]);
     assert_rejected(
         suite,
         &lab,
@@ -69,8 +69,8 @@ pub(crate) fn host_with_other_address_is_not_changed(suite: &Suite) -> String {
         suite.bed.address(HOST)
     );
     let lab = suite
-        .lab()
-        .with_options(["--inputs", &suite.bed.write("moved.toml", inputs)]);
+        .lab_program()
+        .with_options(["--inputs", &suite.bed.write_temp_file("moved.toml", inputs)]);
     assert_rejected(
         suite,
         &lab,

@@ -3,7 +3,7 @@
 use crate::bed::{Bed, rounds};
 use crate::comparison::{Comparison, Totals};
 use crate::program::Program;
-use crate::suite::{LAB, Suite};
+use crate::suite::{LAB_HOSTS, Suite};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -33,8 +33,8 @@ const DRIFT_COMMANDS: [&str; 16] = [
 
 fn plans_program(suite: &Suite) -> Program<'_> {
     Program::new(&suite.bed, &suite.builds.plans)
-        .with_options(["--inputs", &suite.bed.write_inputs_file("plans", &LAB)])
-        .agent(&suite.builds.agent)
+        .with_options(["--inputs", &suite.bed.write_inputs_file("plans", &LAB_HOSTS)])
+        .with_agent(&suite.builds.agent)
 }
 
 /// Removes the stored state and the uploaded agent that earlier runs left on `host`.
@@ -46,18 +46,22 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
     let totals = Mutex::new(Totals::default());
     thread::scope(|scope| {
         let running: Vec<_> = (0_u32..)
-            .zip(&LAB[0..5])
+            .zip(&LAB_HOSTS[0..5])
             .map(|(number, host)| {
                 let (totals, bed, plans) = (&totals, &suite.bed, plans_program(suite).limit(&[host]));
                 scope.spawn(move || {
                     remove_state(bed, host);
                     for seed in (1 + number * CATALOGS_PER_HOST..).take(rounds(CATALOGS_PER_HOST as usize)) {
-                        for drift in select_drifts(seed) {
+                        for drift in select_drift_commands(seed) {
                             bed.run_on(host, &format!("{{ {drift}; }} >/dev/null 2>&1 </dev/null; true"));
                         }
                         let program = plans.clone().with_options(["--set", &format!("plans.seed={seed}")]);
-                        let report =
-                            |words: &[&str]| program.start(&[words, &["--format", "json"]].concat()).wait().report();
+                        let report = |words: &[&str]| {
+                            program
+                                .start(&[words, &["--format", "json"]].concat())
+                                .wait()
+                                .parse_report()
+                        };
                         let (planned, applied, again) = (report(&["plan"]), report(&["apply"]), report(&["plan"]));
                         let comparison = Comparison {
                             seed,
@@ -82,33 +86,36 @@ pub(crate) fn plan_matches_apply(suite: &Suite) -> String {
 
 /// Picks three of the `DRIFT_COMMANDS`, based on `seed`. The test runs them to change the host by hand before each
 /// random catalog is planned.
-fn select_drifts(seed: u32) -> impl Iterator<Item = &'static str> {
+fn select_drift_commands(seed: u32) -> impl Iterator<Item = &'static str> {
     let at = move |step: u32| (seed.wrapping_mul(2_654_435_761) >> (step * 7 + 3)) as usize % DRIFT_COMMANDS.len();
     (0..3).map(move |step| DRIFT_COMMANDS[at(step)])
 }
 
 pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
     let (bed, plans) = (&suite.bed, plans_program(suite));
-    LAB.iter().for_each(|host| remove_state(bed, host));
+    LAB_HOSTS.iter().for_each(|host| remove_state(bed, host));
     plans.run(&["apply"], 0);
     let edited = plans.with_options(["--set", "plans.edition=2"]);
     let file = bed.path("plan.json");
     let file = file.to_str().expect("the path is UTF-8");
     edited.run(&["plan", "-o", file, "--detailed-exitcode"], 2);
-    let victim = LAB[9];
+    let victim = LAB_HOSTS[9];
     bed.run_on(victim, "echo 'edited by hand' >/etc/plain/plain.conf");
     let ran = edited.run(&["apply", file], 4);
     ran.assert_output_contains("REFUSED")
         .assert_output_contains("/etc/plain/plain.conf")
         .assert_output_contains("-edited by hand");
     let report = edited.run_and_parse_report(&["apply", file], 4);
-    let refused: Vec<&str> = LAB
+    let refused: Vec<&str> = LAB_HOSTS
         .into_iter()
         .filter(|host| report.result(host) == "refused")
         .collect();
     assert_eq!(refused, [victim], "the wrong hosts were rejected");
-    let converged = LAB.iter().filter(|host| report.result(host) == "converged").count();
-    for host in LAB {
+    let converged = LAB_HOSTS
+        .iter()
+        .filter(|host| report.result(host) == "converged")
+        .count();
+    for host in LAB_HOSTS {
         let expected = if host == victim {
             "edited by hand\n"
         } else {
@@ -119,7 +126,7 @@ pub(crate) fn saved_plan_rejects_edited_host(suite: &Suite) -> String {
 
     // A saved plan records exact package versions. Publish a newer version of `tree` after saving the plan. `apply`
     // must then reject the plan.
-    let host = LAB[8];
+    let host = LAB_HOSTS[8];
     bed.run_on(host, "apt-get -qq remove tree");
     edited
         .clone()
@@ -159,7 +166,7 @@ apt-get -qq update >/dev/null 2>&1
 apt-cache policy tree | grep -q 'Candidate: 99-newer'";
 
 /// Script that puts a host into the declared state without using mesos-iac.
-const PREPARE_HOST: &str = "set -e
+const CREATE_DECLARED_STATE: &str = "set -e
 apt-get -qq install tree >/dev/null
 id plain >/dev/null 2>&1 || useradd --system --shell /usr/sbin/nologin plain
 mkdir -p /etc/plain
@@ -178,14 +185,14 @@ const LIST_FILES: &str = "find / -xdev '(' -path /var/lib/mesos-iac/agents -o -p
     -o -type f -printf '%p %s %C@ %m %u\n' | sort";
 
 pub(crate) fn first_apply_keeps_matching_host_unchanged(suite: &Suite) -> String {
-    let (host, bed) = (LAB[7], &suite.bed);
+    let (host, bed) = (LAB_HOSTS[7], &suite.bed);
     let plans = plans_program(suite).limit(&[host]);
     remove_state(bed, host);
     bed.run_on(
         host,
         "systemctl disable --quiet --now plain 2>/dev/null; rm -rf /etc/plain; true",
     );
-    bed.run_on(host, PREPARE_HOST);
+    bed.run_on(host, CREATE_DECLARED_STATE);
     let process = bed.run_on(host, "systemctl show --property MainPID --value plain");
     assert_ne!(process.trim(), "0", "the service is not running");
 
@@ -223,7 +230,7 @@ chmod 0755 /usr/bin/apt-get
 : >/run/apt-asked";
 
 pub(crate) fn plan_calls_apt_only_for_package_changes(suite: &Suite) -> String {
-    let (host, bed) = (LAB[6], &suite.bed);
+    let (host, bed) = (LAB_HOSTS[6], &suite.bed);
     let plans = plans_program(suite).limit(&[host]);
     remove_state(bed, host);
     plans.run(&["apply"], 0);

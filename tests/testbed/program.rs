@@ -31,7 +31,7 @@ impl<'b> Program<'b> {
             options: Vec::new(),
             agent: None,
             known_hosts: bed.known_hosts().to_owned(),
-            identity: bed.key().into(),
+            identity: bed.private_key_path().into(),
             variables: Vec::new(),
         }
     }
@@ -65,7 +65,7 @@ impl<'b> Program<'b> {
         self
     }
 
-    pub(crate) fn agent(mut self, agent: &Path) -> Self {
+    pub(crate) fn with_agent(mut self, agent: &Path) -> Self {
         self.agent = Some(agent.to_owned());
         self
     }
@@ -76,7 +76,7 @@ impl<'b> Program<'b> {
         self
     }
 
-    pub(crate) fn known_hosts(mut self, file: impl Into<PathBuf>) -> Self {
+    pub(crate) fn with_known_hosts(mut self, file: impl Into<PathBuf>) -> Self {
         self.known_hosts = file.into();
         self
     }
@@ -87,7 +87,7 @@ impl<'b> Program<'b> {
     }
 
     /// Starts the program without waiting for it. `words` is the subcommand, followed by its arguments.
-    pub(crate) fn start(&self, words: &[&str]) -> Running {
+    pub(crate) fn start(&self, words: &[&str]) -> RunningProgram {
         let (subcommand, arguments) = words.split_first().expect("a subcommand");
         let mut command = self.bed.controller_command(&self.file);
         command.arg(subcommand).args(&self.options);
@@ -97,7 +97,7 @@ impl<'b> Program<'b> {
             command.arg("--identity").arg(&self.identity);
             command.arg("--known-hosts").arg(&self.known_hosts);
             // Pass an empty file, so that the program ignores the SSH configuration of this machine.
-            command.args(["--ssh-config", &self.bed.write("ssh_config", "")]);
+            command.args(["--ssh-config", &self.bed.write_temp_file("ssh_config", "")]);
         }
         if let (Some(agent), "plan" | "apply" | "facts") = (&self.agent, *subcommand) {
             command.arg("--agent").arg(agent);
@@ -105,7 +105,7 @@ impl<'b> Program<'b> {
         command
             .args(arguments)
             .envs(self.variables.iter().map(|(name, value)| (name, value)));
-        Running::new(command.spawn().unwrap())
+        RunningProgram::new(command.spawn().unwrap())
     }
 
     /// Runs the program, and asserts that it exits with `status`.
@@ -120,17 +120,17 @@ impl<'b> Program<'b> {
         self.start(&[words, &["--format", "json"]].concat())
             .wait()
             .expect(status)
-            .report()
+            .parse_report()
     }
 }
 
 /// A running program. It is killed on drop.
-pub(crate) struct Running {
+pub(crate) struct RunningProgram {
     child: Child,
     outputs: Option<[JoinHandle<String>; 2]>,
 }
 
-impl Running {
+impl RunningProgram {
     fn new(mut child: Child) -> Self {
         let outputs = [
             read_in_background(child.stdout.take()),
@@ -204,7 +204,7 @@ fn read_in_background(output: Option<impl Read + Send + 'static>) -> JoinHandle<
     })
 }
 
-impl Drop for Running {
+impl Drop for RunningProgram {
     fn drop(&mut self) {
         // Ignore errors: the program may already have exited.
         self.child.kill().ok();
@@ -239,7 +239,7 @@ impl FinishedRun {
     }
 
     #[track_caller]
-    pub(crate) fn report(&self) -> Report {
+    pub(crate) fn parse_report(&self) -> Report {
         let line = |text: &str| serde_json::from_str(text).unwrap_or_else(|error| panic!("{error} in {text:?}"));
         Report(self.stdout.lines().map(line).collect())
     }
@@ -254,7 +254,7 @@ impl FinishedRun {
 
     /// Asserts that the output contains no characters that control a terminal.
     #[track_caller]
-    pub(crate) fn assert_safe_output(&self) -> &Self {
+    pub(crate) fn assert_no_control_characters(&self) -> &Self {
         let printed = format!("{}{}", self.stdout, self.stderr);
         // Reject control characters, invisible characters, and characters that change the text direction.
         let harms = |c: char| {

@@ -2,13 +2,13 @@
 
 use crate::bed::eventually;
 use crate::program::{Program, Report};
-use crate::suite::{STAGE, Suite};
+use crate::suite::{STAGE_HOSTS, Suite};
 use std::time::Duration;
 
 /// Time limit for the election of a ZooKeeper leader, including the start of Java.
 pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The hosts of an example, mapped to the [`STAGE`] test hosts. The test hosts are reset on drop.
+/// The hosts of an example, mapped to the [`STAGE_HOSTS`] test hosts. The test hosts are reset on drop.
 pub(crate) struct Stage<'s> {
     pub(crate) suite: &'s Suite,
     hosts: &'static [&'static str],
@@ -22,11 +22,14 @@ impl<'s> Stage<'s> {
         let bed = &suite.bed;
         let section =
             |(host, address): (&&str, &str)| format!("[host.{host}]\naddress = \"{}\"\n", bed.address(address));
-        let inputs: Vec<String> = hosts.iter().zip(STAGE).map(section).collect();
+        let inputs: Vec<String> = hosts.iter().zip(STAGE_HOSTS).map(section).collect();
         let program = Program::new(bed, &suite.builds.examples[example])
-            .with_options(["--inputs", &bed.write(&format!("{example}.toml"), inputs.concat())])
+            .with_options([
+                "--inputs",
+                &bed.write_temp_file(&format!("{example}.toml"), inputs.concat()),
+            ])
             .limit(hosts)
-            .agent(&suite.builds.agent);
+            .with_agent(&suite.builds.agent);
         Self {
             suite,
             hosts,
@@ -42,7 +45,7 @@ impl<'s> Stage<'s> {
     }
 
     /// Sets the port for ZooKeeper clients.
-    pub(crate) const fn client_port(mut self, port: u16) -> Self {
+    pub(crate) const fn with_zookeeper_client_port(mut self, port: u16) -> Self {
         self.client_port = port;
         self
     }
@@ -58,7 +61,7 @@ impl<'s> Stage<'s> {
     /// Translates a host name of the example into the name of the corresponding test host.
     pub(crate) fn test_host(&self, host: &str) -> &'static str {
         let place = self.hosts.iter().position(|name| *name == host);
-        STAGE[place.unwrap_or_else(|| panic!("the example has no host {host}"))]
+        STAGE_HOSTS[place.unwrap_or_else(|| panic!("the example has no host {host}"))]
     }
 
     pub(crate) fn address(&self, host: &str) -> &str {
@@ -73,12 +76,12 @@ impl<'s> Stage<'s> {
     pub(crate) fn converge(&self) -> (Report, u64) {
         let first = self.program.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
         assert_eq!(first.results_by_host().len(), self.hosts.len());
-        self.assert_unchanged();
+        self.assert_apply_changes_nothing();
         let changed = first.summary_number("changed");
         (first, changed)
     }
 
-    pub(crate) fn assert_unchanged(&self) {
+    pub(crate) fn assert_apply_changes_nothing(&self) {
         let again = self.program.run_and_parse_report(&["apply", "--detailed-exitcode"], 0);
         assert_eq!(
             (again.summary_number("changed"), again.summary_number("refreshes")),
@@ -137,7 +140,7 @@ impl<'s> Stage<'s> {
     }
 
     /// Asserts that the `conf` command of a ZooKeeper server prints each of these lines.
-    pub(crate) fn assert_settings_are_used(&self, host: &str, lines: &[&str]) {
+    pub(crate) fn assert_zookeeper_uses_settings(&self, host: &str, lines: &[&str]) {
         let conf = self.query_zookeeper(host, "conf");
         for line in lines {
             assert!(conf.lines().any(|printed| printed == *line), "{host}: {line}:\n{conf}");
@@ -165,7 +168,7 @@ impl<'s> Stage<'s> {
 impl Drop for Stage<'_> {
     /// Resets the hosts for the next example, which also stops their Java servers and frees memory.
     fn drop(&mut self) {
-        let hosts: Vec<&str> = STAGE.into_iter().take(self.hosts.len()).collect();
+        let hosts: Vec<&str> = STAGE_HOSTS.into_iter().take(self.hosts.len()).collect();
         self.suite.bed.reset(&hosts);
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::bed::eventually;
 use crate::program::Program;
-use crate::suite::{LAB, Suite};
+use crate::suite::{LAB_HOSTS, Suite};
 use std::time::Duration;
 
 const STATE_DIRECTORY: &str = "/var/lib/mesos-iac";
@@ -17,8 +17,8 @@ fn wait_for_sleep(suite: &Suite, host: &str, seconds: u32) {
 }
 
 pub(crate) fn second_apply_is_locked_out_by_the_first(suite: &Suite) -> String {
-    let host = LAB[6];
-    let lab = suite.lab().limit(&[host]);
+    let host = LAB_HOSTS[6];
+    let lab = suite.lab_program().limit(&[host]);
     let slow = lab
         .clone()
         .with_options(["--set", "lab.pause=9", "--set", "lab.greeting=first"]);
@@ -65,7 +65,7 @@ fn assert_rejected_unless_overridden(
         .assert_output_contains("REFUSED")
         .assert_output_contains(reason)
         .assert_output_contains("hint:")
-        .assert_safe_output();
+        .assert_no_control_characters();
     assert_eq!(
         without_lock(suite.bed.run_on(host, &look)),
         before,
@@ -78,9 +78,9 @@ fn assert_rejected_unless_overridden(
 }
 
 pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String {
-    let (host, other) = (LAB[6], LAB[7]);
-    let lab = suite.lab().limit(&[host]);
-    suite.lab().limit(&[host, other]).run(&["apply"], 0);
+    let (host, other) = (LAB_HOSTS[6], LAB_HOSTS[7]);
+    let lab = suite.lab_program().limit(&[host]);
+    suite.lab_program().limit(&[host, other]).run(&["apply"], 0);
     let exec = |script: &str| drop(suite.bed.run_on(host, script));
 
     // Change the machine ID, as if the host had been reinstalled or cloned.
@@ -98,8 +98,8 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
 
     // Apply another cluster's definition to the same host.
     let kills = Program::new(&suite.bed, &suite.builds.kills)
-        .with_options(["--inputs", &suite.bed.write_inputs_file("kills", &LAB)])
-        .agent(&suite.builds.agent)
+        .with_options(["--inputs", &suite.bed.write_inputs_file("kills", &LAB_HOSTS)])
+        .with_agent(&suite.builds.agent)
         .limit(&[host]);
     assert_rejected_unless_overridden(suite, &kills, host, "it belongs to the cluster \"lab\"", &["--adopt"]);
     assert_rejected_unless_overridden(suite, &lab, host, "it belongs to the cluster \"kills\"", &["--adopt"]);
@@ -112,9 +112,9 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
         suite.bed.address(other)
     );
     let renamed = suite
-        .lab()
+        .lab_program()
         .limit(&[other])
-        .with_options(["--inputs", &suite.bed.write("renamed.toml", inputs)]);
+        .with_options(["--inputs", &suite.bed.write_temp_file("renamed.toml", inputs)]);
     assert_rejected_unless_overridden(
         suite,
         &renamed,
@@ -150,8 +150,8 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(suite: &Suite) -> String
 }
 
 pub(crate) fn truncated_journal_is_recovered(suite: &Suite) -> String {
-    let host = LAB[6];
-    let lab = suite.lab().limit(&[host]);
+    let host = LAB_HOSTS[6];
+    let lab = suite.lab_program().limit(&[host]);
     lab.run(&["apply"], 0);
     // Kill a run, so that it leaves a journal. The test then truncates the journal to simulate writes that never
     // reached the disk.
@@ -172,8 +172,8 @@ pub(crate) fn truncated_journal_is_recovered(suite: &Suite) -> String {
 }
 
 pub(crate) fn full_state_disk_prevents_changes(suite: &Suite) -> String {
-    let host = LAB[6];
-    let lab = suite.lab().limit(&[host]);
+    let host = LAB_HOSTS[6];
+    let lab = suite.lab_program().limit(&[host]);
     lab.run(&["apply"], 0);
     suite.bed.run_on(
         host,
@@ -185,7 +185,8 @@ pub(crate) fn full_state_disk_prevents_changes(suite: &Suite) -> String {
     );
     let full = lab.clone().with_options(["--set", "lab.greeting=no room"]);
     let ran = full.run(&["apply"], 4);
-    ran.assert_output_contains("No space left").assert_safe_output();
+    ran.assert_output_contains("No space left")
+        .assert_no_control_characters();
     assert!(
         !suite.bed.succeeds_on(host, "grep -q 'no room' /etc/lab/greeting"),
         "a change was made without a journal entry"

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 /// Hosts of `examples/stacki_mesos.rs`. The first is the master.
-pub(crate) const STACKI: [&str; 5] = [
+pub(crate) const STACKI_HOSTS: [&str; 5] = [
     "backend-0-0",
     "backend-0-1",
     "backend-0-2",
@@ -17,12 +17,12 @@ pub(crate) const STACKI: [&str; 5] = [
 ];
 
 /// Hosts of `definitions/lab.rs`.
-pub(crate) const LAB: [&str; 10] = [
+pub(crate) const LAB_HOSTS: [&str; 10] = [
     "lab-0-0", "lab-0-1", "lab-0-2", "lab-0-3", "lab-0-4", "lab-0-5", "lab-0-6", "lab-0-7", "lab-0-8", "lab-0-9",
 ];
 
 /// Hosts on which the examples run.
-pub(crate) const STAGE: [&str; 10] = [
+pub(crate) const STAGE_HOSTS: [&str; 10] = [
     "stage-0", "stage-1", "stage-2", "stage-3", "stage-4", "stage-5", "stage-6", "stage-7", "stage-8", "stage-9",
 ];
 
@@ -53,9 +53,9 @@ impl Suite {
         }
         // Installing Java is slow, so the suffix `:java` requests hosts that already have it. The Mesos master
         // `STACKI[0]` starts without Java, and installs it during the test.
-        let hosts_with_java = STACKI[1..].iter().chain(&STAGE);
+        let hosts_with_java = STACKI_HOSTS[1..].iter().chain(&STAGE_HOSTS);
         let hosts_with_java: Vec<String> = hosts_with_java.map(|host| format!("{host}:java")).collect();
-        let mut hosts = [&STACKI[..1], &LAB].concat();
+        let mut hosts = [&STACKI_HOSTS[..1], &LAB_HOSTS].concat();
         hosts.extend(hosts_with_java.iter().map(String::as_str));
         // Start the hosts before building the programs. If this machine cannot run the hosts, the error then appears
         // before the long build.
@@ -70,31 +70,33 @@ impl Suite {
 
     /// Returns the program built from `examples/stacki_mesos.rs`, set up to use the test hosts and the statically
     /// linked agent.
-    pub(crate) fn stacki(&self) -> Program<'_> {
-        let zookeeper = format!("zookeeper_ip={}", self.bed.address(STACKI[0]));
+    pub(crate) fn stacki_program(&self) -> Program<'_> {
+        let zookeeper = format!("zookeeper_ip={}", self.bed.address(STACKI_HOSTS[0]));
         Program::new(&self.bed, &self.builds.stacki)
-            .with_options(["--inputs", &self.bed.write_inputs_file("stacki", &STACKI)])
+            .with_options(["--inputs", &self.bed.write_inputs_file("stacki", &STACKI_HOSTS)])
             .with_options(["--set", &zookeeper])
-            .agent(&self.builds.agent)
+            .with_agent(&self.builds.agent)
     }
 
     /// Returns the program built from `definitions/lab.rs`, set up to use the test hosts and the statically linked
     /// agent.
-    pub(crate) fn lab(&self) -> Program<'_> {
-        self.lab_with_executable(&self.builds.lab)
+    pub(crate) fn lab_program(&self) -> Program<'_> {
+        self.lab_program_with_executable(&self.builds.lab)
     }
 
-    /// Like [`Self::lab`], but runs the executable `file`.
-    pub(crate) fn lab_with_executable(&self, file: &Path) -> Program<'_> {
+    /// Like [`Self::lab_program`], but runs the executable `file`.
+    pub(crate) fn lab_program_with_executable(&self, file: &Path) -> Program<'_> {
         Program::new(&self.bed, file)
-            .with_options(["--inputs", &self.bed.write_inputs_file("lab", &LAB)])
-            .agent(&self.builds.agent)
+            .with_options(["--inputs", &self.bed.write_inputs_file("lab", &LAB_HOSTS)])
+            .with_agent(&self.builds.agent)
     }
 
     /// Returns the report of the first `apply` to the `stacki_mesos` hosts. The first call runs `apply`, and later
     /// calls reuse the report.
-    pub(crate) fn first_apply(&self) -> &Report {
-        self.first_apply
-            .get_or_init(|| self.stacki().run_and_parse_report(&["apply", "--detailed-exitcode"], 2))
+    pub(crate) fn first_apply_report(&self) -> &Report {
+        self.first_apply.get_or_init(|| {
+            self.stacki_program()
+                .run_and_parse_report(&["apply", "--detailed-exitcode"], 2)
+        })
     }
 }

@@ -1,9 +1,9 @@
 //! Tests of SSH host keys. If a host presents an unexpected key, the program must not log in.
 
 use crate::program::Program;
-use crate::suite::{LAB, Suite, TRANSPORTS};
+use crate::suite::{LAB_HOSTS, Suite, TRANSPORTS};
 
-const HOST: &str = LAB[0];
+const HOST: &str = LAB_HOSTS[0];
 
 /// The entries that sshd has logged on `HOST` since the call to `start`. They include every login attempt.
 struct SshdLog<'s> {
@@ -43,15 +43,19 @@ impl<'s> SshdLog<'s> {
 pub(crate) fn changed_host_key_prevents_login(suite: &Suite) -> String {
     let old = suite
         .bed
-        .write("known_hosts.old", std::fs::read(suite.bed.known_hosts()).unwrap());
+        .write_temp_file("known_hosts.old", std::fs::read(suite.bed.known_hosts()).unwrap());
     suite.bed.run_subcommand(&["rekey", HOST]);
     let log = SshdLog::start(suite);
     for transport in TRANSPORTS {
-        let lab = suite.lab().limit(&[HOST]).with_transport(transport).known_hosts(&old);
+        let lab = suite
+            .lab_program()
+            .limit(&[HOST])
+            .with_transport(transport)
+            .with_known_hosts(&old);
         lab.run(&["apply"], 5)
             .assert_output_contains("differs from the known key")
             .assert_output_contains(&format!("trust {HOST}"))
-            .assert_safe_output();
+            .assert_no_control_characters();
         lab.run(&["run", "--", "true"], 5)
             .assert_output_contains("differs from the known key");
         // `trust` accepts the keys of new hosts, but not changed keys.
@@ -69,21 +73,25 @@ pub(crate) fn changed_host_key_prevents_login(suite: &Suite) -> String {
 /// hosts as arguments.
 fn trust_program<'s>(suite: &'s Suite, (transport, _): (&str, &str), known_hosts: &str) -> Program<'s> {
     suite
-        .lab()
+        .lab_program()
         .with_options(["--transport", transport])
-        .known_hosts(known_hosts)
+        .with_known_hosts(known_hosts)
 }
 
 pub(crate) fn unknown_host_key_prevents_login_until_trusted(suite: &Suite) -> String {
     let log = SshdLog::start(suite);
     for (number, transport) in TRANSPORTS.into_iter().enumerate() {
-        let file = suite.bed.write(&format!("known_hosts.{number}"), "");
-        let lab = suite.lab().limit(&[HOST]).with_transport(transport).known_hosts(&file);
+        let file = suite.bed.write_temp_file(&format!("known_hosts.{number}"), "");
+        let lab = suite
+            .lab_program()
+            .limit(&[HOST])
+            .with_transport(transport)
+            .with_known_hosts(&file);
         let (_, logins_before) = log.count_connections_and_logins();
         lab.run(&["apply"], 5)
             .assert_output_contains("unknown host key")
             .assert_output_contains(&format!("trust {HOST}"))
-            .assert_safe_output();
+            .assert_no_control_characters();
         // Without a terminal, `trust` cannot ask for confirmation.
         trust_program(suite, transport, &file)
             .run(&["trust", HOST], 4)
@@ -114,24 +122,24 @@ pub(crate) fn pinned_host_key_overrides_known_hosts(suite: &Suite) -> String {
         .run_on(HOST, "ssh-keygen -l -f /etc/ssh/ssh_host_ed25519_key.pub");
     let right = key.split(' ').nth(1).unwrap();
     let wrong = "SHA256:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
-    let unknown = suite.bed.write("known_hosts.none", "");
+    let unknown = suite.bed.write_temp_file("known_hosts.none", "");
     let log = SshdLog::start(suite);
     for transport in TRANSPORTS {
-        let lab = suite.lab().limit(&[HOST]).with_transport(transport);
+        let lab = suite.lab_program().limit(&[HOST]).with_transport(transport);
         // `LAB_HOST_KEY` pins a host key in the definition, and that key overrides the known-hosts file. A wrong key
         // must therefore fail the run, even though the file has the right one.
         lab.clone()
             .with_env_var("LAB_HOST_KEY", wrong)
             .run(&["apply"], 5)
             .assert_output_contains("differs from the definition")
-            .assert_safe_output();
+            .assert_no_control_characters();
     }
     let (connections, logins) = log.count_connections_and_logins();
     assert!(connections >= TRANSPORTS.len(), "the log contains no connections");
     assert_eq!(logins, 0);
     for transport in TRANSPORTS {
-        let lab = suite.lab().limit(&[HOST]).with_transport(transport);
-        lab.known_hosts(&unknown)
+        let lab = suite.lab_program().limit(&[HOST]).with_transport(transport);
+        lab.with_known_hosts(&unknown)
             .with_env_var("LAB_HOST_KEY", right)
             .run(&["apply"], 0);
     }

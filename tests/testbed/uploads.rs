@@ -1,7 +1,7 @@
 //! Tests the upload of the agent, including the errors that make an upload fail.
 
 use crate::builds::EDITED_GREETING;
-use crate::suite::{LAB, Suite, TRANSPORTS};
+use crate::suite::{LAB_HOSTS, Suite, TRANSPORTS};
 use mesos_iac::fleet::{AgentProgram, Elf};
 use std::path::Path;
 use std::process::Command;
@@ -20,7 +20,7 @@ fn remove_agents(suite: &Suite, host: &str) {
 /// Asserts that `directory` contains exactly `count` agent files, and that each file is named after the SHA-256 digest
 /// of its content.
 #[track_caller]
-fn assert_agents(suite: &Suite, host: &str, directory: &str, count: usize) {
+fn assert_intact_agent_count(suite: &Suite, host: &str, directory: &str, count: usize) {
     let script =
         format!("cd {directory} && for file in $(ls -A); do echo $file $(sha256sum <$file | cut -c 1-64); done");
     let files = suite.bed.run_on(host, &script);
@@ -31,7 +31,7 @@ fn assert_agents(suite: &Suite, host: &str, directory: &str, count: usize) {
     }
 }
 
-fn is_static(program: &Path) -> bool {
+fn is_statically_linked(program: &Path) -> bool {
     Elf::parse(&std::fs::read(program).unwrap()).unwrap().is_static
 }
 
@@ -49,10 +49,10 @@ fn copy_program(from: &Path, to: &Path) {
 pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
     let mut figures = Vec::new();
     for (host, build, linked) in [
-        (LAB[1], &suite.builds.lab, "dynamic"),
-        (LAB[2], &suite.builds.static_lab, "static"),
+        (LAB_HOSTS[1], &suite.builds.lab, "dynamic"),
+        (LAB_HOSTS[2], &suite.builds.static_lab, "static"),
     ] {
-        assert_eq!(is_static(build), linked == "static");
+        assert_eq!(is_statically_linked(build), linked == "static");
         remove_agents(suite, host);
         // The program uploads itself only if it finds no separately built agent. It would find one in Cargo's target
         // directory, so run a copy from an empty directory.
@@ -60,13 +60,16 @@ pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
         std::fs::create_dir(&alone).unwrap();
         let program = alone.join("lab");
         copy_program(build, &program);
-        let lab = suite.lab_with_executable(&program).without_agent().limit(&[host]);
+        let lab = suite
+            .lab_program_with_executable(&program)
+            .without_agent()
+            .limit(&[host]);
         let greeting = format!("lab.greeting={linked}");
         let first = lab
             .clone()
             .with_options(["--set", &greeting])
             .run_and_parse_report(&["apply"], 0);
-        assert_agents(suite, host, AGENT_DIRECTORY, 1);
+        assert_intact_agent_count(suite, host, AGENT_DIRECTORY, 1);
         assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), format!("{linked}\n"));
         let second = lab.run_and_parse_report(&["apply"], 0);
         assert!(first.summary_number("agent_bytes") > 0 && second.summary_number("agent_bytes") == 0);
@@ -80,7 +83,7 @@ pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
         }
         figures.push(format!("{linked} {} bytes", first.summary_number("agent_bytes")));
     }
-    assert!(is_static(&suite.builds.agent));
+    assert!(is_statically_linked(&suite.builds.agent));
     format!(
         "the program as its own agent: {}, then 0, also after an edit",
         figures.join(", ")
@@ -88,12 +91,15 @@ pub(crate) fn program_without_agent_uploads_itself(suite: &Suite) -> String {
 }
 
 pub(crate) fn agent_of_other_version_is_not_selected(suite: &Suite) -> String {
-    let (host, directory) = (LAB[1], suite.bed.path("outdated"));
+    let (host, directory) = (LAB_HOSTS[1], suite.bed.path("outdated"));
     std::fs::create_dir(&directory).unwrap();
     let [program, agent] = ["lab", "mesos-iac-agent"].map(|name| directory.join(name));
     copy_program(&suite.builds.lab, &program);
     copy_program(&suite.builds.agent, &agent);
-    let lab = suite.lab_with_executable(&program).without_agent().limit(&[host]);
+    let lab = suite
+        .lab_program_with_executable(&program)
+        .without_agent()
+        .limit(&[host]);
     let is_uploaded = || {
         let digest = AgentProgram::read(&agent).unwrap().digest().to_owned();
         suite
@@ -111,7 +117,7 @@ pub(crate) fn agent_of_other_version_is_not_selected(suite: &Suite) -> String {
     assert!(change_digests.status().unwrap().success());
     lab.run(&["apply"], 0).assert_output_contains("so it is not used");
     assert!(!is_uploaded());
-    lab.agent(&agent)
+    lab.with_agent(&agent)
         .run(&["apply"], 0)
         .assert_output_contains("may ignore settings");
     assert!(is_uploaded());
@@ -119,8 +125,8 @@ pub(crate) fn agent_of_other_version_is_not_selected(suite: &Suite) -> String {
 }
 
 pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> String {
-    let hosts = &LAB[1..5];
-    let lab = suite.lab().limit(hosts);
+    let hosts = &LAB_HOSTS[1..5];
+    let lab = suite.lab_program().limit(hosts);
     let (mut converged, mut locked) = (0, 0);
     // Each round starts two runs at once. In the second round, the runs pause for 4 seconds, so one run probably finds
     // the host locked by the other.
@@ -138,7 +144,7 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
         });
         let reports = running.map(|program| {
             let ran = program.wait().expect_one_of(&[0, 6]);
-            let (status, report) = (ran.status, ran.report());
+            let (status, report) = (ran.status, ran.parse_report());
             let met = report.summary_number("hosts_locked") > 0;
             assert_eq!(
                 status,
@@ -153,7 +159,7 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
             let refused = results.iter().filter(|result| **result == "locked").count();
             assert!(well > 0 && well + refused == TRANSPORTS.len(), "{host}: {results:?}");
             (converged, locked) = (converged + well, locked + refused);
-            assert_agents(suite, host, AGENT_DIRECTORY, 1);
+            assert_intact_agent_count(suite, host, AGENT_DIRECTORY, 1);
             assert_eq!(suite.bed.run_on(host, "cat /etc/lab/greeting"), format!("{greeting}\n"));
         }
         // Both transports find the agent, regardless of which one uploaded it.
@@ -174,47 +180,51 @@ pub(crate) fn concurrent_uploads_leave_one_complete_agent(suite: &Suite) -> Stri
 }
 
 pub(crate) fn upload_skips_noexec_directory(suite: &Suite) -> String {
-    let host = LAB[5];
+    let host = LAB_HOSTS[5];
     remove_agents(suite, host);
     suite.bed.run_on(
         host,
         "mkdir /var/lib/mesos-iac && mount -t tmpfs -o noexec none /var/lib/mesos-iac",
     );
-    let lab = suite.lab().limit(&[host]);
+    let lab = suite.lab_program().limit(&[host]);
     for (transport, sends) in TRANSPORTS.into_iter().zip([true, false]) {
         let report = lab
             .clone()
             .with_transport(transport)
             .run_and_parse_report(&["apply"], 0);
         assert_eq!(report.summary_number("agent_bytes") > 0, sends);
-        assert_agents(suite, host, "/opt/mesos-iac/agents", 1);
-        assert_agents(suite, host, AGENT_DIRECTORY, 0);
+        assert_intact_agent_count(suite, host, "/opt/mesos-iac/agents", 1);
+        assert_intact_agent_count(suite, host, AGENT_DIRECTORY, 0);
     }
     suite.bed.unmount(host, "/var/lib/mesos-iac");
     "with /var/lib/mesos-iac mounted noexec the agent is uploaded to /opt/mesos-iac, exit 0".to_owned()
 }
 
 pub(crate) fn upload_to_full_disk_fails_cleanly(suite: &Suite) -> String {
-    let host = LAB[6];
+    let host = LAB_HOSTS[6];
     remove_agents(suite, host);
     suite.bed.run_on(
         host,
         "mkdir /var/lib/mesos-iac && mount -t tmpfs -o size=256k none /var/lib/mesos-iac",
     );
     for transport in TRANSPORTS {
-        let ran = suite.lab().limit(&[host]).with_transport(transport).run(&["apply"], 5);
+        let ran = suite
+            .lab_program()
+            .limit(&[host])
+            .with_transport(transport)
+            .run(&["apply"], 5);
         ran.assert_output_contains("cannot upload the mesos-iac agent")
             .assert_output_contains("no space")
-            .assert_safe_output();
-        assert_agents(suite, host, AGENT_DIRECTORY, 0);
+            .assert_no_control_characters();
+        assert_intact_agent_count(suite, host, AGENT_DIRECTORY, 0);
     }
     suite.bed.unmount(host, "/var/lib/mesos-iac");
-    suite.lab().limit(&[host]).run(&["apply"], 0);
+    suite.lab_program().limit(&[host]).run(&["apply"], 0);
     "a full disk: exit 5, no files left behind; with free space: exit 0".to_owned()
 }
 
 pub(crate) fn upload_ignores_login_messages(suite: &Suite) -> String {
-    let host = LAB[7];
+    let host = LAB_HOSTS[7];
     remove_agents(suite, host);
     let noise = "printf 'Welcome to \\033[2J\\033]0;owned\\007 %s\\n' \"$HOSTNAME\"; echo 'and again' >&2\n";
     for home in ["/root", "/home/deploy"] {
@@ -227,35 +237,38 @@ pub(crate) fn upload_ignores_login_messages(suite: &Suite) -> String {
         );
     }
     for transport in TRANSPORTS {
-        let lab = suite.lab().limit(&[host]).with_transport(transport);
-        lab.run(&["apply"], 0).assert_safe_output();
-        lab.run(&["apply", "--detailed-exitcode"], 0).assert_safe_output();
+        let lab = suite.lab_program().limit(&[host]).with_transport(transport);
+        lab.run(&["apply"], 0).assert_no_control_characters();
+        lab.run(&["apply", "--detailed-exitcode"], 0)
+            .assert_no_control_characters();
         // The checks above prove nothing unless a login really prints the `Welcome` message with its escape sequences.
         // Verify this with the subcommand `run`, whose output includes the message.
         lab.run(&["run", "--", "echo", "through"], 0)
             .assert_output_contains("through")
             .assert_output_contains("Welcome")
-            .assert_safe_output();
+            .assert_no_control_characters();
     }
     "a login that prints escape sequences: exit 0 over both transports, no escape sequences in the output".to_owned()
 }
 
 pub(crate) fn upload_fails_without_sudo_rights(suite: &Suite) -> String {
-    let host = LAB[1];
+    let host = LAB_HOSTS[1];
     for (transport, _) in TRANSPORTS {
-        let lab = suite.lab().limit(&[host]).with_transport((transport, "nosudo"));
+        let lab = suite.lab_program().limit(&[host]).with_transport((transport, "nosudo"));
         lab.run(&["apply"], 5)
             .assert_output_contains("sudo: a password is required")
             .assert_output_contains("NOPASSWD")
-            .assert_safe_output();
+            .assert_no_control_characters();
     }
     "a user without sudo rights: exit 5 over both transports, with a hint".to_owned()
 }
 
 pub(crate) fn edited_program_uploads_no_agent(suite: &Suite) -> String {
-    let host = LAB[6];
-    suite.lab().limit(&[host]).run(&["apply"], 0);
-    let edited = suite.lab_with_executable(&suite.builds.edited_lab).limit(&[host]);
+    let host = LAB_HOSTS[6];
+    suite.lab_program().limit(&[host]).run(&["apply"], 0);
+    let edited = suite
+        .lab_program_with_executable(&suite.builds.edited_lab)
+        .limit(&[host]);
     let [before, after] = [&suite.builds.lab, &suite.builds.edited_lab].map(|program| std::fs::read(program).unwrap());
     assert!(before != after, "both programs are identical");
     let report = edited.run_and_parse_report(&["apply", "--detailed-exitcode"], 2);
@@ -269,7 +282,7 @@ pub(crate) fn edited_program_uploads_no_agent(suite: &Suite) -> String {
         report.summary_number("message_bytes"),
     );
     assert_eq!(agents, 0);
-    suite.lab().limit(&[host]).run(&["apply"], 0);
+    suite.lab_program().limit(&[host]).run(&["apply"], 0);
     format!(
         "an edited program of {} bytes: {agents} bytes sent for agents, {messages} for messages",
         after.len()

@@ -1,7 +1,7 @@
 //! Tests a declared yum repository with `dnf`.
 
 use crate::program::Program;
-use crate::suite::{STAGE, Suite};
+use crate::suite::{STAGE_HOSTS, Suite};
 
 /// Script that creates a repository with a signed and an unsigned package, and prints the public key.
 const CREATE_REPOSITORY: &str = r#"set -e
@@ -40,14 +40,14 @@ fn dnf_command(words: &str) -> String {
 }
 
 pub(crate) fn dnf_installs_from_declared_repository(suite: &Suite) -> String {
-    let (host, bed) = (STAGE[0], &suite.bed);
+    let (host, bed) = (STAGE_HOSTS[0], &suite.bed);
     bed.run_on(host, "rm -rf /var/lib/mesos-iac");
     let hosts = std::fs::read_to_string(bed.write_inputs_file("yum-hosts", &[host])).unwrap();
     let with = |key: &str| {
-        let inputs = bed.write("yum.toml", format!("[set]\n\"yum.key\" = '''\n{key}'''\n\n{hosts}"));
+        let inputs = bed.write_temp_file("yum.toml", format!("[set]\n\"yum.key\" = '''\n{key}'''\n\n{hosts}"));
         Program::new(bed, &suite.builds.examples["testbed_yum"])
             .with_options(["--inputs", &inputs])
-            .agent(&suite.builds.agent)
+            .with_agent(&suite.builds.agent)
             .limit(&[host])
     };
     with("none").run(&["apply"], 0);

@@ -2,7 +2,7 @@
 //! test depends on the rustc version.
 
 /// Release of rustc that produced the expected compiler messages.
-const RUSTC: &str = "1.95";
+const RUSTC_VERSION: &str = "1.95";
 
 #[test]
 fn invalid_code_gets_the_expected_messages() {
@@ -11,12 +11,12 @@ fn invalid_code_gets_the_expected_messages() {
         .output()
         .expect("rustc runs");
     let version = String::from_utf8(version.stdout).expect("the version is text");
-    if !version.contains(&format!(" {RUSTC}.")) {
+    if !version.contains(&format!(" {RUSTC_VERSION}.")) {
         assert!(
             std::env::var_os("CI").is_none(),
-            "expected rustc {RUSTC}, found {version}: update `RUSTC` and the messages with TRYBUILD=overwrite"
+            "expected rustc {RUSTC_VERSION}, found {version}: update `RUSTC_VERSION` and the messages with TRYBUILD=overwrite"
         );
-        eprintln!("skipped: expected rustc {RUSTC}, found {version}");
+        eprintln!("skipped: expected rustc {RUSTC_VERSION}, found {version}");
         return;
     }
     trybuild::TestCases::new().compile_fail("cases/*.rs");

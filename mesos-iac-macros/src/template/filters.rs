@@ -8,12 +8,12 @@ use minijinja::{Environment, ErrorKind};
 
 /// Filter names to suggest for a misspelled filter. The list is not used for validation: minijinja determines whether a
 /// filter exists.
-const FILTERS: &str = "abs attr batch bool capitalize chain count d default dictsort e escape first float format groupby indent \
+const SUGGESTED_FILTERS: &str = "abs attr batch bool capitalize chain count d default dictsort e escape first float format groupby indent \
     int items join last length lines list lower map max min pprint reject rejectattr replace reverse round \
     safe select selectattr slice sort split string sum title trim unique upper zip tojson urlencode";
 
 /// Names of Jinja tests, such as `odd` in `x is odd`. They are suggested when a test name is misspelled.
-const JINJA_TESTS: &str = "boolean defined divisibleby endingwith eq equalto escaped even false filter float ge greaterthan gt in \
+const SUGGESTED_JINJA_TESTS: &str = "boolean defined divisibleby endingwith eq equalto escaped even false filter float ge greaterthan gt in \
     int integer iterable le lessthan lower lt mapping ne none number odd safe sameas sequence startingwith \
     string test true undefined upper";
 
@@ -29,15 +29,15 @@ pub(crate) fn find_unknown_filters_and_tests(tags: &[Tag<'_>]) -> Vec<(usize, St
         for (index, token) in tag.tokens.iter().enumerate() {
             if let Some(name) = filter_name_after(tag, index)
                 && !OPTIONAL_FILTERS.contains(&name.as_str())
-                && fails_with(&environment, &format!("{{{{ 0|{name} }}}}"), ErrorKind::UnknownFilter)
+                && rendering_fails_with(&environment, &format!("{{{{ 0|{name} }}}}"), ErrorKind::UnknownFilter)
             {
-                let hint = typo_hint(&name, FILTERS);
+                let hint = typo_hint(&name, SUGGESTED_FILTERS);
                 errors.push((token.line, format!("unknown filter `{name}`{hint}")));
             }
             if let Some(name) = jinja_test_name_after(tag, index)
-                && fails_with(&environment, &format!("{{{{ 0 is {name} }}}}"), ErrorKind::UnknownTest)
+                && rendering_fails_with(&environment, &format!("{{{{ 0 is {name} }}}}"), ErrorKind::UnknownTest)
             {
-                let hint = typo_hint(&name, JINJA_TESTS);
+                let hint = typo_hint(&name, SUGGESTED_JINJA_TESTS);
                 errors.push((token.line, format!("unknown test `{name}`{hint}")));
             }
         }
@@ -50,7 +50,7 @@ fn typo_hint(name: &str, known: &str) -> String {
 }
 
 /// Returns whether rendering `template` fails with an error of the given `kind`. Returns `false` for any other error.
-fn fails_with(environment: &Environment<'_>, template: &str, kind: ErrorKind) -> bool {
+fn rendering_fails_with(environment: &Environment<'_>, template: &str, kind: ErrorKind) -> bool {
     environment
         .render_str(template, ())
         .is_err_and(|error| error.kind() == kind)
@@ -108,11 +108,11 @@ fn dotted_name(tokens: &[Token<'_>]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::scan::tags;
+    use super::super::scan::scan_tags;
     use super::*;
 
     fn error_messages(text: &str) -> Vec<String> {
-        find_unknown_filters_and_tests(&tags(text))
+        find_unknown_filters_and_tests(&scan_tags(text))
             .into_iter()
             .map(|(line, error)| format!("{line}: {error}"))
             .collect()
@@ -152,13 +152,13 @@ mod tests {
 
     #[test]
     fn suggests_only_names_that_exist() {
-        for filter in FILTERS
+        for filter in SUGGESTED_FILTERS
             .split_whitespace()
             .filter(|name| !OPTIONAL_FILTERS.contains(name))
         {
             assert_eq!(error_messages(&format!("{{{{ a|{filter} }}}}")), [""; 0]);
         }
-        for test in JINJA_TESTS.split_whitespace() {
+        for test in SUGGESTED_JINJA_TESTS.split_whitespace() {
             assert_eq!(error_messages(&format!("{{{{ a is {test} }}}}")), [""; 0]);
         }
     }

@@ -42,7 +42,7 @@ impl<'t> Tag<'t> {
 }
 
 /// Returns the tags of a template. Skips comments and raw blocks.
-pub(crate) fn tags(text: &str) -> Vec<Tag<'_>> {
+pub(crate) fn scan_tags(text: &str) -> Vec<Tag<'_>> {
     let mut scanner = Scanner {
         length: text.len(),
         rest: text,
@@ -221,7 +221,7 @@ mod tests {
             Word::Text(text) => format!("{text:?}"),
         };
         let line = |tag: &Tag<'_>| tag.tokens.first().map_or(0, |token| token.line);
-        tags(text)
+        scan_tags(text)
             .iter()
             .map(|tag| {
                 format!(
@@ -282,7 +282,7 @@ mod tests {
             "{{ \\ }}",
             "{{-",
         ] {
-            tags(text);
+            scan_tags(text);
         }
     }
 }

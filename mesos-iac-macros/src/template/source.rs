@@ -1,7 +1,7 @@
 //! Loads a template and all templates that it includes, checks them and embeds them in the program.
 
 use super::filters;
-use super::scan::{Tag, Word, tags};
+use super::scan::{Tag, Word, scan_tags};
 use super::syntax::environment;
 use super::variables::{Variable, find_variables};
 use crate::calling_crate::display_path;
@@ -91,7 +91,7 @@ pub(crate) fn load(
             text: text.value(),
         }),
     }
-    loader.check_and_load_includes(errors);
+    loader.check_templates_and_load_includes(errors);
     if loader.has_errors {
         return None;
     }
@@ -151,7 +151,7 @@ impl Loader<'_> {
     }
 
     /// Checks the syntax, filters and tests of each loaded template. Loads and checks its includes recursively.
-    fn check_and_load_includes(&mut self, errors: &mut Errors) {
+    fn check_templates_and_load_includes(&mut self, errors: &mut Errors) {
         let mut next = 0;
         while next < self.files.len() {
             let (name, text) = (self.files[next].name.clone(), self.files[next].text.clone());
@@ -160,7 +160,7 @@ impl Loader<'_> {
                 self.record_error(format_syntax_error(&name, &error), errors);
                 continue;
             }
-            let tags = tags(&text);
+            let tags = scan_tags(&text);
             for (line, error) in filters::find_unknown_filters_and_tests(&tags) {
                 self.record_error(format!("template `{name}`, line {line}: {error}"), errors);
             }
@@ -320,7 +320,7 @@ mod tests {
         (loaded, errors.messages())
     }
 
-    fn located_variables(text: &str) -> Vec<String> {
+    fn variables_with_locations(text: &str) -> Vec<String> {
         let (loaded, errors) = load_inline(text);
         assert_eq!(errors, [""; 0], "{text}");
         loaded
@@ -330,7 +330,7 @@ mod tests {
             .collect()
     }
 
-    fn load_errors(text: &str) -> Vec<String> {
+    fn error_messages(text: &str) -> Vec<String> {
         let (loaded, errors) = load_inline(text);
         assert!(loaded.is_none(), "{text}");
         errors
@@ -339,15 +339,15 @@ mod tests {
     #[test]
     fn finds_variables_of_the_context() {
         assert_eq!(
-            located_variables("{{ b }}\n{{ a.c }}{{ a }}"),
+            variables_with_locations("{{ b }}\n{{ a.c }}{{ a }}"),
             ["inline:1 b", "inline:2 a"]
         );
         assert_eq!(
-            located_variables("{% for x in xs %}{{ loop.index }}{{ x }}{% endfor %}{{ range(3) }}{{ dict() }}"),
+            variables_with_locations("{% for x in xs %}{{ loop.index }}{{ x }}{% endfor %}{{ range(3) }}{{ dict() }}"),
             ["inline:1 xs"]
         );
         assert_eq!(
-            located_variables("{% macro m(a) %}{{ a }}{{ b }}{{ caller() }}{% endmacro %}{{ m(1) }}"),
+            variables_with_locations("{% macro m(a) %}{{ a }}{{ b }}{{ caller() }}{% endmacro %}{{ m(1) }}"),
             ["inline:1 b"]
         );
     }
@@ -364,11 +364,11 @@ mod tests {
             "{% autoescape a %}{% endautoescape %}",
             "{% macro m(x) %}{{ x }}{{ a[1:] }}{% endmacro %}",
         ] {
-            assert_eq!(located_variables(text)[0], "inline:1 a", "{text}");
+            assert_eq!(variables_with_locations(text)[0], "inline:1 a", "{text}");
         }
-        assert_eq!(located_variables("{{ a[:b][c:d:e] }}").len(), 5);
+        assert_eq!(variables_with_locations("{{ a[:b][c:d:e] }}").len(), 5);
         assert_eq!(
-            located_variables("{% for x in [1] %}{{ x[1:] }}{% endfor %}{{ 'a[b:]' }} a[b:]"),
+            variables_with_locations("{% for x in [1] %}{{ x[1:] }}{% endfor %}{{ 'a[b:]' }} a[b:]"),
             [""; 0]
         );
     }
@@ -376,11 +376,11 @@ mod tests {
     #[test]
     fn ignores_variables_that_the_template_sets() {
         assert_eq!(
-            located_variables("{% if a %}{% set b = 1 %}{% else %}{% set b = 2 %}{% endif %}{{ b }}"),
+            variables_with_locations("{% if a %}{% set b = 1 %}{% else %}{% set b = 2 %}{% endif %}{{ b }}"),
             ["inline:1 a"]
         );
         assert_eq!(
-            located_variables("{% for x in [1] %}{% endfor %}\n{{ x }}"),
+            variables_with_locations("{% for x in [1] %}{% endfor %}\n{{ x }}"),
             ["inline:1 x"],
             "a loop variable is undefined after the loop"
         );
@@ -389,20 +389,26 @@ mod tests {
     #[test]
     fn loads_included_templates() {
         let text = "{% for server in servers %}{% include 'server.j2' %}{% endfor %}";
-        assert_eq!(located_variables(text), ["inline:1 servers", "server.j2:2 domain"]);
         assert_eq!(
-            located_variables("{% extends 'base.j2' %}{% block body %}{{ super() }}{{ a }}{% endblock %}"),
+            variables_with_locations(text),
+            ["inline:1 servers", "server.j2:2 domain"]
+        );
+        assert_eq!(
+            variables_with_locations("{% extends 'base.j2' %}{% block body %}{{ super() }}{{ a }}{% endblock %}"),
             ["inline:1 a", "base.j2:1 title"]
         );
         assert_eq!(
-            located_variables(
+            variables_with_locations(
                 "{% from 'macros.j2' import line %}{{ line('x') }}{% import 'macros.j2' as m %}{{ m.line(1) }}"
             ),
             ["macros.j2:1 mark"]
         );
-        assert_eq!(located_variables("{% include 'nowhere.j2' ignore missing %}"), [""; 0]);
         assert_eq!(
-            located_variables("{% include 'loop_a.j2' %}"),
+            variables_with_locations("{% include 'nowhere.j2' ignore missing %}"),
+            [""; 0]
+        );
+        assert_eq!(
+            variables_with_locations("{% include 'loop_a.j2' %}"),
             [""; 0],
             "templates that include each other are loaded once"
         );
@@ -411,16 +417,16 @@ mod tests {
     #[test]
     fn errors_mention_the_template_and_line() {
         assert_eq!(
-            load_errors("a\n{% if %}"),
+            error_messages("a\n{% if %}"),
             ["template `inline`, line 2: unexpected end of block"]
         );
-        let missing = load_errors("{% include 'nowhere.j2' %}");
+        let missing = error_messages("{% include 'nowhere.j2' %}");
         assert!(
             missing[0].starts_with("template `inline`, line 1: cannot find template `nowhere.j2` in `"),
             "{missing:?}"
         );
         assert_eq!(
-            load_errors("{% include 'broken.j2' %}{{ a|uper }}"),
+            error_messages("{% include 'broken.j2' %}{{ a|uper }}"),
             [
                 "template `inline`, line 1: unknown filter `uper`: did you mean `upper`?",
                 "template `broken.j2`, line 2: unexpected end of variable block"
@@ -447,7 +453,7 @@ mod tests {
                 names: names.iter().map(|name| (*name).to_owned()).collect(),
                 may_be_missing,
             };
-            assert_eq!(Include::parse(&tags(text)[0]), Some(Ok(expected)), "{text}");
+            assert_eq!(Include::parse(&scan_tags(text)[0]), Some(Ok(expected)), "{text}");
         }
     }
 
@@ -463,10 +469,10 @@ mod tests {
                 line: 1,
                 keyword: "include",
             };
-            assert_eq!(Include::parse(&tags(text)[0]), Some(Err(expected)), "{text}");
+            assert_eq!(Include::parse(&scan_tags(text)[0]), Some(Err(expected)), "{text}");
         }
         for text in ["{{ include }}", "{% if include %}", "{% included 'a' %}"] {
-            assert_eq!(Include::parse(&tags(text)[0]), None, "{text}");
+            assert_eq!(Include::parse(&scan_tags(text)[0]), None, "{text}");
         }
     }
 }

@@ -3,7 +3,7 @@
 //! minijinja's `undeclared_variables` should list these variables, but it misses some, and it wrongly lists some names
 //! that the templates define themselves. This module corrects both errors.
 
-use super::scan::{Tag, Token, Word, tags};
+use super::scan::{Tag, Token, Word, scan_tags};
 use super::syntax::environment;
 use std::collections::BTreeSet;
 
@@ -21,11 +21,11 @@ pub(crate) struct Variable {
 pub(crate) fn find_variables(templates: &[(&str, &str)]) -> Vec<Variable> {
     let environment = environment();
     let globals: BTreeSet<String> = environment.globals().map(|(name, _)| name.to_owned()).collect();
-    let tags: Vec<Vec<Tag<'_>>> = templates.iter().map(|(_, text)| tags(text)).collect();
+    let tags: Vec<Vec<Tag<'_>>> = templates.iter().map(|(_, text)| scan_tags(text)).collect();
     let definitions: Vec<DefinedNames<'_>> = tags.iter().map(|tags| find_defined_names(tags)).collect();
     let mut variables = Vec::new();
     for (index, (name, text)) in templates.iter().enumerate() {
-        let analyzable = make_analyzable(text);
+        let analyzable = expose_overlooked_variables(text);
         let template = environment
             .template_from_named_str(name, &analyzable)
             .or_else(|_| environment.template_from_named_str(name, text));
@@ -132,13 +132,13 @@ fn line_of_first_use(variable: &str, tags: &[Tag<'_>]) -> usize {
 /// minijinja overlooks variables in three places: in slices (`a[x:]`), in the filter arguments of block tags
 /// (`{% filter indent(x) %}`), and in `{% autoescape x %}`. The rewrite puts these variables into ordinary expressions
 /// in the same scope.
-fn make_analyzable(text: &str) -> String {
-    let edits = tags(text)
+fn expose_overlooked_variables(text: &str) -> String {
+    let edits = scan_tags(text)
         .iter()
         .filter_map(|tag| copy_argument_into_expression(text, tag))
         .collect();
     let with_arguments = apply_edits(text, edits);
-    let edits = tags(&with_arguments).iter().flat_map(replace_slices).collect();
+    let edits = scan_tags(&with_arguments).iter().flat_map(replace_slices).collect();
     apply_edits(&with_arguments, edits)
 }
 
@@ -252,7 +252,7 @@ mod tests {
     fn separates_local_names_from_lasting_names() {
         let text = "{% set a, b = c %}{% set d | upper %}{% endset %}{% for e, f in g %}{% endfor %}{% with h = 1 %}\
                     {% import 'x' as i %}{% from 'y' import j as k %}{% macro l(m) %}{% endmacro %}{% call(n) l() %}";
-        let tags = tags(text);
+        let tags = scan_tags(text);
         let definitions = find_defined_names(&tags);
         for name in ["a", "b", "d", "i", "j", "k", "l"] {
             assert!(definitions.lasting.contains(name), "{name}");
@@ -271,7 +271,7 @@ mod tests {
     #[test]
     fn returns_the_line_of_the_first_use() {
         let text = "a {{ b.a }}\n{{ 1|a }}{{ f(a=1) }}\n{{ 1 is a }}\n{{ a }}\n{{ a }}";
-        let tags = tags(text);
+        let tags = scan_tags(text);
         assert_eq!(line_of_first_use("a", &tags), 4);
         assert_eq!(line_of_first_use("f", &tags), 2);
         assert_eq!(line_of_first_use("nowhere", &tags), 1);
@@ -288,18 +288,18 @@ mod tests {
                 "{{ {'a': [1]}['a'] }} a[1:] {# a[1:] #}",
             ),
         ] {
-            assert_eq!(make_analyzable(text), expected);
+            assert_eq!(expose_overlooked_variables(text), expected);
         }
     }
 
     #[test]
     fn copies_block_tag_arguments_into_expressions() {
         assert_eq!(
-            make_analyzable("x{%- filter replace(a, b[1:]) %}"),
+            expose_overlooked_variables("x{%- filter replace(a, b[1:]) %}"),
             "x{{ ''|replace(a, b[[1,0]]) }}{%- filter replace(a, b[[1,0]]) %}"
         );
         assert_eq!(
-            make_analyzable("{% set x | indent(width=a) %}{% set y = b|upper %}"),
+            expose_overlooked_variables("{% set x | indent(width=a) %}{% set y = b|upper %}"),
             "{{ ''| indent(width=a) }}{% set x | indent(width=a) %}{% set y = b|upper %}"
         );
     }

@@ -1,7 +1,7 @@
 //! Entry point of the agent. The agent is either the standalone `mesos-iac-agent` or a user's cluster program. Both act
 //! as the agent if their first argument is an agent command, such as `agent` or `guard`.
 
-use crate::agent::{Machinery, revert_at_boot, run_guard, serve};
+use crate::agent::{Machinery, revert_at_boot, revert_unless_confirmed, serve};
 use crate::model::{Facts, ReadSystem as _, System, SystemError, registry};
 use crate::state::STATE_DIRECTORY;
 use crate::system::local::{LocalSystem, disable_core_dumps};
@@ -121,7 +121,9 @@ pub(crate) fn run_as_agent() -> Option<ExitCode> {
             serve(std::io::stdin(), std::io::stdout(), &LocalMachine);
             ExitCode::SUCCESS
         })),
-        "guard" => Some(without_core_dumps(|| report_result(run_guard(&LocalMachine)))),
+        "guard" => Some(without_core_dumps(|| {
+            report_result(revert_unless_confirmed(&LocalMachine))
+        })),
         "undo" => Some(without_core_dumps(|| report_result(revert_at_boot(&LocalMachine)))),
         "kinds" => {
             let json = serde_json::to_string(&registry::kinds()).ok()?;

@@ -333,7 +333,7 @@ mod tests {
     use std::net::TcpListener;
 
     /// Starts a server that accepts one request and calls `respond` to answer it.
-    fn serve(respond: impl FnOnce(TcpStream) + Send + 'static) -> SocketAddr {
+    fn serve_one_request(respond: impl FnOnce(TcpStream) + Send + 'static) -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         std::thread::spawn(move || {
@@ -364,10 +364,10 @@ mod tests {
     }
 
     /// Requests a response from a test server that sends `text` and then disconnects.
-    fn fetch_response(text: &str) -> Result<Response> {
+    fn fetch_canned_response(text: &str) -> Result<Response> {
         let text = text.to_owned();
         // Ignore write errors: the client disconnects if the response is too large.
-        let address = serve(move |mut stream| {
+        let address = serve_one_request(move |mut stream| {
             stream.write_all(text.as_bytes()).ok();
         });
         get(address, Duration::from_secs(30))
@@ -380,7 +380,7 @@ mod tests {
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3;x=y\r\nllo\r\n0\r\n\r\n",
             "HTTP/1.0 200 OK\r\nServer: x\r\n\r\nhello",
         ] {
-            let response = fetch_response(text).unwrap();
+            let response = fetch_canned_response(text).unwrap();
             assert_eq!(
                 (response.status, response.body.as_slice()),
                 (200, &b"hello"[..]),
@@ -391,14 +391,21 @@ mod tests {
 
     #[test]
     fn rejects_incomplete_responses() {
-        assert_eq!(fetch_response(""), Err("disconnected without a response".to_owned()));
+        assert_eq!(
+            fetch_canned_response(""),
+            Err("disconnected without a response".to_owned())
+        );
         for text in [
             "HTTP/1.1 200 OK\r\nContent-Len",
             "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhell",
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n",
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhel",
         ] {
-            assert_eq!(fetch_response(text), Err("incomplete response".to_owned()), "{text:?}");
+            assert_eq!(
+                fetch_canned_response(text),
+                Err("incomplete response".to_owned()),
+                "{text:?}"
+            );
         }
     }
 
@@ -417,13 +424,13 @@ mod tests {
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\nx",
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
         ] {
-            assert!(fetch_response(text).is_err(), "{text:.80}");
+            assert!(fetch_canned_response(text).is_err(), "{text:.80}");
         }
     }
 
     #[test]
     fn deadline_covers_the_whole_response() {
-        let address = serve(|mut stream| {
+        let address = serve_one_request(|mut stream| {
             // Send one byte every 20 ms, forever. No single read times out, so only the overall deadline can end the
             // request.
             while stream.write_all(b"x").is_ok() {
@@ -438,7 +445,7 @@ mod tests {
 
     #[test]
     fn does_not_wait_for_the_server_to_disconnect() {
-        let address = serve(|mut stream| {
+        let address = serve_one_request(|mut stream| {
             stream
                 .write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
                 .unwrap();

@@ -5,13 +5,13 @@ use super::haproxy::MAX_HOST_NAMES;
 use super::labels::{HostNames, is_host_name, label_value_enables_port};
 use super::not_served::NotServed;
 use super::options::Options;
-use super::tasks::{Tasks, add_service};
+use super::tasks::{Tasks, add_service_port};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
 /// Response of Marathon to `GET /v2/apps?embed=apps.tasks`. Contains only the fields that the bridge reads.
 #[derive(Deserialize)]
-pub(super) struct Apps {
+pub(super) struct AppsResponse {
     apps: Vec<App>,
 }
 
@@ -75,7 +75,7 @@ struct AppServicePort<'a> {
     is_on_host: bool,
 }
 
-impl Apps {
+impl AppsResponse {
     pub(super) fn parse(json: &str) -> Result<Self, String> {
         serde_json::from_str(json).map_err(|error| error.to_string())
     }
@@ -108,7 +108,7 @@ impl Apps {
                     next_port += 1;
                 }
                 let port = service.number.to_string();
-                add_service(
+                add_service_port(
                     &mut tasks,
                     &app.name(),
                     index,
@@ -117,7 +117,7 @@ impl Apps {
                 );
             }
         }
-        tasks.sort();
+        tasks.sort_service_ports();
         Some(tasks)
     }
 
@@ -262,7 +262,7 @@ mod tests {
 
     /// Returns two lists: the served ports with their servers, and a message for each skipped port.
     fn list_served_and_skipped_ports(apps: &Json, options: &Options) -> (Vec<String>, Vec<String>) {
-        let apps = Apps::parse(&json!({ "apps": apps }).to_string()).unwrap();
+        let apps = AppsResponse::parse(&json!({ "apps": apps }).to_string()).unwrap();
         let mut tasks = apps.running_tasks().unwrap();
         apps.remove_unserved_ports(&mut tasks, options);
         let services = tasks.services.iter().map(|service| {
@@ -315,7 +315,7 @@ mod tests {
             ]
         );
         assert_eq!(skipped, ["www, port 10002: no port on the Mesos agent"]);
-        let without_tasks = Apps::parse(r#"{"apps":[{"id":"/x","ports":[1]}]}"#).unwrap();
+        let without_tasks = AppsResponse::parse(r#"{"apps":[{"id":"/x","ports":[1]}]}"#).unwrap();
         assert!(without_tasks.running_tasks().is_none());
     }
 

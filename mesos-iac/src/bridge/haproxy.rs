@@ -308,7 +308,7 @@ mod tests {
         render(&config, &parse_tasks(text), names, &BTreeSet::new())
     }
 
-    fn skipped_messages(rendered: &Rendered) -> Vec<String> {
+    fn skipped_item_messages(rendered: &Rendered) -> Vec<String> {
         rendered.skipped.told().iter().map(ToString::to_string).collect()
     }
 
@@ -343,7 +343,7 @@ mod tests {
         let rendered = render_with_port_routing(1024, text);
         assert_eq!(rendered.ports, BTreeSet::from([10000, 10001]));
         assert_eq!(
-            skipped_messages(&rendered),
+            skipped_item_messages(&rendered),
             [
                 "b, port 10000: already used by a",
                 "low, port 1023: lower than 1024, the lowest served port",
@@ -371,7 +371,7 @@ mod tests {
             backend www2-10002\n    mode http\n    balance leastconn\n    server www2-1 h:3 check\n";
         assert_eq!(text_starting_at(&rendered, "frontend"), expected);
         assert_eq!(
-            skipped_messages(&rendered),
+            skipped_item_messages(&rendered),
             [
                 "www, port 10001: no host name: set the label HAPROXY_1_VHOST",
                 "www2, port 10002: host name www.example.com belongs to www, port 10000",
@@ -389,7 +389,7 @@ mod tests {
         let rendered =
             render_with_host_name_routing("a\t10000\th:1\nwww\t10001\th:2\n", &names, HaProxyVersion::new(2, 6));
         assert_eq!(
-            skipped_messages(&rendered),
+            skipped_item_messages(&rendered),
             ["a, port 10000: host name www.example.com belongs to www, port 10001"]
         );
         assert!(rendered.text.contains("use_backend www-10001 if"), "{}", rendered.text);
@@ -477,7 +477,7 @@ mod tests {
             "{}",
             rendered.text
         );
-        let reasons = skipped_messages(&rendered).join("\n");
+        let reasons = skipped_item_messages(&rendered).join("\n");
         assert!(reasons.contains("z.a, port 20001: no host name"), "{reasons}");
         assert!(
             reasons.contains("host name www.bank.com is requested by labels of several apps"),
@@ -493,7 +493,7 @@ mod tests {
         );
         assert_eq!(rendered.text.matches("-i x.org").count(), 1, "{}", rendered.text);
         assert_eq!(
-            skipped_messages(&rendered),
+            skipped_item_messages(&rendered),
             ["shop, port 20001: host name x.org is already used by port 20000 of the same app"]
         );
     }

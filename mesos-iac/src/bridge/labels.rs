@@ -1,4 +1,4 @@
-use super::apps::Apps;
+use super::apps::AppsResponse;
 use super::not_served::NotServed;
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ pub type HostNames = BTreeMap<String, BTreeMap<usize, Vec<String>>>;
 /// # Errors
 /// The JSON is invalid.
 pub fn parse_labels(json: &str) -> Result<(HostNames, NotServed), String> {
-    Ok(Apps::parse(json)?.parse_vhost_labels())
+    Ok(AppsResponse::parse(json)?.parse_vhost_labels())
 }
 
 /// Returns whether the value of a `HAPROXY_<n>_ENABLED` label means "true". If it does not, HAProxy does not serve the

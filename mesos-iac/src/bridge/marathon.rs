@@ -1,7 +1,7 @@
 //! Fetches the apps and their tasks from Marathon's HTTP API.
 
 use super::BridgeError;
-use super::apps::Apps;
+use super::apps::AppsResponse;
 use super::config::BridgeConfig;
 use super::labels::HostNames;
 use super::options::Options;
@@ -77,7 +77,7 @@ fn query_marathon(
         }
     };
     let json = get("/v2/apps?embed=apps.tasks", "application/json")?;
-    let apps = Apps::parse(&json).map_err(|error| format!("invalid response to /v2/apps: {error}"))?;
+    let apps = AppsResponse::parse(&json).map_err(|error| format!("invalid response to /v2/apps: {error}"))?;
     if apps.is_empty() {
         // Accept an empty list of apps only if Marathon has a leader. Without a leader, Marathon may not have loaded
         // its apps yet.

@@ -60,7 +60,7 @@ impl fmt::Display for Done {
 /// [`BridgeError::Reload`].
 pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let (config, options) = BridgeConfig::read_with_options(config)?;
-    let _lock = Lock::take(&config.state)?;
+    let _lock = Lock::acquire(&config.state)?;
     let report = marathon::query_until_valid_response(&config, &options)?;
     let last = State::read(&config.state);
     let haproxy_ports = last.as_ref().map(|last| last.ports.clone()).unwrap_or_default();
@@ -102,7 +102,7 @@ fn install_and_reload(
     if !is_installed {
         let temporary = temporary_path(path);
         write_new_file(&temporary, text, 0o644)?;
-        if let Err(error) = validate(config, &temporary) {
+        if let Err(error) = validate_haproxy_config(config, &temporary) {
             std::fs::remove_file(&temporary).ok();
             return Err(error);
         }
@@ -122,7 +122,7 @@ fn install_and_reload(
 }
 
 /// Checks a new HAProxy configuration file with the command in `config.validate`.
-fn validate(config: &BridgeConfig, file: &Path) -> Result<(), BridgeError> {
+fn validate_haproxy_config(config: &BridgeConfig, file: &Path) -> Result<(), BridgeError> {
     let file = file.to_string_lossy();
     let words = std::iter::once(config.validate.program())
         .chain(config.validate.arguments().iter().map(String::as_str))

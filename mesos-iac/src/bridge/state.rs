@@ -62,7 +62,7 @@ pub(super) struct Lock(#[expect(dead_code, reason = "it is held, and never read"
 impl Lock {
     /// Creates the state directory if necessary, and locks the file named `lock` in that directory. Fails at once if
     /// another run has the lock.
-    pub(super) fn take(directory: &AbsPath) -> Result<Self, BridgeError> {
+    pub(super) fn acquire(directory: &AbsPath) -> Result<Self, BridgeError> {
         std::fs::DirBuilder::new()
             .recursive(true)
             .mode(0o700)
@@ -151,9 +151,9 @@ mod tests {
     fn lock_prevents_a_second_run() {
         let directory = tempfile::tempdir().unwrap();
         let path = AbsPath::new(directory.path().join("a/b").to_str().unwrap()).unwrap();
-        let lock = Lock::take(&path).unwrap();
-        assert!(matches!(Lock::take(&path), Err(BridgeError::Busy { .. })));
+        let lock = Lock::acquire(&path).unwrap();
+        assert!(matches!(Lock::acquire(&path), Err(BridgeError::Busy { .. })));
         drop(lock);
-        Lock::take(&path).unwrap();
+        Lock::acquire(&path).unwrap();
     }
 }

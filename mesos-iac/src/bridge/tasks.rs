@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 
 /// Maximum number of service ports, which equals the number of possible TCP ports.
-const MAX_SERVICES: usize = 65_536;
+const MAX_SERVICE_PORTS: usize = 65_536;
 
 /// The running tasks that Marathon reported.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -99,15 +99,15 @@ pub fn parse_tasks(text: &str) -> Tasks {
         let next = next_index.entry(app).or_default();
         let index = *next;
         *next += 1;
-        add_service(&mut tasks, app, index, port, fields);
+        add_service_port(&mut tasks, app, index, port, fields);
     }
-    tasks.sort();
+    tasks.sort_service_ports();
     tasks
 }
 
 /// Adds a service port to `tasks`, with the task addresses in `servers`. Skips the service port if the app name or port
 /// number is invalid. An invalid address is left out without affecting the other addresses.
-pub(super) fn add_service<'a>(
+pub(super) fn add_service_port<'a>(
     tasks: &mut Tasks,
     app: &str,
     index: usize,
@@ -118,10 +118,10 @@ pub(super) fn add_service<'a>(
         tasks.skipped.add(app, "invalid app name");
         return;
     }
-    if tasks.services.len() == MAX_SERVICES {
+    if tasks.services.len() == MAX_SERVICE_PORTS {
         tasks
             .skipped
-            .add(app, format_args!("more than {MAX_SERVICES} service ports"));
+            .add(app, format_args!("more than {MAX_SERVICE_PORTS} service ports"));
         return;
     }
     let Some(port) = parse_port(port) else {
@@ -152,7 +152,7 @@ pub(super) fn add_service<'a>(
 }
 
 impl Tasks {
-    pub(super) fn sort(&mut self) {
+    pub(super) fn sort_service_ports(&mut self) {
         self.services.sort_by(|a, b| (&a.app, a.index).cmp(&(&b.app, b.index)));
     }
 }
@@ -181,7 +181,7 @@ fn parse_server(text: &str) -> Option<Server> {
     let host = match (in_brackets, host.parse::<IpAddr>()) {
         (Some(address), _) => ServerHost::Address(IpAddr::V6(address.parse::<Ipv6Addr>().ok()?)),
         (None, Ok(address)) => ServerHost::Address(address),
-        (None, Err(_)) if is_server_name(host) => ServerHost::Name(host.to_owned()),
+        (None, Err(_)) if is_agent_host_name(host) => ServerHost::Name(host.to_owned()),
         (None, Err(_)) => return None,
     };
     Some(Server { host, port })
@@ -189,7 +189,7 @@ fn parse_server(text: &str) -> Option<Server> {
 
 /// Returns whether `name` is a valid host name for a Mesos agent. A name without any letter is rejected as a malformed
 /// IP address.
-fn is_server_name(name: &str) -> bool {
+fn is_agent_host_name(name: &str) -> bool {
     name.len() <= 253
         && name.starts_with(|c: char| c.is_ascii_alphanumeric())
         && name.contains(|c: char| c.is_ascii_alphabetic())
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invalid_port_keeps_its_index() {
+    fn invalid_port_does_not_shift_later_indices() {
         let tasks = parse_tasks("x\t0\t\nx\t81\t\n");
         assert_eq!(tasks.services[0].index, 1);
     }
@@ -323,8 +323,8 @@ mod tests {
 
     #[test]
     fn limits_the_number_of_service_ports() {
-        let tasks = parse_tasks(&"a\t1\t\n".repeat(MAX_SERVICES + 100));
-        assert_eq!((tasks.services.len(), tasks.skipped.number()), (MAX_SERVICES, 100));
+        let tasks = parse_tasks(&"a\t1\t\n".repeat(MAX_SERVICE_PORTS + 100));
+        assert_eq!((tasks.services.len(), tasks.skipped.number()), (MAX_SERVICE_PORTS, 100));
         let tasks = parse_tasks(&"x\n".repeat(100_000));
         assert_eq!((tasks.skipped.told().len(), tasks.skipped.number()), (50, 100_000));
     }

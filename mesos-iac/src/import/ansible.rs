@@ -6,7 +6,7 @@ pub use mesos_iac_core::import::ansible::*;
 use super::code::{Built, built, call, make_unique_name};
 use super::passwords::{PASSWORD_PLACEHOLDER, is_secret};
 use super::program::{DEFAULT_CLUSTER_NAME, Program, find_build_error, find_check_errors};
-use super::site::{Site, Type, append_set_calls, list_code};
+use super::site::{AttributeType, Site, append_set_calls, list_expression};
 use super::{Conversion, Data, Outcome, Variable};
 use crate::model::{Cluster, Hosts, appliance, host};
 use crate::words::Location;
@@ -126,22 +126,22 @@ impl<'a> Setting<'a> {
 
     /// Returns the most specific attribute type that can hold the value, or the reason why the value cannot be an
     /// attribute.
-    fn narrowest_type(&self) -> Result<Type, &'static str> {
+    fn narrowest_type(&self) -> Result<AttributeType, &'static str> {
         match &self.variable.value {
             _ if self.name.starts_with("ansible_") => Err(
                 "this setting of Ansible has no counterpart in a definition; see `apply --help` for logins and sudo",
             ),
             Data::Template(_) => Err("Jinja templates are not evaluated"),
-            Data::List(_) if self.list_items_as_text().is_some() && !self.is_secret() => Ok(Type::List),
+            Data::List(_) if self.list_items_as_text().is_some() && !self.is_secret() => Ok(AttributeType::List),
             Data::List(_) | Data::Map(_) | Data::Null => {
                 Err("unsupported value: expected text, a number, a boolean, or a list of these without secrets")
             }
-            _ if self.is_secret() => Ok(Type::Secret),
-            Data::Scalar { value, .. } if value.is_boolean() => Ok(Type::Bool),
+            _ if self.is_secret() => Ok(AttributeType::Secret),
+            Data::Scalar { value, .. } if value.is_boolean() => Ok(AttributeType::Bool),
             Data::Scalar { text, .. } if text.parse::<u32>().is_ok_and(|number| number.to_string() == *text) => {
-                Ok(Type::Number)
+                Ok(AttributeType::Number)
             }
-            _ => Ok(Type::Text),
+            _ => Ok(AttributeType::Text),
         }
     }
 }
@@ -211,16 +211,18 @@ impl<'a> Importer<'a> {
     /// Declares an attribute for each setting name, with a type that fits the values on all hosts. If a host's value
     /// fits no such type, removes the setting from that host and reports it as not converted.
     fn declare_attributes(&mut self, members: &mut [ImportedHost<'a>]) {
-        let mut types = BTreeMap::<String, Type>::new();
+        let mut types = BTreeMap::<String, AttributeType>::new();
         for member in members {
             member.settings.retain(|name, setting| {
                 let common = setting
                     .narrowest_type()
                     .and_then(|new| match (*types.get(name).unwrap_or(&new), new) {
                         (old, new) if old == new => Ok(new),
-                        (Type::List, _) | (_, Type::List) => Err("the variable is a list on only some hosts"),
-                        (Type::Secret, _) | (_, Type::Secret) => Ok(Type::Secret),
-                        _ => Ok(Type::Text),
+                        (AttributeType::List, _) | (_, AttributeType::List) => {
+                            Err("the variable is a list on only some hosts")
+                        }
+                        (AttributeType::Secret, _) | (_, AttributeType::Secret) => Ok(AttributeType::Secret),
+                        _ => Ok(AttributeType::Text),
                     });
                 types.extend(common.map(|common| (name.clone(), common)));
                 self.outcomes.insert(
@@ -255,13 +257,13 @@ impl<'a> Importer<'a> {
                 let name = make_unique_name(&format!("group.{}", group.name), |name| {
                     self.site.type_of(name).is_some()
                 });
-                self.site.declare(&name, Type::Flag);
+                self.site.declare(&name, AttributeType::Flag);
                 for member in in_group {
                     member.host.code = member
                         .host
                         .code
                         .clone()
-                        .call("set", &[self.site.key_code(&name), "true".into()]);
+                        .append_call("set", &[self.site.attribute_key_expression(&name), "true".into()]);
                 }
             }
         }
@@ -287,7 +289,12 @@ impl<'a> Importer<'a> {
         }
         common
             .values()
-            .map(|setting| [self.site.key_code(&setting.name), self.generate_value_code(setting)])
+            .map(|setting| {
+                [
+                    self.site.attribute_key_expression(&setting.name),
+                    self.generate_value_code(setting),
+                ]
+            })
             .collect()
     }
 
@@ -295,8 +302,8 @@ impl<'a> Importer<'a> {
         let Variable { value, at, .. } = setting.variable;
         let place = format!("{} at {}:{}", setting.name, at.file, at.line);
         let code = match self.site.type_of(&setting.name) {
-            Some(Type::Bool | Type::Number) => return value.to_json().to_string(),
-            Some(Type::Secret) => {
+            Some(AttributeType::Bool | AttributeType::Number) => return value.to_json().to_string(),
+            Some(AttributeType::Secret) => {
                 let create = || {
                     self.program
                         .add_secret(&setting.name, &format!("the value of {place}"))
@@ -305,7 +312,7 @@ impl<'a> Importer<'a> {
                 };
                 return self.secrets.entry(setting.id()).or_insert_with(create).clone();
             }
-            Some(Type::List) => list_code(&setting.list_items_as_text().unwrap_or_default()),
+            Some(AttributeType::List) => list_expression(&setting.list_items_as_text().unwrap_or_default()),
             _ => format!("{:?}", value.text().unwrap_or_default()),
         };
         if let Some(difference) = value.difference() {

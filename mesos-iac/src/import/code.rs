@@ -12,20 +12,20 @@ const MAX_LINE_WIDTH: usize = 88;
 
 /// Source code of a method chain: the first expression, followed by its method calls.
 #[derive(Debug, Clone)]
-pub(super) struct Chain(Vec<String>);
+pub(super) struct MethodChain(Vec<String>);
 
-impl Chain {
+impl MethodChain {
     pub(super) fn new(start: impl Into<String>) -> Self {
         Self(vec![start.into()])
     }
 
-    pub(super) fn call(mut self, method: &str, arguments: &[String]) -> Self {
+    pub(super) fn append_call(mut self, method: &str, arguments: &[String]) -> Self {
         self.0.push(format!(".{}", format_call(method, arguments)));
         self
     }
 }
 
-impl fmt::Display for Chain {
+impl fmt::Display for MethodChain {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let line = self.0.concat();
         match self.0.split_first() {
@@ -98,14 +98,14 @@ pub(super) fn make_unique_name(name: &str, is_taken: impl Fn(&str) -> bool) -> S
 #[derive(Debug, Clone)]
 pub(super) struct Built<T> {
     pub(super) value: T,
-    pub(super) code: Chain,
+    pub(super) code: MethodChain,
 }
 
 impl<T> Built<T> {
     pub(super) fn new(value: T, code: impl Into<String>) -> Self {
         Self {
             value,
-            code: Chain::new(code),
+            code: MethodChain::new(code),
         }
     }
 }
@@ -115,13 +115,13 @@ pub(super) trait Argument {
     type Value;
 
     /// Appends the source code of this argument to `arguments`, and returns the argument's value.
-    fn record(self, arguments: &mut Vec<String>) -> Self::Value;
+    fn record_source_code(self, arguments: &mut Vec<String>) -> Self::Value;
 }
 
 impl<T> Argument for Built<T> {
     type Value = T;
 
-    fn record(self, arguments: &mut Vec<String>) -> T {
+    fn record_source_code(self, arguments: &mut Vec<String>) -> T {
         arguments.push(self.code.to_string());
         self.value
     }
@@ -130,7 +130,7 @@ impl<T> Argument for Built<T> {
 impl<'a, T> Argument for &'a Built<T> {
     type Value = &'a T;
 
-    fn record(self, arguments: &mut Vec<String>) -> &'a T {
+    fn record_source_code(self, arguments: &mut Vec<String>) -> &'a T {
         arguments.push(format!("&{}", self.code));
         &self.value
     }
@@ -139,7 +139,7 @@ impl<'a, T> Argument for &'a Built<T> {
 impl Argument for Version {
     type Value = Self;
 
-    fn record(self, arguments: &mut Vec<String>) -> Self {
+    fn record_source_code(self, arguments: &mut Vec<String>) -> Self {
         arguments.push(format!(
             "Version::new({}, {}, {})",
             self.major(),
@@ -155,7 +155,7 @@ macro_rules! literals {
         impl Argument for $type {
             type Value = Self;
 
-            fn record(self, arguments: &mut Vec<String>) -> Self {
+            fn record_source_code(self, arguments: &mut Vec<String>) -> Self {
                 arguments.push(format!("{self:?}"));
                 self
             }
@@ -183,7 +183,7 @@ literals!(
 macro_rules! built {
     ($($path:ident)::+ ($($argument:expr),*)) => {{
         let arguments = &mut Vec::new();
-        let value = $($path)::+($($crate::import::code::Argument::record($argument, arguments)),*);
+        let value = $($path)::+($($crate::import::code::Argument::record_source_code($argument, arguments)),*);
         let code = $crate::import::code::format_call(&[$(stringify!($path)),+].join("::"), arguments);
         $crate::import::code::Built::new(value, code)
     }};
@@ -196,8 +196,8 @@ macro_rules! built {
 macro_rules! call {
     ($receiver:expr, $method:ident($($argument:expr),*)) => {{
         let (receiver, arguments) = ($receiver, &mut Vec::new());
-        let value = receiver.value.$method($($crate::import::code::Argument::record($argument, arguments)),*);
-        $crate::import::code::Built { value, code: receiver.code.call(stringify!($method), arguments) }
+        let value = receiver.value.$method($($crate::import::code::Argument::record_source_code($argument, arguments)),*);
+        $crate::import::code::Built { value, code: receiver.code.append_call(stringify!($method), arguments) }
     }};
 }
 

@@ -55,7 +55,7 @@ impl Node {
     }
 
     /// Returns the items of the list in the field `name`, or an empty slice if the field is missing or not a list.
-    pub(super) fn list(&self, name: &str) -> &[Self] {
+    pub(super) fn items_of_field(&self, name: &str) -> &[Self] {
         self.get(name).and_then(Self::items).unwrap_or_default()
     }
 
@@ -209,7 +209,7 @@ impl Parser<'_> {
             };
             let Some(length) = length else { return };
             self.program
-                .add_remark(&self.file.name, self.line, &self.rest[..length]);
+                .add_imported_comment(&self.file.name, self.line, &self.rest[..length]);
             self.advance(length);
         }
     }

@@ -218,7 +218,7 @@ fn merge_overlapping_ranges(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
 }
 
 /// Replaces each password in `text` with a placeholder, without changing the number of lines.
-pub(super) fn hide(text: &str) -> String {
+pub(super) fn hide_passwords(text: &str) -> String {
     hide_ranges(text, find_passwords(text))
 }
 

@@ -1,7 +1,7 @@
 //! Builds the Rust program that an importer generates, and records whether each imported item was converted.
 
 use super::code::{Built, built, format_as_comment, format_call, indent, make_unique_name, to_identifier};
-use super::passwords::hide;
+use super::passwords::hide_passwords;
 use super::{Conversion, Outcome, SourceItem};
 use crate::lint;
 use crate::model::{ClusterBuilder, Code, Error, Problem, Problems};
@@ -64,7 +64,7 @@ pub(super) struct Program {
 impl Program {
     pub(super) fn record_item(&mut self, file: &str, line: usize, text: String, outcome: Outcome) {
         let outcome = match outcome {
-            Outcome::LeftOver(reason) => Outcome::LeftOver(hide(&reason)),
+            Outcome::LeftOver(reason) => Outcome::LeftOver(hide_passwords(&reason)),
             other => other,
         };
         self.items.push(SourceItem {
@@ -87,13 +87,13 @@ impl Program {
                 .first()
                 .map_or(("", 0), |place| (&place.at.file, place.at.line));
             let outcome = Outcome::LeftOver("this part has no effect or an ambiguous one".into());
-            self.record_item(file, line as usize, hide(&warning.message), outcome);
+            self.record_item(file, line as usize, hide_passwords(&warning.message), outcome);
         }
     }
 
     /// Copies a comment or description from an imported file to the header comment of the generated program.
-    pub(super) fn add_remark(&mut self, file: &str, first_line: usize, text: &str) {
-        for (index, line) in hide(text)
+    pub(super) fn add_imported_comment(&mut self, file: &str, first_line: usize, text: &str) {
+        for (index, line) in hide_passwords(text)
             .lines()
             .enumerate()
             .filter(|(_, line)| !line.trim().is_empty())
@@ -148,7 +148,10 @@ impl Program {
     pub(super) fn finish(mut self, name: &str, problems: &Problems) -> Conversion {
         self.items.sort_by(|a, b| (&a.file, a.line).cmp(&(&b.file, b.line)));
         self.remarks.sort();
-        let errors: BTreeSet<String> = problems.iter().map(|problem| hide(&problem.message)).collect();
+        let errors: BTreeSet<String> = problems
+            .iter()
+            .map(|problem| hide_passwords(&problem.message))
+            .collect();
         let body = match self.statements.is_empty() {
             true => format!("Cluster::new({name:?}).build()"),
             false => format!(

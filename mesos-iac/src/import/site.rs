@@ -1,6 +1,6 @@
 //! Generates the struct `Site`, which declares the attributes of a generated program.
 
-use super::code::{Chain, make_unique_name, to_identifier};
+use super::code::{MethodChain, make_unique_name, to_identifier};
 use super::program::Program;
 use crate::model::registry;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ const RESERVED_WORDS: &str = "abstract as async await become box break const con
 
 /// Type of an attribute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Type {
+pub(super) enum AttributeType {
     /// A boolean that is false by default.
     Flag,
     Bool,
@@ -25,7 +25,7 @@ pub(super) enum Type {
     Secret,
 }
 
-impl Type {
+impl AttributeType {
     const fn rust_type(self) -> &'static str {
         match self {
             Self::Flag | Self::Bool => "bool",
@@ -58,7 +58,7 @@ static BUILTIN_ATTRIBUTE_NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
 });
 
 /// Returns the Rust expression for a value of [`Type::List`].
-pub(super) fn list_code(items: &[&str]) -> String {
+pub(super) fn list_expression(items: &[&str]) -> String {
     if items.is_empty() {
         "Vec::<String>::new()".into()
     } else {
@@ -67,17 +67,19 @@ pub(super) fn list_code(items: &[&str]) -> String {
 }
 
 /// Appends a `.set(KEY, VALUE)` call to `code` for each pair in `values`.
-pub(super) fn append_set_calls(code: Chain, values: Vec<[String; 2]>) -> Chain {
-    values.iter().fold(code, |code, arguments| code.call("set", arguments))
+pub(super) fn append_set_calls(code: MethodChain, values: Vec<[String; 2]>) -> MethodChain {
+    values
+        .iter()
+        .fold(code, |code, arguments| code.append_call("set", arguments))
 }
 
 /// Fields of the struct `Site`, which declares the attributes in the generated program. Maps each attribute name from
 /// the imported files to the name and type of its Rust field.
 #[derive(Debug, Default)]
-pub(super) struct Site(BTreeMap<String, (String, Type)>);
+pub(super) struct Site(BTreeMap<String, (String, AttributeType)>);
 
 impl Site {
-    pub(super) fn declare(&mut self, name: &str, of_type: Type) {
+    pub(super) fn declare(&mut self, name: &str, of_type: AttributeType) {
         let mut field = to_identifier(name, "_");
         if RESERVED_WORDS.split(' ').any(|word| word == field) {
             field.push_str("_value");
@@ -86,16 +88,16 @@ impl Site {
         self.0.insert(name.to_owned(), (field, of_type));
     }
 
-    pub(super) fn type_of(&self, name: &str) -> Option<Type> {
+    pub(super) fn type_of(&self, name: &str) -> Option<AttributeType> {
         self.0.get(name).map(|(_, of_type)| *of_type)
     }
 
-    pub(super) fn field(&self, name: &str) -> &str {
+    pub(super) fn field_name(&self, name: &str) -> &str {
         self.0.get(name).map_or("", |(field, _)| field)
     }
 
-    pub(super) fn key_code(&self, name: &str) -> String {
-        format!("Site::{}", self.field(name).to_uppercase())
+    pub(super) fn attribute_key_expression(&self, name: &str) -> String {
+        format!("Site::{}", self.field_name(name).to_uppercase())
     }
 
     /// Inserts the declaration of `struct Site` at the start of the generated program, if the program uses attributes
@@ -108,7 +110,7 @@ impl Site {
         for (name, (field, of_type)) in &self.0 {
             let mut options =
                 Vec::from_iter((name != field && is_name_available(name)).then(|| format!("name = {name:?}")));
-            options.extend((*of_type == Type::Flag).then(|| "default = false".to_owned()));
+            options.extend((*of_type == AttributeType::Flag).then(|| "default = false".to_owned()));
             if !options.is_empty() {
                 lines.push(format!("    #[attr({})]", options.join(", ")));
             }

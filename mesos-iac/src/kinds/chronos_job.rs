@@ -1,6 +1,6 @@
 use super::chronos_schedule::{is_same_period, is_same_schedule};
 use super::http_api::{HttpApi, expect_json, rejection_error, reveal_secrets};
-use super::json_state::{compare, format_for_diff, keep_current_values, superseded_fields, to_pretty_json};
+use super::json_state::{compare, fill_in_current_values, format_for_diff, superseded_fields, to_pretty_json};
 use crate::model::{Check, Converge, Diff, Error, HttpAnswer, HttpChange, ReadSystem, Resource, Result, Shown, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -97,9 +97,9 @@ impl ChronosJob {
                 diff.push("job", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }
             (Some(desired), Some(current)) => {
-                let revealed = keep_current_values(reveal_secrets(desired, system)?, current);
+                let revealed = fill_in_current_values(reveal_secrets(desired, system)?, current);
                 compare(
-                    &keep_current_values(desired.clone(), current),
+                    &fill_in_current_values(desired.clone(), current),
                     &revealed,
                     current,
                     &mut diff,
@@ -156,7 +156,7 @@ impl Converge for ChronosJob {
         };
         let mut revealed = reveal_secrets(desired, system)?;
         if let Some(current) = &current {
-            revealed = keep_current_values(revealed, current);
+            revealed = fill_in_current_values(revealed, current);
         }
         let Json::Object(desired_fields) = revealed else {
             return Err(Error::message(format!(

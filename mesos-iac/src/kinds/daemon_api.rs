@@ -165,8 +165,8 @@ impl Client<'_> {
 pub(super) struct Metrics(Json);
 
 impl Metrics {
-    pub(super) const ELECTED: &str = "master/elected";
-    pub(super) const REGISTERED: &str = "slave/registered";
+    pub(super) const MASTER_ELECTED: &str = "master/elected";
+    pub(super) const AGENT_REGISTERED: &str = "slave/registered";
 
     pub(super) fn get(&self, name: &str) -> Option<f64> {
         self.0[name].as_f64()

@@ -1,7 +1,7 @@
 //! Health checks and leader checks that the built-in roles run during rolling updates.
 
 use super::daemon_api::{Client, DaemonApi, Metrics};
-use super::http_api::shorten;
+use super::http_api::redact_and_shorten;
 use crate::model::{Check, Converge, Diff, Error, ReadSystem, Result, System};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
@@ -51,7 +51,7 @@ impl Converge for DaemonCheck {
                 let reply = daemon.send_tcp_message("srvr")?;
                 let mode = reply.lines().find_map(|line| line.strip_prefix("Mode: "));
                 if !modes.iter().any(|expected| mode == Some(expected)) {
-                    let found = shorten(mode.unwrap_or(&reply), system);
+                    let found = redact_and_shorten(mode.unwrap_or(&reply), system);
                     diff.push("the reply to `srvr`", format!("{found:?}"), modes.join(" or "));
                 }
             }
@@ -71,16 +71,20 @@ impl Converge for DaemonCheck {
                 }
             }
             PassCondition::LeadingMaster => {
-                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::ELECTED, &mut diff)
+                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::MASTER_ELECTED, &mut diff)
             }
             PassCondition::RegisteredAgent => {
-                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::REGISTERED, &mut diff)
+                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::AGENT_REGISTERED, &mut diff)
             }
             PassCondition::Ping => daemon.require_success("/ping", &daemon.get("/ping")?)?,
             PassCondition::LeadingFramework { path, address } => {
                 let leader = &daemon.get_json(path)?["leader"];
                 if leader != address {
-                    diff.push("leader", shorten(&leader.to_string(), system), address.as_str());
+                    diff.push(
+                        "leader",
+                        redact_and_shorten(&leader.to_string(), system),
+                        address.as_str(),
+                    );
                 }
             }
         }
@@ -107,11 +111,11 @@ fn count_leaders(
     peers: Option<&[DaemonApi]>,
     system: &dyn ReadSystem,
 ) -> Result<usize> {
-    let mut leaders = usize::from(metrics.is_positive(Metrics::ELECTED));
+    let mut leaders = usize::from(metrics.is_positive(Metrics::MASTER_ELECTED));
     let mut is_complete = peers.is_some();
     for peer in peers.unwrap_or_default() {
         match peer.connect(system).and_then(|peer| peer.fetch_metrics()) {
-            Ok(metrics) => leaders += usize::from(metrics.is_positive(Metrics::ELECTED)),
+            Ok(metrics) => leaders += usize::from(metrics.is_positive(Metrics::MASTER_ELECTED)),
             Err(_) => is_complete = false,
         }
     }

@@ -76,7 +76,7 @@ pub(super) fn rejection_error(response: &HttpAnswer, program: &str, action: &str
 
 pub(super) fn parse_json(response: &HttpAnswer, program: &str, action: &str, system: &dyn ReadSystem) -> Result<Json> {
     serde_json::from_slice(&response.body).map_err(|error| {
-        let text = shorten(&String::from_utf8_lossy(&response.body), system);
+        let text = redact_and_shorten(&String::from_utf8_lossy(&response.body), system);
         Error::message(format!(
             "cannot {action}: invalid JSON from {program} ({error}): {text}"
         ))
@@ -90,7 +90,7 @@ fn array_items(list: &Json) -> impl Iterator<Item = &Json> {
 /// Formats the status and the reason of an error response. Marathon and Chronos return the reason in different JSON
 /// formats, or as plain text.
 pub(super) fn describe_failure(response: &HttpAnswer, system: &dyn ReadSystem) -> String {
-    let shorten = |text: &str| shorten(text, system);
+    let shorten = |text: &str| redact_and_shorten(text, system);
     let Ok(body) = serde_json::from_slice::<Json>(&response.body) else {
         let text = String::from_utf8_lossy(&response.body);
         return match text.trim() {
@@ -118,7 +118,7 @@ pub(super) fn describe_failure(response: &HttpAnswer, system: &dyn ReadSystem) -
 ///
 /// Secrets are redacted, because a server may quote a rejected value that contains a secret. Redaction happens before
 /// shortening, because a truncated secret would no longer be recognized.
-pub(super) fn shorten(text: &str, system: &dyn ReadSystem) -> String {
+pub(super) fn redact_and_shorten(text: &str, system: &dyn ReadSystem) -> String {
     const MAX_CHARS: usize = 300;
     let text = system.redacted(text.to_owned());
     let line: String = text.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -2,8 +2,8 @@
 //! object omits, and values that the server adds by itself.
 //!
 //! An update request replaces each top-level field as a whole, so nested values that the desired object omits would be
-//! lost. [`keep_current_values`] therefore copies them from the current object into the request. In [`REPLACED_MAPS`]
-//! and [`REPLACED_FIELDS`], omitted values are removed on purpose.
+//! lost. [`fill_in_current_values`] therefore copies them from the current object into the request. In
+//! [`REPLACED_MAPS`] and [`REPLACED_FIELDS`], omitted values are removed on purpose.
 
 use crate::model::{Diff, Shown};
 use crate::words::SECRET_FIELD;
@@ -73,7 +73,7 @@ pub(super) fn superseded_fields<'a>(
         .iter()
         .filter(|name| desired.get(name).is_none())
         .filter_map(|name| Some((*name, current.get(name)?)))
-        .filter(|(_, value)| !is_empty(value))
+        .filter(|(_, value)| !is_equivalent_to_missing(value))
         .collect()
 }
 
@@ -119,7 +119,7 @@ fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, curren
                 }
             }
         }
-        _ if matches(name, revealed, current, is_in_replaced_field(path)) => {}
+        _ if field_matches(name, revealed, current, is_in_replaced_field(path)) => {}
         _ => {
             let from = match current {
                 None => Shown::Absent,
@@ -138,7 +138,7 @@ fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, curren
 
 /// Copies the nested values that `desired` omits from `current`, so that an update request does not reset them. Inside
 /// [`REPLACED_FIELDS`], copies only the `SERVER_DEFAULT_FIELDS`. Inside `REPLACED_MAPS`, copies nothing.
-pub(super) fn keep_current_values(mut desired: Json, current: &Json) -> Json {
+pub(super) fn fill_in_current_values(mut desired: Json, current: &Json) -> Json {
     if let Json::Object(fields) = &mut desired {
         for (name, desired) in fields.iter_mut() {
             if let Some(current) = current.get(name).filter(|_| !REPLACED_MAPS.contains(&name.as_str())) {
@@ -211,21 +211,21 @@ fn may_be_set_by_server(parent: &str, name: &str, value: &Json) -> bool {
         .iter()
         .any(|(field, names)| *field == parent && names.contains(&name));
     // Older versions of Marathon set `path` to `/` if a check has no path.
-    is_server_field || is_empty(value) || (name, value.as_str()) == ("path", Some("/"))
+    is_server_field || is_equivalent_to_missing(value) || (name, value.as_str()) == ("path", Some("/"))
 }
 
 /// Returns whether the current value of a field matches the desired value. Nested fields that exist only in `current`
 /// are normally ignored. If an update replaces the whole field (`is_replaced`), such extra fields are a mismatch,
 /// unless the server may have added them.
-fn matches(name: &str, desired: &Json, current: Option<&Json>, is_replaced: bool) -> bool {
+fn field_matches(name: &str, desired: &Json, current: Option<&Json>, is_replaced: bool) -> bool {
     let Some(current) = current else {
-        return is_empty(desired);
+        return is_equivalent_to_missing(desired);
     };
     match (desired, current) {
         (Json::Object(desired), Json::Object(current)) => {
             let has_desired_fields = desired.iter().all(|(name, desired)| {
                 let current = current.get(name).filter(|current| !current.is_null());
-                matches(name, desired, current, is_replaced)
+                field_matches(name, desired, current, is_replaced)
             });
             let mut other_fields = current.iter().filter(|(name, _)| !desired.contains_key(*name));
             has_desired_fields
@@ -243,7 +243,7 @@ fn matches(name: &str, desired: &Json, current: Option<&Json>, is_replaced: bool
                 && desired
                     .iter()
                     .zip(current)
-                    .all(|(desired, current)| matches(name, desired, Some(current), is_replaced))
+                    .all(|(desired, current)| field_matches(name, desired, Some(current), is_replaced))
         }
         (Json::Number(desired), Json::Number(current)) => {
             let (desired, current) = (
@@ -276,11 +276,11 @@ fn pair_items<'a>(name: &str, desired: &[&Json], current: &[&'a Json], is_replac
     let candidates: Vec<Vec<usize>> = desired
         .iter()
         .map(|desired| {
-            // `matches` ignores the order of a list if `name` is in `UNORDERED_LISTS`. That is right for `constraints`
-            // itself, but each constraint is also a list, and its order matters. So pass `name` only for items that are
-            // objects.
+            // `field_matches` ignores the order of a list if `name` is in `UNORDERED_LISTS`. That is right for
+            // `constraints` itself, but each constraint is also a list, and its order matters. So pass `name` only for
+            // items that are objects.
             let name = if desired.is_object() { name } else { "" };
-            let is_match = |index: &usize| matches(name, desired, current.get(*index).copied(), is_replaced);
+            let is_match = |index: &usize| field_matches(name, desired, current.get(*index).copied(), is_replaced);
             (0..current.len()).filter(is_match).collect()
         })
         .collect();
@@ -311,7 +311,7 @@ fn try_pair_item(item: usize, candidates: &[Vec<usize>], owners: &mut [Option<us
 }
 
 /// Returns whether the value is equivalent to a missing field.
-fn is_empty(json: &Json) -> bool {
+fn is_equivalent_to_missing(json: &Json) -> bool {
     match json {
         Json::Null | Json::Bool(false) => true,
         Json::Bool(true) => false,
@@ -481,7 +481,7 @@ mod tests {
             "container": { "portMappings": [{ "containerPort": 80, "servicePort": 10001 }], "volumes": [] },
         });
         assert_eq!(
-            keep_current_values(desired, &current),
+            fill_in_current_values(desired, &current),
             json!({
                 "mem": 1, "healthChecks": [{ "path": "/b", "delaySeconds": 6 }, { "path": "/c", "intervalSeconds": 1 }],
                 "container": { "portMappings": [{ "containerPort": 80, "servicePort": 10001 }] },
@@ -492,7 +492,7 @@ mod tests {
         // 6 s.
         let checks = |checks: Json| json!({ "healthChecks": checks });
         assert_eq!(
-            keep_current_values(
+            fill_in_current_values(
                 checks(json!([{ "path": "/a" }, { "path": "/a", "delaySeconds": 5 }, { "path": "/a" }])),
                 &checks(json!([{ "path": "/a", "delaySeconds": 5 }, { "path": "/a", "delaySeconds": 6 }])),
             ),
@@ -514,7 +514,7 @@ mod tests {
             "secrets": { "a": { "source": "x" } },
         });
         assert_eq!(
-            keep_current_values(desired.clone(), &current),
+            fill_in_current_values(desired.clone(), &current),
             json!({
                 "fetch": [{ "uri": "c" }, { "uri": "a", "executable": true, "extract": true }],
                 "upgradeStrategy": { "minimumHealthCapacity": 0.5, "maximumOverCapacity": 0.2 }, "env": {},

@@ -1,7 +1,8 @@
 use super::http_api::{
-    HttpApi, MAX_ITEMS_IN_ERROR, describe_failure, expect_json, parse_json, rejection_error, reveal_secrets, shorten,
+    HttpApi, MAX_ITEMS_IN_ERROR, describe_failure, expect_json, parse_json, redact_and_shorten, rejection_error,
+    reveal_secrets,
 };
-use super::json_state::{compare, format_for_diff, keep_current_values, superseded_fields, to_pretty_json};
+use super::json_state::{compare, fill_in_current_values, format_for_diff, superseded_fields, to_pretty_json};
 use crate::model::{Check, Converge, Diff, Error, HttpAnswer, HttpChange, ReadSystem, Resource, Result, Shown, System};
 use crate::words::HumanDuration;
 use mesos_iac_macros::Resource;
@@ -12,7 +13,7 @@ use std::time::{Duration, Instant};
 
 /// Fields that define an app's command, container and IP address. By default, a `PUT` request to Marathon is a partial
 /// update, which can change these fields but cannot remove them.
-const RUN_FIELDS: [&str; 4] = ["cmd", "args", "container", "ipAddress"];
+const LAUNCH_FIELDS: [&str; 4] = ["cmd", "args", "container", "ipAddress"];
 
 /// Status fields that Marathon computes itself. A complete update (`partialUpdate=false`) resets every field that the
 /// request omits. The request therefore repeats the app's current fields, except for these status fields.
@@ -38,7 +39,7 @@ const RENAMED_FIELDS: [(&str, &str); 2] = [("fetch", "uris"), ("portDefinitions"
 const MIN_VERSION_FOR_COMPLETE_UPDATES: (u64, u64) = (1, 4);
 
 /// Text that the diff shows as the new value of the property `app` if the app must be deleted and recreated.
-const RECREATED: &str = "deleted and recreated";
+const RECREATED_DIFF_TEXT: &str = "deleted and recreated";
 
 /// Name of the diff property that shows whether running tasks are replaced.
 const TASKS_PROPERTY: &str = "tasks";
@@ -132,14 +133,14 @@ impl MarathonApp {
                 diff.push("app", Shown::Absent, Shown::Text(to_pretty_json(desired)));
             }
             (Some(desired), Some(current)) => {
-                let revealed = keep_current_values(reveal_secrets(desired, system)?, current);
+                let revealed = fill_in_current_values(reveal_secrets(desired, system)?, current);
                 compare(
-                    &keep_current_values(desired.clone(), current),
+                    &fill_in_current_values(desired.clone(), current),
                     &revealed,
                     current,
                     &mut diff,
                 );
-                let superseded = superseded_fields(&RUN_FIELDS, desired, current);
+                let superseded = superseded_fields(&LAUNCH_FIELDS, desired, current);
                 for (name, value) in &superseded {
                     diff.push(name, format_for_diff(value), Shown::Absent);
                 }
@@ -152,12 +153,12 @@ impl MarathonApp {
                     && !self.supports_complete_updates(system)?
                 {
                     self.check_recreatable(name, current)?;
-                    diff.push("app", summarize_app(current), RECREATED);
+                    diff.push("app", summarize_app(current), RECREATED_DIFF_TEXT);
                 } else if replaces_tasks(&diff, current) {
                     diff.push(TASKS_PROPERTY, "running", "replaced");
                 }
                 if let Some(id) = current["deployments"][0]["id"].as_str() {
-                    let deployment = format!("{} in progress", shorten(id, system));
+                    let deployment = format!("{} in progress", redact_and_shorten(id, system));
                     diff.push("deployment", deployment, "finished");
                 }
             }
@@ -174,7 +175,7 @@ impl MarathonApp {
         match (numbers.next(), numbers.next()) {
             (Some(major), Some(minor)) => Ok((major, minor) >= MIN_VERSION_FOR_COMPLETE_UPDATES),
             _ => {
-                let version = shorten(version, system);
+                let version = redact_and_shorten(version, system);
                 Err(Error::message(format!("cannot {action}: invalid version `{version}`")))
             }
         }
@@ -202,7 +203,7 @@ impl MarathonApp {
         };
         let app_change = diff.change("app");
         let is_new = app_change.is_some_and(|change| change.from == Shown::Absent);
-        let is_recreated = app_change.is_some_and(|change| change.to == Shown::Value(RECREATED.to_owned()));
+        let is_recreated = app_change.is_some_and(|change| change.to == Shown::Value(RECREATED_DIFF_TEXT.to_owned()));
 
         let current = match is_new {
             true => None,
@@ -211,8 +212,10 @@ impl MarathonApp {
         let mut app = reveal_secrets(desired, system)?;
         let mut is_complete = false;
         if let Some(current) = &current {
-            app = keep_current_values(app, current);
-            let removes_field = RUN_FIELDS.iter().any(|name| app.get(name).is_none() && diff.has(name));
+            app = fill_in_current_values(app, current);
+            let removes_field = LAUNCH_FIELDS
+                .iter()
+                .any(|name| app.get(name).is_none() && diff.has(name));
             if removes_field && let Json::Object(fields) = &app {
                 app = build_complete_update(fields, current);
                 is_complete = true;
@@ -267,7 +270,7 @@ impl MarathonApp {
                     .as_array()
                     .into_iter()
                     .flatten()
-                    .filter_map(|deployment| deployment["id"].as_str().map(|id| shorten(id, system)))
+                    .filter_map(|deployment| deployment["id"].as_str().map(|id| redact_and_shorten(id, system)))
                     .take(MAX_ITEMS_IN_ERROR)
                     .collect();
                 let ids: Vec<String> = ids.into_iter().collect();
@@ -333,7 +336,7 @@ impl MarathonApp {
             let number = |name: &str| deployment[name].as_u64().unwrap_or_default();
             let id = deployment["id"]
                 .as_str()
-                .map(|id| shorten(id, system))
+                .map(|id| redact_and_shorten(id, system))
                 .unwrap_or_default();
             format!(
                 "deployment {id} is at step {} of {}",
@@ -359,7 +362,7 @@ impl MarathonApp {
             parts.push(format!("{} are healthy", number("tasksHealthy")));
         }
         if let Some(failure) = app["lastTaskFailure"]["message"].as_str() {
-            parts.push(format!("last failure: {}", shorten(failure, system)));
+            parts.push(format!("last failure: {}", redact_and_shorten(failure, system)));
         }
         Ok(parts.join("; "))
     }
@@ -388,7 +391,7 @@ fn build_complete_update(desired: &Map<String, Json>, current: &Json) -> Json {
     let current_value = |name: &str| current.get(name).filter(|value| !value.is_null());
     let is_repeated = |name: &str, value: &Json| {
         let has_own_rule =
-            RUN_FIELDS.contains(&name) || RENAMED_FIELDS.iter().any(|(new, old)| name == *new || name == *old);
+            LAUNCH_FIELDS.contains(&name) || RENAMED_FIELDS.iter().any(|(new, old)| name == *new || name == *old);
         // Omit an empty `acceptedResourceRoles`: Marathon returns the empty list in responses, but rejects it in
         // requests.
         let is_rejected = name == "acceptedResourceRoles" && *value == Json::Array(Vec::new());

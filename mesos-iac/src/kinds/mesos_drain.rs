@@ -85,7 +85,7 @@ struct Journal {
     agent_id: Option<String>,
     /// Machine that the drain added to the Mesos maintenance schedule, and the start of its window in Unix seconds.
     /// `None` if the drain does not use the schedule.
-    window: Option<(Machine, u64)>,
+    window: Option<(MachineId, u64)>,
 }
 
 impl Journal {
@@ -115,12 +115,12 @@ impl Journal {
 /// Identity of a host in the Mesos maintenance schedule.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Machine {
+struct MachineId {
     hostname: String,
     ip: String,
 }
 
-impl Machine {
+impl MachineId {
     fn matches(&self, id: &Json) -> bool {
         let hostname = id["hostname"].as_str().unwrap_or_default();
         hostname.eq_ignore_ascii_case(&self.hostname) && id["ip"] == self.ip
@@ -145,9 +145,9 @@ struct AgentState {
 }
 
 impl AgentState {
-    fn machine(&self) -> Machine {
+    fn machine_id(&self) -> MachineId {
         let address = self.pid.rsplit('@').next().unwrap_or_default();
-        Machine {
+        MachineId {
             hostname: self.hostname.clone(),
             ip: address.rsplit_once(':').map_or(address, |(ip, _)| ip).to_owned(),
         }
@@ -199,7 +199,7 @@ impl MesosDrain {
             Err(Error::System(SystemError::NotListening(_) | SystemError::Unknowable { .. })) => return Ok(None),
             agent => agent?,
         };
-        if !agent.fetch_metrics()?.is_positive(Metrics::REGISTERED) {
+        if !agent.fetch_metrics()?.is_positive(Metrics::AGENT_REGISTERED) {
             return Ok(None);
         }
         let response = agent.get("/state")?;
@@ -237,7 +237,7 @@ impl MesosDrain {
                 .find(|master| {
                     master
                         .fetch_metrics()
-                        .is_ok_and(|metrics| metrics.is_positive(Metrics::ELECTED))
+                        .is_ok_and(|metrics| metrics.is_positive(Metrics::MASTER_ELECTED))
                 })
                 .ok_or_else(|| Error::message(format!("cannot reach the leading master: {error}")))
         })
@@ -247,7 +247,7 @@ impl MesosDrain {
         DrainStatus::read(&self.connect_to_leader(agent, system)?, &agent.id)
     }
 
-    fn check_start(&self, system: &dyn ReadSystem) -> Result<Check> {
+    fn check_drain_started(&self, system: &dyn ReadSystem) -> Result<Check> {
         let Some(agent) = self.read_drainable_agent(system)? else {
             return Ok(Check::NoChange);
         };
@@ -261,7 +261,7 @@ impl MesosDrain {
         } else {
             let (windows, machine) = (
                 read_maintenance_windows(&self.connect_to_leader(&agent, system)?)?,
-                agent.machine(),
+                agent.machine_id(),
             );
             if !windows.iter().any(|window| machine.is_in_window(window)) {
                 diff.push("agent", "active", "scheduled for maintenance");
@@ -270,11 +270,11 @@ impl MesosDrain {
         Ok(diff.into())
     }
 
-    fn start(&self, system: &dyn System) -> Result<()> {
+    fn start_drain(&self, system: &dyn System) -> Result<()> {
         let agent = self.require_registered_agent(system)?;
         let leader = self.connect_to_leader(&agent, system)?;
         if !self.uses_drain_call(&agent) {
-            return self.add_maintenance_window(&leader, &agent.machine(), system);
+            return self.add_maintenance_window(&leader, &agent.machine_id(), system);
         }
         if DrainStatus::read(&leader, &agent.id)? == DrainStatus::Active {
             Journal::update(system, |journal| journal.agent_id = Some(agent.id.clone()))?;
@@ -290,7 +290,7 @@ impl MesosDrain {
         )
     }
 
-    fn add_maintenance_window(&self, leader: &Client<'_>, machine: &Machine, system: &dyn System) -> Result<()> {
+    fn add_maintenance_window(&self, leader: &Client<'_>, machine: &MachineId, system: &dyn System) -> Result<()> {
         let start = unix_time().as_secs();
         Journal::update(system, |journal| journal.window = Some((machine.clone(), start)))?;
         let duration = (self.grace_period.0 + MAINTENANCE_DURATION).as_secs();
@@ -335,7 +335,7 @@ impl MesosDrain {
         Ok(diff.into())
     }
 
-    fn check_end(system: &dyn ReadSystem) -> Result<Check> {
+    fn check_drain_ended(system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         if Journal::read(system)?.is_some() {
             diff.push("agent", "drained", "active");
@@ -343,7 +343,7 @@ impl MesosDrain {
         Ok(diff.into())
     }
 
-    fn end(&self, system: &dyn System) -> Result<()> {
+    fn end_drain(&self, system: &dyn System) -> Result<()> {
         let journal = Journal::read(system)?.unwrap_or_default();
         let agent = self.require_registered_agent(system)?;
         let leader = self.connect_to_leader(&agent, system)?;
@@ -367,23 +367,25 @@ impl Converge for MesosDrain {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         match self.phase {
             DrainPhase::AwaitLeader => self
-                .check_start(system)
+                .check_drain_started(system)
                 .map(|_| Check::NoChange)
                 .map_err(|error| add_skip_drain_hint(&error)),
-            DrainPhase::Start => self.check_start(system).map_err(|error| add_skip_drain_hint(&error)),
+            DrainPhase::Start => self
+                .check_drain_started(system)
+                .map_err(|error| add_skip_drain_hint(&error)),
             DrainPhase::AwaitTasks => self.check_remaining_tasks(system),
             DrainPhase::AwaitMaster => self
                 .check_drain_reported_complete(system)
                 .map_err(|error| add_manual_end_hint(&error)),
-            DrainPhase::End => Self::check_end(system),
+            DrainPhase::End => Self::check_drain_ended(system),
         }
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         match self.phase {
-            DrainPhase::Start => self.start(system).map_err(|error| add_skip_drain_hint(&error)),
+            DrainPhase::Start => self.start_drain(system).map_err(|error| add_skip_drain_hint(&error)),
             DrainPhase::AwaitLeader | DrainPhase::AwaitTasks | DrainPhase::AwaitMaster => Ok(()),
-            DrainPhase::End => self.end(system).map_err(|error| add_manual_end_hint(&error)),
+            DrainPhase::End => self.end_drain(system).map_err(|error| add_manual_end_hint(&error)),
         }
     }
 
@@ -417,7 +419,7 @@ fn read_maintenance_windows(leader: &Client<'_>) -> Result<Vec<Json>> {
 
 /// Removes the machine from the maintenance window that the drain scheduled, which is identified by its `start` time.
 /// Other windows stay unchanged, because an operator may have created them.
-fn remove_machine_from_window(windows: &mut Vec<Json>, machine: &Machine, start: u64) {
+fn remove_machine_from_window(windows: &mut Vec<Json>, machine: &MachineId, start: u64) {
     windows.retain_mut(|window| {
         let is_own = window["unavailability"]["start"] == to_nanoseconds_json(start);
         let machines = window.get_mut("machine_ids").and_then(Json::as_array_mut);

@@ -30,7 +30,7 @@ pub(super) fn uses_rpm(host: &HostView<'_>) -> bool {
 
 /// Returns the distribution ID (`ID` in `os-release`) and the major version of the host's declared operating system.
 /// Rebuilds of Red Hat Enterprise Linux, such as CentOS, are reported as `rhel`.
-pub(super) fn os_release<'w>(host: &HostView<'w>) -> Option<(&'w str, u32)> {
+pub(super) fn os_id_and_major_version<'w>(host: &HostView<'w>) -> Option<(&'w str, u32)> {
     let os = host.os()?;
     let id = match os.id.as_str() {
         "centos" | "rocky" | "almalinux" | "ol" | "scientific" => "rhel",
@@ -107,7 +107,7 @@ pub(super) fn render_environment(environment: &[EnvironmentLine]) -> Content {
 ///
 /// # Errors
 /// The path is relative, or contains a character other than ASCII letters, digits and `/._+-@,`.
-pub(super) fn check_plain_path(label: &str, path: &str) -> Result<()> {
+pub(super) fn check_path_needs_no_quoting(label: &str, path: &str) -> Result<()> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._+-@,".contains(c);
     if AbsPath::new(path).is_ok() && path.chars().all(is_plain) {
         return Ok(());
@@ -170,7 +170,7 @@ pub(super) fn declare_upstart_job(
 ///
 /// Disabling the job with a `.override` file would be simpler, but Upstart 0.6.5 in Enterprise Linux 6 ignores such
 /// files.
-pub(super) fn declare_manual_upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: &str) {
+pub(super) fn declare_disabled_upstart_job(cx: &mut Cx<'_>, name: &str, description: &str, exec: &str) {
     let job = format!(
         "# Only starts manually: this host does not have its role.\ndescription \"{description}\"\nexec {exec}\n"
     );

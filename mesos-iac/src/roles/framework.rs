@@ -2,7 +2,7 @@
 //! library. They are installed from packages or an archive, and started by a systemd unit, an Upstart job or a System V
 //! script.
 
-use super::common::{RestartTriggers, check_plain_path, declare_upstart_job, uses_rpm};
+use super::common::{RestartTriggers, check_path_needs_no_quoting, declare_upstart_job, uses_rpm};
 use super::java::{self, JavaPackages};
 use super::mesos::Init;
 use super::{Source, Version};
@@ -140,12 +140,12 @@ pub(super) struct LaunchSettings {
 
 impl Framework<'_> {
     /// Returns the path of the file with environment variables.
-    fn variables_file(&self) -> String {
+    fn variables_file_path(&self) -> String {
         format!("/etc/default/{}", self.name)
     }
 
     /// Validates the framework's port, executable path and init system.
-    pub(super) fn check(&self) -> Result<()> {
+    pub(super) fn check_settings(&self) -> Result<()> {
         let title = self.title;
         if self.placement.generates_unit() && self.placement.init != Init::Systemd {
             return Err(Error::message(format!(
@@ -158,7 +158,7 @@ impl Framework<'_> {
                 "invalid port 0 of {title}: expected 1-65535, because other hosts need a fixed port"
             )));
         }
-        check_plain_path(&format!("path of {title}"), &self.program)
+        check_path_needs_no_quoting(&format!("path of {title}"), &self.program)
     }
 
     /// Declares the framework's package or archive, Java and the configuration directory. For a package, also records
@@ -183,14 +183,16 @@ impl Framework<'_> {
             cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
         }
         placement.source.hold_against(cx, self.title, self.version);
-        changes.add(
-            placement
-                .source
-                .declare(cx, |package| match placement.generates_unit() {
-                    true => package,
-                    false => provides(package.provides_unit(self.name).provides_path(&self.variables_file())),
-                }),
-        );
+        changes.add(placement.source.declare(cx, |package| {
+            match placement.generates_unit() {
+                true => package,
+                false => provides(
+                    package
+                        .provides_unit(self.name)
+                        .provides_path(&self.variables_file_path()),
+                ),
+            }
+        }));
         // Some packages don't create the configuration directory.
         cx.add(directory(format!("/etc/{}", self.name)));
         Ok(())
@@ -207,7 +209,7 @@ impl Framework<'_> {
         settings: LaunchSettings,
         mut changes: RestartTriggers,
     ) -> Result<()> {
-        let (name, variables) = (self.name, self.variables_file());
+        let (name, variables) = (self.name, self.variables_file_path());
         let has_variables = settings.variables != Content::empty();
         if has_variables && !settings.are_variables_read && self.placement.init == Init::SysV {
             let (title, version) = (self.title, self.version);

@@ -1,6 +1,6 @@
 //! Selects the Java package that a role installs.
 
-use super::common::os_release;
+use super::common::os_id_and_major_version;
 use crate::model::{ByFamily, Error, Family, HostView, Result};
 
 /// Java package to install for each Linux family. `None` means that the host already has Java.
@@ -12,7 +12,7 @@ pub(super) type JavaPackages = ByFamily<Option<String>>;
 /// # Errors
 /// The host runs an rpm-based distribution that has no Java 8 package.
 pub(super) fn default_package(host: &HostView<'_>) -> Result<String> {
-    let name = match (host.family(), os_release(host)) {
+    let name = match (host.family(), os_id_and_major_version(host)) {
         (_, Some(("rhel", 10..) | ("fedora", 42..) | ("photon", 5..))) => {
             return Err(Error::message(format!(
                 "missing Java package: {} has no Java 8; set a package with `.java(…)` or `.java_on(…)`, or use \

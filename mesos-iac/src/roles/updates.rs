@@ -50,7 +50,7 @@ impl DaemonChecks {
 
     /// Keeps the checks if the daemon's API can be read (`is_readable`). Otherwise drops the leader check, and reduces
     /// the health check to testing that the daemon's port is open.
-    pub(super) fn use_api_if(mut self, is_readable: bool) -> Self {
+    pub(super) fn keep_api_checks_if(mut self, is_readable: bool) -> Self {
         if !is_readable {
             (self.health, self.leader) = (PassCondition::OpenPort, None);
         }
@@ -72,7 +72,7 @@ impl DaemonChecks {
 }
 
 /// The settings of Marathon or Chronos that determine its rolling update.
-pub(super) struct FrameworkUpdate<'a, P> {
+pub(super) struct FrameworkUpdateSettings<'a, P> {
     pub(super) name: &'static str,
     pub(super) mesos: &'a Mesos,
     pub(super) flags: &'a Flags<P>,
@@ -84,8 +84,8 @@ pub(super) struct FrameworkUpdate<'a, P> {
     pub(super) leader_path: &'a str,
 }
 
-impl<P: Program> FrameworkUpdate<'_, P> {
-    pub(super) fn build(&self, cx: &Cx<'_>) -> Result<RollingUpdate> {
+impl<P: Program> FrameworkUpdateSettings<'_, P> {
+    pub(super) fn build_update(&self, cx: &Cx<'_>) -> Result<RollingUpdate> {
         let flags = self.flags;
         let has_http = !flags.is_on("disable_http");
         let https_port = flags.value_as_text("https_port").and_then(|port| port.parse().ok());
@@ -110,7 +110,7 @@ impl<P: Program> FrameworkUpdate<'_, P> {
             }),
         };
         Ok(checks
-            .use_api_if(has_http)
+            .keep_api_checks_if(has_http)
             .into_update(&api, MaxUnavailable::Count(1))
             .group(format!(
                 "{} {}",
@@ -125,7 +125,7 @@ impl<P: Program> FrameworkUpdate<'_, P> {
 
 /// Converts a `Rollout` to a rolling update if its `gate` (health check) is for ZooKeeper or Mesos. Returns `None` for
 /// other gates. The checks use default settings, because a `Rollout` does not describe the daemon's peers or flags.
-fn convert_rollout(rollout: &Rollout, cx: &Cx<'_>) -> Option<RollingUpdate> {
+fn rollout_to_rolling_update(rollout: &Rollout, cx: &Cx<'_>) -> Option<RollingUpdate> {
     let (mut checks, port) = match rollout.gate {
         Gate::ZooKeeper { port } => (DaemonChecks::zookeeper(true), port),
         Gate::MesosMaster { port } => (DaemonChecks::mesos_master(1, None), port),
@@ -142,5 +142,5 @@ fn convert_rollout(rollout: &Rollout, cx: &Cx<'_>) -> Option<RollingUpdate> {
 }
 
 mesos_iac_core::__private::inventory::submit! {
-    GateRegistration::new(|rollout, cx| Ok(convert_rollout(rollout, cx)))
+    GateRegistration::new(|rollout, cx| Ok(rollout_to_rolling_update(rollout, cx)))
 }

@@ -163,7 +163,9 @@ pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentVi
             near.lacks.join(", ")
         )));
     }
-    if let Some((host, shortages)) = find_shortage(&requirements.amounts, candidate_agents(&placement, agents)) {
+    if let Some((host, shortages)) =
+        find_smallest_resource_shortage(&requirements.amounts, candidate_agents(&placement, agents))
+    {
         let condition = match requirements.constraints.is_empty() {
             true => "",
             false => " that satisfies the constraints",
@@ -210,7 +212,7 @@ pub(super) fn candidate_agents<'a>(
 
 /// Finds the Mesos agent that comes closest to offering the resources in `amounts`. Returns the agent's host and a
 /// description of each resource that the agent lacks. Returns `None` if any agent has enough resources.
-fn find_shortage<'a>(
+fn find_smallest_resource_shortage<'a>(
     amounts: &[(&'static str, f64)],
     agents: impl Iterator<Item = &'a AgentView>,
 ) -> Option<(&'a str, Vec<String>)> {

@@ -52,7 +52,7 @@ pub(super) fn json_number(value: f64) -> Json {
 }
 
 /// Converts pairs of names and string values to a JSON object.
-pub(super) fn string_map<'a>(pairs: impl IntoIterator<Item = (&'a String, &'a String)>) -> Json {
+pub(super) fn string_pairs_to_json<'a>(pairs: impl IntoIterator<Item = (&'a String, &'a String)>) -> Json {
     let fields = pairs
         .into_iter()
         .map(|(name, value)| (name.clone(), value.as_str().into()));

@@ -2,7 +2,7 @@
 //! host.
 
 use super::trees::apply_each_with_prune;
-use crate::compile::{compile, compile_errors, order};
+use crate::compile::{compile, compile_errors, resource_order};
 use mesos_iac::Ledger;
 use mesos_iac::converge::{ConvergeOptions, converge};
 use mesos_iac::plan::{Planned, plan};
@@ -58,7 +58,7 @@ fn declare_tls_files(cx: &mut Cx<'_>) {
 
 #[test]
 fn certificates_are_ordered_after_their_inputs() {
-    let order = order(&compile(declare_tls_files));
+    let order = resource_order(&compile(declare_tls_files));
     assert_eq!(order[..2], ["package[openssl]", "private-key[/etc/a.key]"]);
     let position = |id: &str| order.iter().position(|found| found == id).unwrap();
     for input in ["certificate[/etc/a.crt]", "certificate-request[/etc/b.csr]"] {
@@ -287,7 +287,7 @@ fn certificate_of_another_role_reloads_nginx() {
         .role(crate::examples::server_roles::nginx::Nginx);
     let cluster = Cluster::new("test").hosts(web.role(ShopCertificate));
     let compiled = cluster.build().unwrap().compile().unwrap();
-    let order = order(&compiled);
+    let order = resource_order(&compiled);
     let position = |id: &str| order.iter().position(|found| found == id).unwrap();
     assert!(position("certificate[/etc/shop.crt]") < position("file[/etc/nginx/nginx.conf]"));
     let catalog = &compiled.hosts[0].catalog;

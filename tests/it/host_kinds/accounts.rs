@@ -11,14 +11,14 @@ const ANNA_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAID9gMHE67wTrY2QD1UN6
 const BERT_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJq/1CzLdJuhSEsPSxKX5xUZrGpDg1104Ujoclu9YUK7 bert";
 const AUTHORIZED_KEYS_PATH: &str = "/home/anna/.ssh/authorized_keys";
 
-pub(super) type Declaration = fn(&mut Cx<'_>);
+pub(super) type DeclareFn = fn(&mut Cx<'_>);
 
 fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
 /// Applies a definition with `--prune` and asserts that no resource fails. Returns the number of changes.
-fn apply(system: &dyn System, store: &mut Store, recipe: Declaration) -> usize {
+fn apply(system: &dyn System, store: &mut Store, recipe: DeclareFn) -> usize {
     let options = ConvergeOptions {
         prune: true,
         ..ConvergeOptions::default()
@@ -36,7 +36,7 @@ fn anna() -> mesos_iac::kinds::UserBuilder {
 
 #[test]
 fn invalid_input_is_rejected() {
-    let cases: [(Declaration, &str); 7] = [
+    let cases: [(DeclareFn, &str); 7] = [
         (|cx| _ = cx.add(group_member("a,b", "anna")), "user or group name"),
         (
             |cx| _ = cx.add(authorized_key("anna", &ANNA_KEY[..40])),

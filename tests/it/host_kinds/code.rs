@@ -1,6 +1,6 @@
 //! Tests of Git checkouts, Python packages and npm packages. These tests need no real host.
 
-use crate::compile::{compile, compile_errors, order};
+use crate::compile::{compile, compile_errors, resource_order};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -85,7 +85,7 @@ fn pip_requirements_are_ordered_after_checkout() {
         cx.add(git_checkout("/srv/app", "https://example.org/app.git").user("app"));
         cx.add(user("app"));
     });
-    let order = order(&compiled);
+    let order = resource_order(&compiled);
     let place = |kind| order.iter().position(|id| id.contains(kind)).unwrap();
     assert!(place("user[") < place("git-checkout[") && place("git-checkout[") < place("pip-package["));
 }

@@ -1,7 +1,7 @@
 //! Tests of Docker and Podman resources. These tests need no real host.
 
 use super::code::{assert_rejected, assert_runs_on_simulated_hosts};
-use crate::compile::{compile, compile_errors, edges};
+use crate::compile::{compile, compile_errors, direct_dependencies_of};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -68,7 +68,7 @@ fn container_depends_on_containers_it_refers_to() {
             cx.add(container(name).image("busybox"));
         }
     });
-    let mut first: Vec<String> = edges(&compiled, "container[tool]")
+    let mut first: Vec<String> = direct_dependencies_of(&compiled, "container[tool]")
         .into_iter()
         .map(|edge| edge.0)
         .collect();
@@ -106,7 +106,7 @@ fn container_is_ordered_after_objects_it_uses() {
         cx.add(file("/etc/web/site.conf").content(""));
         cx.add(service("docker").running());
     });
-    let mut first: Vec<String> = edges(&compiled, "container[web]")
+    let mut first: Vec<String> = direct_dependencies_of(&compiled, "container[web]")
         .into_iter()
         .map(|edge| edge.0)
         .collect();

@@ -1,6 +1,6 @@
 //! Tests of PostgreSQL and MySQL resources. These tests need no real host.
 
-use crate::compile::{compile, compile_errors, order};
+use crate::compile::{compile, compile_errors, resource_order};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -28,7 +28,7 @@ fn declare_mysql(cx: &mut Cx<'_>) {
 #[test]
 fn database_resources_are_ordered_automatically() {
     assert_eq!(
-        order(&compile(declare_postgres)),
+        resource_order(&compile(declare_postgres)),
         [
             "package[postgresql]",
             "service[postgresql]",
@@ -40,7 +40,7 @@ fn database_resources_are_ordered_automatically() {
         ]
     );
     assert_eq!(
-        order(&compile(declare_mysql)),
+        resource_order(&compile(declare_mysql)),
         [
             "package[mariadb-server]",
             "service[mariadb]",
@@ -57,7 +57,10 @@ fn postgres_users_are_dropped_after_databases() {
         cx.add(postgres_user("old").absent());
         cx.add(postgres_database("old").absent());
     });
-    assert_eq!(order(&compiled), ["postgres-database[old]", "postgres-user[old]"]);
+    assert_eq!(
+        resource_order(&compiled),
+        ["postgres-database[old]", "postgres-user[old]"]
+    );
 }
 
 #[test]
@@ -85,7 +88,7 @@ fn different_declarations_of_one_object_conflict() {
         cx.add(postgres_database("shop"));
         cx.add(postgres_database("shop").port(5433).absent());
     });
-    assert_eq!(order(&servers).len(), 2);
+    assert_eq!(resource_order(&servers).len(), 2);
 }
 
 #[test]
@@ -140,7 +143,7 @@ fn default_port_is_not_part_of_the_id() {
                 mesos_iac::kinds::PostgresDatabaseBuilder::port,
             ));
         });
-        order(&compiled)
+        resource_order(&compiled)
     };
     assert_eq!(id(Some(5432)), id(None));
     assert_ne!(id(Some(5433)), id(None));

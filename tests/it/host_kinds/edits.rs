@@ -1,6 +1,6 @@
 //! Tests of edits, which are resources that manage part of a file. The tests need no real host.
 
-use crate::compile::{compile, compile_errors, order};
+use crate::compile::{compile, compile_errors, resource_order};
 use mesos_iac::converge::{ConvergeOptions, Event, UndoOptions, converge, undo};
 use mesos_iac::kinds::BlockBuilder;
 use mesos_iac::plan::{Because, Plan, Planned, change_text, lasting, plan};
@@ -37,7 +37,7 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-fn secret() -> Secret {
+fn password_secret() -> Secret {
     Secret::from_env("PASSWORD")
 }
 
@@ -56,7 +56,7 @@ impl Machine {
     fn new(content: impl AsRef<[u8]>) -> Self {
         let system = FakeSystem::new().with_file(&path(EDITED_FILE), content);
         Self {
-            system: system.with_secret(secret().source().clone(), PASSWORD),
+            system: system.with_secret(password_secret().source().clone(), PASSWORD),
             store: Store::in_memory(),
         }
     }
@@ -78,7 +78,7 @@ impl Machine {
     }
 
     /// Applies a catalog with `--prune`, and returns the events as text.
-    fn run(&mut self, catalog: &Catalog) -> String {
+    fn apply_and_format_events(&mut self, catalog: &Catalog) -> String {
         let options = ConvergeOptions {
             prune: true,
             ..ConvergeOptions::default()
@@ -92,8 +92,8 @@ impl Machine {
 
     /// Applies a catalog, verifies that the next plan is empty, and returns the content of the file [`EDITED_FILE`].
     #[track_caller]
-    fn apply(&mut self, catalog: &Catalog) -> String {
-        let events = self.run(catalog);
+    fn apply_and_read_file(&mut self, catalog: &Catalog) -> String {
+        let events = self.apply_and_format_events(catalog);
         assert_eq!(self.plan_as_lines(catalog), [""; 0], "{events}");
         let content = self.system.read(&path(EDITED_FILE)).unwrap().unwrap();
         content.iter().copied().map(char::from).collect()
@@ -102,7 +102,7 @@ impl Machine {
 
 #[track_caller]
 fn content_after_edits(content: &str, catalog: &Catalog) -> String {
-    Machine::new(content).apply(catalog)
+    Machine::new(content).apply_and_read_file(catalog)
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn block_replaces_only_its_own_lines() {
     for broken in ["<a\nz\n", ">a\n<a\n", "<a\n>a\n<a\n>a\n"] {
         let mut machine = Machine::new(broken);
         assert_contains(
-            &machine.run(catalog![named_block("a", "x")]),
+            &machine.apply_and_format_events(catalog![named_block("a", "x")]),
             "the markers are incomplete",
         );
         assert_eq!(machine.system.text(EDITED_FILE).unwrap(), broken);
@@ -260,7 +260,7 @@ fn non_idempotent_replacement_is_rejected() {
     let endless = catalog![replacement(EDITED_FILE, "^(a.*)$").with(r"\1b")];
     let mut machine = Machine::new("a\n");
     assert_contains(&machine.plan_as_lines(endless)[0], "every run would change");
-    assert_contains(&machine.run(endless), "every run would change");
+    assert_contains(&machine.apply_and_format_events(endless), "every run would change");
     assert_eq!(machine.system.text(EDITED_FILE).unwrap(), "a\n");
 }
 
@@ -290,25 +290,25 @@ fn hosts_entry_keeps_one_address_per_ip_version() {
 fn edits_and_pruning_keep_all_other_bytes() {
     let edits = catalog![
         line(EDITED_FILE).content("first").insert_at_start(),
-        ini_setting(EDITED_FILE, "a", "k").value(secret()),
+        ini_setting(EDITED_FILE, "a", "k").value(password_secret()),
         named_block("b", "x\n"),
         hosts_entry("db").address("10.0.0.9"),
         file(EDITED_FILE)
     ];
     let mut machine = Machine::new(b"\xef\xbb\xbf[a]\r\ncaf\xe9=1\nend");
-    let before = machine.apply(catalog![]);
+    let before = machine.apply_and_read_file(catalog![]);
     let expected =
         "\u{ef}\u{bb}\u{bf}first\r\n[a]\r\ncaf\u{e9}=1\nend\r\nk = hunter\\1$2\r\n<b\r\nx\r\n>b\r\n10.0.0.9 db";
-    assert_eq!(machine.apply(edits), expected);
+    assert_eq!(machine.apply_and_read_file(edits), expected);
     assert!(!format!("{:?}", machine.plan(catalog![])).contains("hunter"));
-    assert_eq!(machine.apply(catalog![]), before);
+    assert_eq!(machine.apply_and_read_file(catalog![]), before);
     assert_contains(&Machine::new(b"\xff\xfea\0").plan_as_lines(edits)[0], "UTF-16");
 }
 
 #[test]
 fn pruning_keeps_replaced_and_managed_lines() {
     let mut machine = Machine::new("a=0\n");
-    machine.apply(catalog![
+    machine.apply_and_read_file(catalog![
         ini_setting(EDITED_FILE, "", "a").value("1"),
         line(EDITED_FILE).content("b=1")
     ]);
@@ -320,14 +320,17 @@ fn pruning_keeps_replaced_and_managed_lines() {
             .iter()
             .all(|orphan| orphan.removal == Planned::NoChange)
     );
-    assert_eq!(machine.apply(renamed), "a=1\nb=1\n");
-    machine.apply(catalog![line(EDITED_FILE).content("c=1")]);
-    assert_eq!(machine.apply(catalog![file(EDITED_FILE).content("c=1\n")]), "c=1\n");
+    assert_eq!(machine.apply_and_read_file(renamed), "a=1\nb=1\n");
+    machine.apply_and_read_file(catalog![line(EDITED_FILE).content("c=1")]);
+    assert_eq!(
+        machine.apply_and_read_file(catalog![file(EDITED_FILE).content("c=1\n")]),
+        "c=1\n"
+    );
 }
 
 #[test]
 fn secret_is_inserted_literally() {
-    let assignment = || Content::text(r"\1=").and(Content::secret(secret().source().clone()));
+    let assignment = || Content::text(r"\1=").and(Content::secret(password_secret().source().clone()));
     let compiled = compile(move |cx| {
         cx.add(replacement(EDITED_FILE, "^(a)=.*").with(assignment()));
     });
@@ -337,10 +340,10 @@ fn secret_is_inserted_literally() {
         ["line 1: (secret, changed)"]
     );
     assert_eq!(
-        machine.apply(&compiled.hosts[0].catalog),
+        machine.apply_and_read_file(&compiled.hosts[0].catalog),
         format!("a={PASSWORD}\nb=foreign\n")
     );
-    let lost = catalog![line(EDITED_FILE).matching("^c").content(secret())];
+    let lost = catalog![line(EDITED_FILE).matching("^c").content(password_secret())];
     assert_contains(
         &machine.plan_as_lines(lost)[0],
         "the pattern does not match the new line",
@@ -358,9 +361,9 @@ fn edits_accept_observed_values() {
     for address in ["10.0.0.1", "10.0.0.2"] {
         machine.system = machine.system.with_file(&path("/in"), address);
         let expected = format!("{address} db\nbind {address}\n");
-        assert_eq!(machine.apply(&compiled.hosts[0].catalog), expected);
+        assert_eq!(machine.apply_and_read_file(&compiled.hosts[0].catalog), expected);
     }
-    assert_eq!(machine.apply(catalog![]), "");
+    assert_eq!(machine.apply_and_read_file(catalog![]), "");
 }
 
 #[test]
@@ -376,7 +379,7 @@ fn planned_edit_builds_on_earlier_edits() {
         machine.plan_as_lines(edits),
         ["line 2: absent → b", "line 2: absent → c", "line 1: a → z"]
     );
-    assert_eq!(machine.apply(edits), "z\nc\nb\n");
+    assert_eq!(machine.apply_and_read_file(edits), "z\nc\nb\n");
     let created = catalog![
         line("/etc/new").content("a"),
         file("/etc/new"),
@@ -434,7 +437,7 @@ fn readers_of_a_file_are_ordered_after_its_edits() {
         "edit[/etc/default/shop: line a]",
         "service[shop]",
     ];
-    assert_eq!(order(&compiled), expected);
+    assert_eq!(resource_order(&compiled), expected);
 }
 
 #[test]
@@ -473,7 +476,7 @@ fn file_that_is_created_once_can_be_edited() {
     let planned = machine.plan(edits).resources.pop().unwrap().planned;
     let is_exact = matches!(&planned, Planned::WouldChange(diff) if format!("{diff:?}").contains("Port 1"));
     assert!(is_exact, "{planned:?}");
-    assert_eq!(machine.apply(edits), "Port 2\nx\n");
+    assert_eq!(machine.apply_and_read_file(edits), "Port 2\nx\n");
 }
 
 #[test]
@@ -485,7 +488,7 @@ fn copy_that_is_created_once_can_be_edited() {
         line(EDITED_FILE).content("b"),
         copy(EDITED_FILE).from("/srv/sample").only_if_missing()
     ];
-    assert_eq!(machine.apply(edits), "a\nb\n");
+    assert_eq!(machine.apply_and_read_file(edits), "a\nb\n");
 }
 
 #[test]
@@ -515,7 +518,7 @@ fn check_rejects_invalid_edits() {
     assert_rejected!("invalid pattern": replacement(EDITED_FILE, "a{9999}{9999}").with(""));
     assert_rejected!("line break": line(EDITED_FILE).content("a\nb"));
     assert_rejected!("expected `.content(…)`": line(EDITED_FILE).matching("a"));
-    assert_rejected!("needs `.matching(…)`": line(EDITED_FILE).content(secret()));
+    assert_rejected!("needs `.matching(…)`": line(EDITED_FILE).content(password_secret()));
     assert_rejected!("cannot be combined": line(EDITED_FILE).content("a").absent().create());
     assert_rejected!("invalid back reference \\2": replacement(EDITED_FILE, "(a)").with(r"\2"));
     assert_rejected!("invalid back reference \\1": line(EDITED_FILE).matching("a").content(r"\1").backrefs());
@@ -541,10 +544,10 @@ fn plan_hides_content_of_removed_lines() {
 #[test]
 fn secret_in_a_new_public_file_is_rejected() {
     let plain = || line(EDITED_FILE).content("a").create();
-    let private = || ini_setting(EDITED_FILE, "s", "k").value(secret()).create();
-    assert_rejected!("readable by all users": line(EDITED_FILE).content("a").create(), ini_setting(EDITED_FILE, "s", "k").value(secret()).create());
+    let private = || ini_setting(EDITED_FILE, "s", "k").value(password_secret()).create();
+    assert_rejected!("readable by all users": line(EDITED_FILE).content("a").create(), ini_setting(EDITED_FILE, "s", "k").value(password_secret()).create());
     let declared = catalog![plain(), private(), file(EDITED_FILE).mode(0o600)];
-    assert_contains(&Machine::new("").apply(declared), PASSWORD);
+    assert_contains(&Machine::new("").apply_and_read_file(declared), PASSWORD);
 }
 
 #[test]
@@ -553,7 +556,10 @@ fn multiline_ini_setting_is_not_changed() {
     for (text, number) in [("a=1 \\\nb=2\n", 1), ("a=1\n  more\n", 1), ("a=2\na=1 \\\n  more\n", 2)] {
         for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
             let mut machine = Machine::new(text);
-            assert_contains(&machine.run(edit), &format!("line {number} continues"));
+            assert_contains(
+                &machine.apply_and_format_events(edit),
+                &format!("line {number} continues"),
+            );
             assert_eq!(machine.system.text(EDITED_FILE).unwrap(), text);
         }
     }
@@ -583,13 +589,13 @@ fn ini_setting_never_splits_a_multiline_value() {
     ] {
         for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
             let mut machine = Machine::new(text);
-            assert_contains(&machine.run(edit), "line 1 continues");
+            assert_contains(&machine.apply_and_format_events(edit), "line 1 continues");
             assert_eq!(machine.system.text(EDITED_FILE).unwrap(), text);
         }
     }
     for text in ["run=x \\\n\n", "run=x \\\n# a=1\n  more\n"] {
         assert_contains(
-            &Machine::new(text).run(catalog![setting().value("2")]),
+            &Machine::new(text).apply_and_format_events(catalog![setting().value("2")]),
             "line 1 continues",
         );
     }
@@ -619,7 +625,10 @@ fn ini_key_is_set_after_a_multiline_value() {
 fn ini_setting_with_a_colon_is_not_duplicated() {
     let setting = || ini_setting(EDITED_FILE, "", "a");
     for edit in [catalog![setting().value("2")], catalog![setting().absent()]] {
-        assert_contains(&Machine::new("a: 1\n").run(edit), "line 1 has the form `key: value`");
+        assert_contains(
+            &Machine::new("a: 1\n").apply_and_format_events(edit),
+            "line 1 has the form `key: value`",
+        );
     }
     let edited = content_after_edits("a:b = 1\n", catalog![setting().value("2")]);
     assert_eq!(edited, "a:b = 1\na = 2\n");
@@ -641,7 +650,7 @@ fn indented_ini_settings_are_not_list_items() {
 fn file_with_cr_line_endings_is_rejected() {
     let mut machine = Machine::new("a\rb\r");
     assert_contains(
-        &machine.run(catalog![line(EDITED_FILE).matching("^a").content("a2")]),
+        &machine.apply_and_format_events(catalog![line(EDITED_FILE).matching("^a").content("a2")]),
         "CR only",
     );
     assert_eq!(machine.system.text(EDITED_FILE).unwrap(), "a\rb\r");

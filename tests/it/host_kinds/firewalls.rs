@@ -1,7 +1,7 @@
 //! Tests of nftables, firewalld and ufw resources. They need no real host.
 
-use super::accounts::Declaration;
-use crate::compile::{compile, compile_errors, order};
+use super::accounts::DeclareFn;
+use crate::compile::{compile, compile_errors, resource_order};
 use mesos_iac::Ledger;
 use mesos_iac::converge::{ConvergeOptions, converge};
 use mesos_iac::plan::{Planned, lasting, plan};
@@ -20,7 +20,7 @@ fn declare_all_firewalls(cx: &mut Cx<'_>) {
 
 #[test]
 fn invalid_input_is_rejected() {
-    let cases: [(Declaration, &str); 10] = [
+    let cases: [(DeclareFn, &str); 10] = [
         (|cx| _ = cx.add(firewalld_rule().source("10.0.0.1")), "missing zone"),
         (|cx| _ = cx.add(nftables_table("a")), "expected either `.rules(…)`"),
         (
@@ -63,7 +63,7 @@ fn contradicting_resources_conflict() {
 
 #[test]
 fn firewall_resources_are_ordered_automatically() {
-    let order = order(&compile(declare_all_firewalls));
+    let order = resource_order(&compile(declare_all_firewalls));
     let position = |prefix: &str| order.iter().position(|id| id.starts_with(prefix)).unwrap();
     assert!(position("ufw-rule[") < position("ufw["), "{order:?}");
     assert!(position("firewalld-zone[") < position("firewalld-rule["), "{order:?}");
@@ -85,7 +85,7 @@ fn default_zone_is_set_after_its_rules() {
         "firewalld-default-zone[edge]",
         "firewalld-zone[old]",
     ];
-    assert_eq!(order(&compiled), expected);
+    assert_eq!(resource_order(&compiled), expected);
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn partly_overlapping_port_ranges_are_detected() {
         .with_program_of("firewalld", "firewall-cmd")
         .with_package("firewalld", "1")
         .with_file(&AbsPath::new("/etc/firewalld/zones/public.xml").unwrap(), xml);
-    let planned = |recipe: Declaration| {
+    let planned = |recipe: DeclareFn| {
         let plan = plan(&compile(recipe).hosts[0].catalog, &system, &Ledger::default());
         format!("{:?}", plan.resources[0].planned)
     };

@@ -1,6 +1,6 @@
 //! Tests of machine settings, such as mounts, swap and kernel modules. They need no real host.
 
-use crate::compile::{compile, compile_errors, order};
+use crate::compile::{compile, compile_errors, resource_order};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -138,7 +138,7 @@ fn storage_is_ordered_from_disk_to_directory() {
         "mount[/srv/logs]",
         "directory[/srv/logs]",
     ];
-    assert_eq!(order(&compiled), expected);
+    assert_eq!(resource_order(&compiled), expected);
 }
 
 #[derive(Role, Clone)]

@@ -1,7 +1,7 @@
 //! Tests the effect of individual resource options. Also tests that passwords never appear in program arguments. No
 //! real host is needed.
 
-use super::accounts::Declaration;
+use super::accounts::DeclareFn;
 use crate::compile::compile;
 use mesos_iac::Ledger;
 use mesos_iac::converge::{ConvergeOptions, converge};
@@ -26,17 +26,17 @@ fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
 }
 
-fn secret() -> Secret {
+fn password_secret() -> Secret {
     Secret::from_env("PASSWORD")
 }
 
 fn host_with_secret(value: &str) -> FakeSystem {
-    FakeSystem::new().with_secret(secret().source().clone(), value)
+    FakeSystem::new().with_secret(password_secret().source().clone(), value)
 }
 
 /// Applies a declaration, which must change exactly one resource. Returns the command lines of all started programs.
 #[track_caller]
-fn apply(system: &FakeSystem, declaration: Declaration) -> Vec<String> {
+fn apply(system: &FakeSystem, declaration: DeclareFn) -> Vec<String> {
     let catalog = &compile(declaration).hosts[0].catalog;
     let (mut store, options, mut events) = (Store::in_memory(), ConvergeOptions::default(), Vec::new());
     let summary = converge(catalog, system, &mut store, &options, &mut |event| events.push(event));
@@ -50,7 +50,7 @@ fn apply(system: &FakeSystem, declaration: Declaration) -> Vec<String> {
 
 /// Returns the content that a declaration writes to a file.
 #[track_caller]
-fn written_text(file: &str, declaration: Declaration) -> String {
+fn written_text(file: &str, declaration: DeclareFn) -> String {
     let system = FakeSystem::new().with_file(&path(file), "");
     apply(&system, declaration);
     system.text(file).unwrap()
@@ -58,7 +58,7 @@ fn written_text(file: &str, declaration: Declaration) -> String {
 
 /// Returns the names of the properties that a declaration would change.
 #[track_caller]
-fn planned_properties(system: &FakeSystem, declaration: Declaration) -> Vec<String> {
+fn planned_properties(system: &FakeSystem, declaration: DeclareFn) -> Vec<String> {
     let mut plan = plan(&compile(declaration).hosts[0].catalog, system, &Ledger::default());
     match plan.resources.remove(0).planned {
         Planned::NoChange => Vec::new(),
@@ -74,7 +74,9 @@ fn planned_properties(system: &FakeSystem, declaration: Declaration) -> Vec<Stri
 fn postgres_password_is_not_an_argument() {
     for encryption in ["md5", "scram-sha-256"] {
         let system = host_with_secret("hunter2").with_output(PSQL_COMMAND, format!("encryption\t{encryption}\n"));
-        let mut commands = apply(&system, |cx| _ = cx.add(postgres_user("shop").password(&secret())));
+        let mut commands = apply(&system, |cx| {
+            _ = cx.add(postgres_user("shop").password(&password_secret()))
+        });
         commands.dedup();
         assert_eq!(commands, [PSQL_COMMAND.join(" ")]);
     }
@@ -88,7 +90,9 @@ fn mysql_password_is_not_an_argument() {
         // server keeps returning the same rows.
         let rows = format!("login\tshop@localhost\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");
         let system = host_with_secret("hunter2").with_output(MARIADB_COMMAND.split(' '), rows);
-        let mut commands = apply(&system, |cx| _ = cx.add(mysql_user("shop").password(&secret())));
+        let mut commands = apply(&system, |cx| {
+            _ = cx.add(mysql_user("shop").password(&password_secret()))
+        });
         commands.dedup();
         assert_eq!(commands, [MARIADB_COMMAND]);
     }
@@ -96,9 +100,9 @@ fn mysql_password_is_not_an_argument() {
 
 #[test]
 fn password_hash_of_user_is_not_an_argument() {
-    let declarations: [Declaration; 2] = [
-        |cx| _ = cx.add(user("anna").password_hash(secret())),
-        |cx| _ = cx.add(user("anna").initial_password_hash(secret())),
+    let declarations: [DeclareFn; 2] = [
+        |cx| _ = cx.add(user("anna").password_hash(password_secret())),
+        |cx| _ = cx.add(user("anna").initial_password_hash(password_secret())),
     ];
     for declaration in declarations {
         let system = host_with_secret("$6$salt$hunter2")
@@ -113,7 +117,7 @@ fn sudo_rule_grants_only_the_declared_rights() {
     fn rule() -> mesos_iac::kinds::SudoRuleBuilder {
         sudo_rule("app").user("anna").command("/bin/id")
     }
-    let cases: [(Declaration, &str); 5] = [
+    let cases: [(DeclareFn, &str); 5] = [
         (|cx| _ = cx.add(rule()), "(root)"),
         (|cx| _ = cx.add(rule().run_as("app").run_as("www")), "(app, www)"),
         (|cx| _ = cx.add(rule().run_as("ALL")), "(ALL)"),
@@ -132,11 +136,11 @@ fn sudo_rule_grants_only_the_declared_rights() {
 #[test]
 fn postgres_attributes_are_compared_separately() {
     let attributes = ["createrole", "replication", "inherit", "bypassrls"];
-    let all_off: Declaration = |cx| {
+    let all_off: DeclareFn = |cx| {
         let user = postgres_user("shop").createrole(false).replication(false);
         cx.add(user.inherit(false).bypassrls(false));
     };
-    let all_on: Declaration = |cx| {
+    let all_on: DeclareFn = |cx| {
         let user = postgres_user("shop").createrole(true).replication(true);
         cx.add(user.inherit(true).bypassrls(true));
     };
@@ -158,7 +162,7 @@ fn ufw_policy_changes_only_its_direction() {
     let defaults =
         "DEFAULT_INPUT_POLICY=\"REJECT\"\nDEFAULT_OUTPUT_POLICY=\"ACCEPT\"\nDEFAULT_FORWARD_POLICY=\"DROP\"\n";
     let host = || FakeSystem::new().with_file(&path("/etc/default/ufw"), defaults);
-    let cases: [(Declaration, &str); 2] = [
+    let cases: [(DeclareFn, &str); 2] = [
         (
             |cx| _ = cx.add(ufw().default_outgoing("deny")),
             "ufw default deny outgoing",
@@ -172,7 +176,7 @@ fn ufw_policy_changes_only_its_direction() {
         let system = host().with_command(command.split(' '), 0);
         assert_eq!(apply(&system, declaration), [command]);
     }
-    let current: Declaration = |cx| _ = cx.add(ufw().default_outgoing("allow").default_routed("deny"));
+    let current: DeclareFn = |cx| _ = cx.add(ufw().default_outgoing("allow").default_routed("deny"));
     assert!(planned_properties(&host(), current).is_empty());
 }
 

@@ -1,6 +1,6 @@
 //! Tests of package options, dpkg diversions, debconf and alternatives. They need no real host.
 
-use crate::compile::{Recipe, RecipeRole, compile, compile_errors, order};
+use crate::compile::{Recipe, RecipeRole, compile, compile_errors, resource_order};
 use mesos_iac::Ledger;
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -83,7 +83,7 @@ fn package_resources_are_ordered_automatically() {
         "package-upgrade[all]",
         "package-autoremove[unused]",
     ];
-    assert_eq!(order(&compiled), expected);
+    assert_eq!(resource_order(&compiled), expected);
     let compiled = compile(|cx| {
         cx.add(alternative("app", "/etc/app/run"));
         cx.add(file("/etc/app/run").content(""));
@@ -98,7 +98,7 @@ fn package_resources_are_ordered_automatically() {
         "file[/etc/app/run]",
         "alternative[app]",
     ];
-    assert_eq!(order(&compiled), expected);
+    assert_eq!(resource_order(&compiled), expected);
 }
 
 #[test]
@@ -169,7 +169,7 @@ fn plan_hides_debconf_passwords() {
 }
 
 #[test]
-fn no_kind_fails_on_a_fake_host() {
+fn no_package_resource_fails_on_a_fake_host() {
     let compiled = compile(|cx| {
         cx.add(package_lists(HOUR));
         cx.add(package("app").from_file("/srv/app.deb").held());

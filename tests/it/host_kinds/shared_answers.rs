@@ -82,7 +82,7 @@ fn started_programs(system: &FakeSystem) -> Vec<String> {
 }
 
 /// Applies a recipe, asserts that the run succeeds, and returns the number of changed resources.
-fn apply(system: &FakeSystem, recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> usize {
+fn apply_and_count_changes(system: &FakeSystem, recipe: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> usize {
     let catalog = &compile(recipe).hosts[0].catalog;
     let (mut events, options) = (Vec::new(), ConvergeOptions::default());
     let summary = converge(catalog, system, &mut Store::in_memory(), &options, &mut |event| {
@@ -97,7 +97,10 @@ fn program_calls_do_not_grow_with_resource_count() {
     let expected = ["mariadb", "mariadb", "mariadb", "psql", "psql", "python3"];
     for count in [1, MAX_OBJECTS] {
         let system = fake_host();
-        assert_eq!(apply(&system, move |cx| declare_objects(cx, count)), 0);
+        assert_eq!(
+            apply_and_count_changes(&system, move |cx| declare_objects(cx, count)),
+            0
+        );
         assert_eq!(started_programs(&system), expected);
 
         let (system, compiled) = (fake_host(), compile(move |cx| declare_objects(cx, count)));
@@ -112,7 +115,7 @@ fn program_calls_do_not_grow_with_resource_count() {
 /// packages shared its cached output, or twice if `resource` cleared the cache.
 fn count_python_queries(resource: impl Declare + Clone + Send + Sync + 'static) -> usize {
     let system = fake_host().with_file(&AbsPath::new("/same").unwrap(), "text");
-    apply(&system, move |cx| {
+    apply_and_count_changes(&system, move |cx| {
         let first = cx.add(pip_package("p0"));
         let between = cx.add(resource.clone().after(first));
         cx.add(pip_package("p1").after(between));

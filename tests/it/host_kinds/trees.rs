@@ -1,6 +1,6 @@
 //! Tests of copies, directory trees and file attributes. They need no real host.
 
-use crate::compile::{compile, compile_errors, order};
+use crate::compile::{compile, compile_errors, resource_order};
 use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
@@ -12,7 +12,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 use std::time::Duration;
 
-const DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+const ARCHIVE_DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 fn path(text: &str) -> AbsPath {
     AbsPath::new(text).unwrap()
@@ -35,7 +35,7 @@ fn host_with_files(files: &[(&str, &str)]) -> FakeSystem {
 
 /// Applies a catalog, verifies that a second run changes nothing, and returns the errors of the first run.
 #[track_caller]
-fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
+fn apply_and_collect_errors(catalog: &Catalog, system: &dyn System) -> Vec<String> {
     let (mut store, mut errors) = (Store::in_memory(), Vec::new());
     let options = ConvergeOptions::default();
     converge(catalog, system, &mut store, &options, &mut |event| {
@@ -53,7 +53,7 @@ fn apply(catalog: &Catalog, system: &dyn System) -> Vec<String> {
 
 #[track_caller]
 fn assert_converges(catalog: &Catalog, system: &dyn System) {
-    assert_eq!(apply(catalog, system), [""; 0]);
+    assert_eq!(apply_and_collect_errors(catalog, system), [""; 0]);
 }
 
 fn plan_resource(catalog: &Catalog, system: &dyn ReadSystem, id: &str) -> Planned {
@@ -96,7 +96,7 @@ fn invalid_declarations_are_rejected() {
             assert!(error.contains($reason), "{error}");
         )*};
     }
-    let archive = |name: &str| archive_files(name).from("/a.tgz").sha256(DIGEST).to("/opt");
+    let archive = |name: &str| archive_files(name).from("/a.tgz").sha256(ARCHIVE_DIGEST).to("/opt");
     rejects! {
         copy("/srv/a") => "`.from(…)` is required",
         copy("/srv/a/b").from("/srv/a") => "overlaps with its source",
@@ -193,7 +193,7 @@ fn exclusive_copy_removes_only_unknown_entries() {
 #[test]
 fn copy_of_a_file_does_not_replace_a_directory() {
     let system = host_with_files(&[("/srv/a", "a"), ("/srv/b/data", "")]);
-    let errors = apply(&catalog(recipe!(copy("/srv/b").from("/srv/a"))), &system);
+    let errors = apply_and_collect_errors(&catalog(recipe!(copy("/srv/b").from("/srv/a"))), &system);
     assert!(errors[0].contains("a directory already exists there"), "{errors:?}");
 }
 
@@ -206,7 +206,7 @@ fn plan_is_unknown_if_the_source_changes() {
         file("/srv/a/x").content("new"),
     );
     let ids = ["file[/srv/a/x]", "copy[/srv/b]", "recursive-permissions[/srv/b]"];
-    let mut sorted = order(&compile(declare));
+    let mut sorted = resource_order(&compile(declare));
     sorted.retain(|id| ids.contains(&id.as_str()));
     assert_eq!(sorted, ids);
     let catalog = catalog(declare);
@@ -268,15 +268,15 @@ fn plan_shows_how_much_a_removal_deletes() {
 }
 
 #[test]
-fn links_to_system_trees_are_rejected() {
+fn links_to_system_directories_are_rejected() {
     let system = host_with_files(&[("/var/lib/x", ""), ("/srv/x", "")]);
     system.write_symlink(&path("/srv/link"), "/var/lib").unwrap();
-    let errors = apply(
+    let errors = apply_and_collect_errors(
         &catalog(recipe!(recursive_permissions("/srv/link").file_mode(0o600))),
         &system,
     );
     assert!(errors[0].contains("many packages have files there"), "{errors:?}");
-    let errors = apply(&catalog(recipe!(directory("/srv/link").absent().recursive())), &system);
+    let errors = apply_and_collect_errors(&catalog(recipe!(directory("/srv/link").absent().recursive())), &system);
     assert!(errors[0].contains("it is a symbolic link"), "{errors:?}");
     assert_eq!(mode(&system, "/var/lib/x"), 0o644);
 }
@@ -339,7 +339,7 @@ fn large_local_directory_is_rejected() {
 }
 
 #[test]
-fn sandbox_simulates_trees() {
+fn sandbox_simulates_directory_trees() {
     let place = tempfile::tempdir().unwrap();
     let catalog = catalog(recipe!(
         file("/srv/a/x").content("x").immutable().backups(1),
@@ -347,7 +347,10 @@ fn sandbox_simulates_trees() {
         recursive_permissions("/srv/b").group("app"),
         file_attributes("/srv/b/x").append_only(),
         copy("/etc/app.conf").from("/usr/share/app/app.conf"),
-        archive_files("a").from("/a.tgz").sha256(DIGEST).to("/usr/local/bin"),
+        archive_files("a")
+            .from("/a.tgz")
+            .sha256(ARCHIVE_DIGEST)
+            .to("/usr/local/bin"),
         directory("/srv/old").absent().recursive(),
     ));
     let sandbox = Sandbox::open(place.path(), &catalog, true).unwrap();
@@ -488,7 +491,7 @@ fn edit_of_a_file_from_a_tree_is_rejected() {
     ));
     assert!(found.contains("manages the whole file"), "{found}");
     let copied = catalog(recipe!(copy("/srv/b").from("/srv/a"), line("/srv/b/x").content("a")));
-    let errors = apply(&copied, &host_with_files(&[("/srv/a/x", ""), ("/srv/b/x", "a\n")]));
+    let errors = apply_and_collect_errors(&copied, &host_with_files(&[("/srv/a/x", ""), ("/srv/b/x", "a\n")]));
     assert!(errors[0].contains("another resource edits it"), "{errors:?}");
 }
 

@@ -18,7 +18,7 @@ use serde_json::{Value as Json, json};
 #[test]
 fn deimos_app_becomes_a_docker_app() {
     let conversion = convert(&read_source_files("marathon", &["www.json"]), None).unwrap();
-    let compiled = marathon_www::PROGRAM.check(&conversion);
+    let compiled = marathon_www::PROGRAM.verify_and_compile(&conversion);
     assert!(conversion.is_complete());
     assert_every_value_is_reported(&conversion, "www.json", &read_fixture("marathon/www.json"));
     let json = &compiled.deployments[0].workloads[0].json;
@@ -32,7 +32,7 @@ fn deimos_app_becomes_a_docker_app() {
 #[test]
 fn invalid_fields_of_a_group_are_not_imported() {
     let conversion = convert(&read_source_files("marathon", &["group.json"]), None).unwrap();
-    let compiled = marathon_group::PROGRAM.check(&conversion);
+    let compiled = marathon_group::PROGRAM.verify_and_compile(&conversion);
     assert_every_value_is_reported(&conversion, "group.json", &read_fixture("marathon/group.json"));
     assert_eq!(
         unconverted_items(&conversion),
@@ -78,7 +78,7 @@ fn plan_for_imported_running_apps_is_empty() {
         conversion.program = conversion
             .program
             .replace(&format!("1], {})", fake.addr.port()), "1], 8080)");
-        let catalog = json!(program.check(&conversion).deployments[0].catalogs[0].catalog).to_string();
+        let catalog = json!(program.verify_and_compile(&conversion).deployments[0].catalogs[0].catalog).to_string();
         assert!(catalog.contains("127.0.0.1:8080"));
         let catalog: Catalog =
             serde_json::from_str(&catalog.replace("127.0.0.1:8080", &fake.addr.to_string())).unwrap();

@@ -45,7 +45,7 @@ struct ExpectedProgram {
 impl ExpectedProgram {
     /// Asserts that the conversion generated exactly this program, that the conversion contains no passwords, and that
     /// the program passes the `check` command. Returns the compiled cluster.
-    fn check(&self, conversion: &Conversion) -> Compiled {
+    fn verify_and_compile(&self, conversion: &Conversion) -> Compiled {
         if std::env::var("INSTA_UPDATE").as_deref() == Ok("always") && conversion.program != read_fixture(self.path) {
             fs::write(repository().join("tests/imported").join(self.path), &conversion.program).unwrap();
         }
@@ -149,7 +149,7 @@ fn bde_files_become_a_cluster_of_masters() {
         &["spec.json", "map", "manifest", "mesos.repo"],
     ))
     .unwrap();
-    let compiled = bde_masters::PROGRAM.check(&conversion);
+    let compiled = bde_masters::PROGRAM.verify_and_compile(&conversion);
     for name in ["spec.json", "map", "manifest"] {
         assert_every_value_is_reported(&conversion, name, &read_fixture(&format!("bde/{name}")));
     }
@@ -188,7 +188,7 @@ fn bde_files_become_a_cluster_of_masters() {
 fn bde_sizes_follow_presets_and_bounds() {
     let conversion = bde::convert(&read_source_files("bde", &["workers.json"])).unwrap();
     let program = bde_workers::PROGRAM;
-    program.check(&conversion);
+    program.verify_and_compile(&conversion);
     assert_every_value_is_reported(&conversion, "workers.json", &read_fixture("bde/workers.json"));
     assert_eq!(
         unconverted_items(&conversion),
@@ -214,7 +214,7 @@ fn bde_numbers_can_be_strings_or_floats() {
 fn inventory_becomes_hosts_and_appliances() {
     let text = read_fixture("ansible/hosts");
     let conversion = ansible::convert(&ansible::parse("hosts", &text).unwrap());
-    assert_eq!(ansible_mesos::PROGRAM.check(&conversion).hosts.len(), 5);
+    assert_eq!(ansible_mesos::PROGRAM.verify_and_compile(&conversion).hosts.len(), 5);
     assert!(conversion.is_complete());
     // Each word of the inventory is a group, a host or a variable, so the conversion must report one item per word.
     assert_eq!(conversion.items.len(), text.split_whitespace().count());
@@ -228,7 +228,7 @@ fn inventory_becomes_hosts_and_appliances() {
 fn ansible_values_keep_spelling_and_precedence() {
     let conversion = ansible::convert(&ansible::parse("shop.yml", &read_fixture("ansible/shop.yml")).unwrap());
     let program = ansible_shop::PROGRAM;
-    program.check(&conversion);
+    program.verify_and_compile(&conversion);
     assert_eq!(
         unconverted_items(&conversion),
         ["ansible_become_pass", "shop_url", "shop_size", "ansible_connection"]

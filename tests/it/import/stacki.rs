@@ -30,7 +30,7 @@ fn node_xml_becomes_a_role_with_conditions() {
         None,
     )
     .unwrap();
-    let compiled = stacki_mesos::PROGRAM.check(&conversion);
+    let compiled = stacki_mesos::PROGRAM.verify_and_compile(&conversion);
     assert_eq!(
         resource_keys(&compiled, "backend-0-3"),
         "/etc/mesos-slave/ip /etc/mesos/zk mesos"
@@ -72,7 +72,7 @@ fn node_xml_becomes_a_role_with_conditions() {
 #[test]
 fn ambiguous_parts_of_node_file_are_not_imported() {
     let conversion = convert(&read_source_files("stacki", &["cart.xml", "cart.csv"]), None).unwrap();
-    let compiled = stacki_cart::PROGRAM.check(&conversion);
+    let compiled = stacki_cart::PROGRAM.verify_and_compile(&conversion);
     let xml = read_fixture("stacki/cart.xml");
     assert_every_line_is_reported(&conversion, "cart.xml", &xml);
     for (line, item) in xml

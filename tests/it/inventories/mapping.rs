@@ -11,7 +11,7 @@ const PORT: Key<u16> = Key::new("imported_port");
 const TOKEN: Key<Secret> = Key::new("imported_token");
 const MODE: Key<Mode> = Key::new("imported_mode");
 
-fn cluster(inventory: &Inventory, group: &str) -> Result<Cluster> {
+fn cluster_from_group(inventory: &Inventory, group: &str) -> Result<Cluster> {
     Cluster::new("lab")
         .attribute(PORT)
         .attribute(TOKEN)
@@ -24,7 +24,9 @@ fn cluster(inventory: &Inventory, group: &str) -> Result<Cluster> {
 fn import_as<T: AttributeValue>(value: &str) -> T {
     let inventory = ansible::yaml("hosts", &format!("all:\n hosts:\n  a:\n   v: {value}")).unwrap();
     let mapping = inventory.attributes().named("v", Key::<T>::new("typed"));
-    let cluster = mapping.apply_to(cluster(&inventory, "all").unwrap()).unwrap();
+    let cluster = mapping
+        .apply_to(cluster_from_group(&inventory, "all").unwrap())
+        .unwrap();
     cluster.assignments(0, "typed")[0].1.value.get::<T>().unwrap().clone()
 }
 
@@ -84,7 +86,7 @@ fn ansible_variables_configure_the_connection() {
     let cluster = inventory
         .attributes()
         .address_from("ip")
-        .apply_to(cluster(&inventory, "all").unwrap())
+        .apply_to(cluster_from_group(&inventory, "all").unwrap())
         .unwrap();
     let connections: Vec<_> = cluster
         .hosts()
@@ -111,7 +113,7 @@ fn groups_can_be_combined_and_can_overlap() {
         ("!db,web", "a"),
         ("!a", "bc"),
     ] {
-        let cluster = cluster(&inventory, groups).unwrap();
+        let cluster = cluster_from_group(&inventory, groups).unwrap();
         assert_eq!(
             cluster
                 .hosts()
@@ -173,7 +175,7 @@ fn unused_and_unusable_values_are_errors() {
         inventory
             .attributes()
             .named("port", PORT)
-            .apply_to(cluster(&inventory, "web")?)
+            .apply_to(cluster_from_group(&inventory, "web")?)
     };
     assert_snapshot("inventory_mapping_errors", describe_errors(&inputs, import));
 }
@@ -191,7 +193,9 @@ fn hosts_and_variables_can_be_ignored() {
         mapping.clone().ignore_hosts(inventory.group("windows")),
         mapping.ignore_other_hosts(),
     ] {
-        let cluster = mapping.apply_to(cluster(&inventory, "web").unwrap()).unwrap();
+        let cluster = mapping
+            .apply_to(cluster_from_group(&inventory, "web").unwrap())
+            .unwrap();
         assert_eq!(attribute_values(&cluster, "a", "imported_port"), ["host 80 hosts:4"]);
         assert!(
             cluster
@@ -213,7 +217,7 @@ fn encrypted_file_is_an_error_unless_ignored() {
     .unwrap();
     fs::write(directory.path().join("hosts"), "a").unwrap();
     let inventory = ansible::read(directory.path().join("hosts")).unwrap();
-    let cluster = cluster(&inventory, "all").unwrap();
+    let cluster = cluster_from_group(&inventory, "all").unwrap();
     assert_eq!(triggered_lints(&cluster), ["unapplied-import"]);
     let error = inventory.attributes().apply_to(cluster.clone()).unwrap_err();
     assert!(error.to_string().contains("group_vars/all:1"), "{error}");
@@ -232,16 +236,16 @@ fn ignoring_by_exact_name_overrides_a_mapping() {
     let mapping = inventory.attributes().named("port", PORT).ignore(["port"]);
     assert!(
         !mapping
-            .apply_to(cluster(&inventory, "all").unwrap())
+            .apply_to(cluster_from_group(&inventory, "all").unwrap())
             .unwrap()
             .sets("imported_port")
     );
 }
 
 #[test]
-fn number_of_problems_is_limited() {
+fn number_of_reported_problems_is_limited() {
     let lines: Vec<_> = (0..500).map(|n| format!("a{n} ansible_port=0")).collect();
-    let error = cluster(&ansible::ini("hosts", &lines.join("\n")).unwrap(), "all")
+    let error = cluster_from_group(&ansible::ini("hosts", &lines.join("\n")).unwrap(), "all")
         .unwrap_err()
         .to_string();
     assert_eq!(error.matches("invalid port 0").count(), 100);
@@ -293,7 +297,7 @@ fn each_unapplied_import_is_reported() {
 fn inventory_warns_even_if_it_is_not_applied() {
     let inventory = ansible::yaml("hosts", "all: {hosts: {a: }, var: {port: 1}}").unwrap();
     assert_eq!(
-        triggered_lints(&cluster(&inventory, "all").unwrap()),
+        triggered_lints(&cluster_from_group(&inventory, "all").unwrap()),
         ["suspicious-import"]
     );
 }

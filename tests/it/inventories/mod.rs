@@ -12,12 +12,12 @@ use mesos_iac::prelude::*;
 fn attribute_values(cluster: &Cluster, host: &str, key: &str) -> Vec<String> {
     let assignments = cluster.assignments(cluster.host_index(host).unwrap(), key).into_iter();
     assignments
-        .map(|(scope, set)| without_source_lines(&format!("{scope} {} {}", set.value, set.origin)))
+        .map(|(scope, set)| mask_source_locations(&format!("{scope} {} {}", set.value, set.origin)))
         .collect()
 }
 
 /// Replaces locations in `tests/it` with `{definition}`, because their line numbers change with every edit.
-fn without_source_lines(text: &str) -> String {
+fn mask_source_locations(text: &str) -> String {
     let lines = text.lines().map(|line| match line.split_once("tests/it/") {
         Some((start, _)) => format!("{start}{{definition}}"),
         None => line.to_owned(),
@@ -32,5 +32,5 @@ fn describe_errors<T: std::fmt::Debug, E: std::fmt::Display>(
     read: impl Fn(&str) -> Result<T, E>,
 ) -> String {
     let describe = |input: &&str| format!("> {:.80}\n{}\n", format!("{input:?}"), read(input).expect_err(input));
-    without_source_lines(&inputs.iter().map(describe).collect::<Vec<_>>().join("\n"))
+    mask_source_locations(&inputs.iter().map(describe).collect::<Vec<_>>().join("\n"))
 }

@@ -15,7 +15,7 @@ fn sample_path(name: &str) -> PathBuf {
     repository().join("tests/inventories/samples").join(name)
 }
 
-fn ansible_result(name: &str) -> serde_json::Value {
+fn recorded_ansible_result(name: &str) -> serde_json::Value {
     let path = repository()
         .join("tests/inventories/answers")
         .join(name)
@@ -28,7 +28,7 @@ fn parsed_inventories_match_ansible_results() {
     for name in SAMPLES {
         assert_eq!(
             inventory_to_json(&ansible::read(sample_path(name)).unwrap()),
-            ansible_result(name),
+            recorded_ansible_result(name),
             "{name}"
         );
     }
@@ -43,7 +43,7 @@ fn format_is_detected_in_files_from_windows() {
         );
         assert_eq!(
             inventory_to_json(&ansible::parse("hosts", &text).unwrap()),
-            ansible_result(name),
+            recorded_ansible_result(name),
             "{name}"
         );
     }

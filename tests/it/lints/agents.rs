@@ -1,6 +1,6 @@
 //! Tests the lints for Mesos agents, systemd units and ports.
 
-use super::{ByHand, Case, by_hand, lab, one_host_cluster};
+use super::{ByHand, Case, by_hand, cluster_with_hosts, one_host_cluster};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::{Init, Mesos, MesosAgent, MesosLayout, Tls};
 use mesos_iac::roles::{Version, lints};
@@ -17,7 +17,7 @@ fn agent() -> ByHand {
 }
 
 /// Returns a cluster with a Mesos agent that runs under Upstart.
-fn upstart_agent_on(os: Os) -> ClusterBuilder {
+fn cluster_with_upstart_agent(os: Os) -> ClusterBuilder {
     let layout = MesosLayout::mesosphere().init(Init::Upstart);
     let mesos = Mesos::new(Version::new(0, 22, 1), layout).zookeeper("zk://10.0.0.1:2181/mesos".parse().unwrap());
     Cluster::new("lab").hosts(host("a").addr("10.0.0.2").os(os).role(mesos.agent()))
@@ -174,8 +174,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::INIT_MISMATCH,
-            bad: || upstart_agent_on(Os::debian("12")),
-            good: || upstart_agent_on(Os::ubuntu("14.04")),
+            bad: || cluster_with_upstart_agent(Os::debian("12")),
+            good: || cluster_with_upstart_agent(Os::ubuntu("14.04")),
         },
         Case {
             lint: &lints::PORT_CLASH,
@@ -227,13 +227,13 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::LOOPBACK_ADDRESS,
             bad: || {
-                lab([
+                cluster_with_hosts([
                     ("a", agent().file("/etc/mesos-slave/ip", "127.0.1.1\n")),
                     ("b", agent()),
                 ])
             },
             good: || {
-                lab([
+                cluster_with_hosts([
                     ("a", agent().file("/etc/mesos-slave/ip", "198.18.0.1\n")),
                     ("b", agent()),
                 ])
@@ -241,9 +241,15 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::FOREIGN_ADDRESS,
-            bad: || lab(["a", "b"].map(|name| (name, agent().file("/etc/mesos-slave/hostname", "198.18.0.1\n")))),
+            bad: || {
+                cluster_with_hosts(
+                    ["a", "b"].map(|name| (name, agent().file("/etc/mesos-slave/hostname", "198.18.0.1\n"))),
+                )
+            },
             good: || {
-                lab(["a", "b"].map(|name| (name, agent().file("/etc/mesos-slave/hostname", format!("{name}.lan\n")))))
+                cluster_with_hosts(
+                    ["a", "b"].map(|name| (name, agent().file("/etc/mesos-slave/hostname", format!("{name}.lan\n")))),
+                )
             },
         },
         Case {

@@ -1,6 +1,6 @@
 //! Tests the lints for ZooKeeper.
 
-use super::{ByHand, Case, by_hand, lab, one_host_cluster};
+use super::{ByHand, Case, by_hand, cluster_with_hosts, one_host_cluster};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::lints;
 
@@ -30,10 +30,12 @@ fn ensemble(count: usize) -> ClusterBuilder {
 }
 
 fn ensemble_with_ids(ids: &[&str], lines: &str) -> ClusterBuilder {
-    lab(HOST_NAMES
-        .into_iter()
-        .zip(ids)
-        .map(|(name, id)| (name, server(id, lines))))
+    cluster_with_hosts(
+        HOST_NAMES
+            .into_iter()
+            .zip(ids)
+            .map(|(name, id)| (name, server(id, lines))),
+    )
 }
 
 /// Returns a cluster with a single ZooKeeper server whose `zoo.cfg` contains `config`.
@@ -71,7 +73,7 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::ENSEMBLE_DIFFERS,
             bad: || {
-                lab([
+                cluster_with_hosts([
                     ("z1", server("1", &server_lines(3))),
                     ("z2", server("2", &server_lines(3))),
                     ("z3", server("3", &server_lines(2))),
@@ -80,7 +82,7 @@ pub(super) fn cases() -> Vec<Case> {
             // The server lists may differ in one way: each server may write 0.0.0.0 in place of its own address.
             good: || {
                 let own = |n: &str| server_lines(3).replace(&format!("198.18.0.{n}:"), "0.0.0.0:");
-                lab([
+                cluster_with_hosts([
                     ("z1", server("1", &own("1"))),
                     ("z2", server("2", &own("2"))),
                     ("z3", server("3", &own("3"))),
@@ -96,7 +98,7 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lints::ZOOKEEPER_DUPLICATE_ID,
             bad: || ensemble_with_ids(&["1", "2", "2"], &server_lines(3)),
             // Standalone servers may share an ID, because they do not form an ensemble.
-            good: || lab([("z1", server("1", "")), ("z2", server("1", ""))]),
+            good: || cluster_with_hosts([("z1", server("1", "")), ("z2", server("1", ""))]),
         },
         Case {
             lint: &lints::ZOOKEEPER_ID_RANGE,

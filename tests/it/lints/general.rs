@@ -1,6 +1,6 @@
 //! Tests the lints that apply to any cluster, with or without Mesos.
 
-use super::{Case, by_hand, one_host_cluster, with_files};
+use super::{Case, by_hand, cluster_with_files, one_host_cluster};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::docker::Docker;
 use mesos_iac::roles::{Source, Version};
@@ -8,7 +8,7 @@ use mesos_iac::{CommandBuilder, Complete, lint};
 
 const SIGNING_KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n";
 
-fn service_restarted_by(watched: CommandBuilder<Complete>) -> ClusterBuilder {
+fn cluster_with_service_restarted_by(watched: CommandBuilder<Complete>) -> ClusterBuilder {
     crate::steps::cluster(move |cx| {
         let watched = cx.add(watched.clone());
         cx.add(service("app").running().restart_on(watched));
@@ -66,7 +66,7 @@ impl Declares for DirectoryAfterFile {
     }
 }
 
-fn directory_after_file(directory: &'static str, file: &'static str) -> ClusterBuilder {
+fn cluster_with_directory_after_file(directory: &'static str, file: &'static str) -> ClusterBuilder {
     let host = host("h")
         .addr("198.18.0.1")
         .role(DirectoryAfterFile { directory, file });
@@ -77,14 +77,14 @@ pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
             lint: &lint::CRLF_LINES,
-            bad: || with_files([("/etc/zookeeper/conf/zoo.cfg", "tickTime=2000\r\nclientPort=2181\r\n")]),
-            good: || with_files([("/etc/zookeeper/conf/zoo.cfg", "tickTime=2000\nclientPort=2181\n")]),
+            bad: || cluster_with_files([("/etc/zookeeper/conf/zoo.cfg", "tickTime=2000\r\nclientPort=2181\r\n")]),
+            good: || cluster_with_files([("/etc/zookeeper/conf/zoo.cfg", "tickTime=2000\nclientPort=2181\n")]),
         },
         Case {
             lint: &lint::TYPOGRAPHIC_DAMAGE,
-            bad: || with_files([("/etc/default/mesos", "ULIMIT=\u{201c}-n 8192\u{201d}\n")]),
+            bad: || cluster_with_files([("/etc/default/mesos", "ULIMIT=\u{201c}-n 8192\u{201d}\n")]),
             good: || {
-                with_files([(
+                cluster_with_files([(
                     "/etc/default/mesos",
                     "# the document\u{2019}s value\nULIMIT=\"-n 8192\"\n",
                 )])
@@ -92,10 +92,10 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::SSH_ROOT_LOGIN,
-            bad: || with_files([("/etc/ssh/sshd_config.d/golden.conf", "PermitRootLogin yes\n")]),
+            bad: || cluster_with_files([("/etc/ssh/sshd_config.d/golden.conf", "PermitRootLogin yes\n")]),
             good: || {
                 let config = "# PermitRootLogin yes\nPermitRootLogin prohibit-password\n";
-                with_files([("/etc/ssh/sshd_config.d/golden.conf", config)])
+                cluster_with_files([("/etc/ssh/sshd_config.d/golden.conf", config)])
             },
         },
         Case {
@@ -118,15 +118,15 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::DIRECTORY_AFTER_ITS_CONTENT,
-            bad: || directory_after_file("/etc/app", "/etc/app/app.conf"),
-            good: || directory_after_file("/etc/app", "/etc/motd"),
+            bad: || cluster_with_directory_after_file("/etc/app", "/etc/app/app.conf"),
+            good: || cluster_with_directory_after_file("/etc/app", "/etc/motd"),
         },
         Case {
             lint: &lint::DIRECTORY_AFTER_ITS_CONTENT,
-            bad: || directory_after_file("/srv/app", "/srv/app/app.conf"),
+            bad: || cluster_with_directory_after_file("/srv/app", "/srv/app/app.conf"),
             // The file is ordered before its directory, but that is harmless here, because `/etc/ssh` already exists on
             // every host.
-            good: || directory_after_file("/etc/ssh", "/etc/ssh/banner"),
+            good: || cluster_with_directory_after_file("/etc/ssh", "/etc/ssh/banner"),
         },
         Case {
             lint: &lint::UPGRADE_WITHOUT_RESTART,
@@ -138,18 +138,18 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::SCRIPT_NOT_EXECUTABLE,
-            bad: || with_files([("/usr/local/bin/bridge", "#!/bin/sh\ntrue\n")]),
+            bad: || cluster_with_files([("/usr/local/bin/bridge", "#!/bin/sh\ntrue\n")]),
             good: || one_host_cluster(by_hand().file_with_mode("/usr/local/bin/bridge", "0755", "#!/bin/sh\ntrue\n")),
         },
         Case {
             lint: &lint::CRON_FILE_IGNORED,
-            bad: || with_files([("/etc/cron.d/bridge.sh", "* * * * * root /usr/local/bin/bridge\n")]),
-            good: || with_files([("/etc/cron.d/haproxy-bridge", "* * * * * root /usr/local/bin/bridge\n")]),
+            bad: || cluster_with_files([("/etc/cron.d/bridge.sh", "* * * * * root /usr/local/bin/bridge\n")]),
+            good: || cluster_with_files([("/etc/cron.d/haproxy-bridge", "* * * * * root /usr/local/bin/bridge\n")]),
         },
         Case {
             lint: &lint::FILE_NAME_IGNORED,
-            bad: || with_files([("/etc/sudoers.d/first.last", "first.last ALL=(ALL) ALL\n")]),
-            good: || with_files([("/etc/sudoers.d/first_last", "first.last ALL=(ALL) ALL\n")]),
+            bad: || cluster_with_files([("/etc/sudoers.d/first.last", "first.last ALL=(ALL) ALL\n")]),
+            good: || cluster_with_files([("/etc/sudoers.d/first_last", "first.last ALL=(ALL) ALL\n")]),
         },
         Case {
             lint: &lint::FILE_NAME_IGNORED,
@@ -158,8 +158,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::CONSTANT_TRIGGER,
-            bad: || service_restarted_by(command(["sync-app"]).on_every_apply()),
-            good: || service_restarted_by(command(["sync-app"]).on_every_apply().unless(["is-synced"])),
+            bad: || cluster_with_service_restarted_by(command(["sync-app"]).on_every_apply()),
+            good: || cluster_with_service_restarted_by(command(["sync-app"]).on_every_apply().unless(["is-synced"])),
         },
         Case {
             lint: &lint::LOST_AT_BOOT,
@@ -172,13 +172,13 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lint::UNSIGNED_REPOSITORY,
             bad: || {
-                with_files([(
+                cluster_with_files([(
                     "/etc/yum.repos.d/mesos.repo",
                     "[mesos]\nbaseurl=http://mirror.lan/mesos\ngpgcheck=0\n",
                 )])
             },
             good: || {
-                with_files([(
+                cluster_with_files([(
                     "/etc/yum.repos.d/mesos.repo",
                     "[mesos]\nbaseurl=http://mirror.lan/mesos\ngpgcheck=1\n",
                 )])
@@ -201,13 +201,13 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::PACKAGE_MANAGER,
-            bad: || with_files([("/etc/yum.repos.d/mesos.repo", "[mesos]\n")]),
-            good: || with_files([("/etc/apt/apt.conf.d/10mesos", "// none\n")]),
+            bad: || cluster_with_files([("/etc/yum.repos.d/mesos.repo", "[mesos]\n")]),
+            good: || cluster_with_files([("/etc/apt/apt.conf.d/10mesos", "// none\n")]),
         },
         Case {
             lint: &lint::UNUSED_ALLOWANCE,
-            bad: || with_files([("/etc/motd", "hello\n")]).allow(&lint::CRLF_LINES, "none left"),
-            good: || with_files([("/etc/motd", "hello\r\n")]).allow(&lint::CRLF_LINES, "on purpose"),
+            bad: || cluster_with_files([("/etc/motd", "hello\n")]).allow(&lint::CRLF_LINES, "none left"),
+            good: || cluster_with_files([("/etc/motd", "hello\r\n")]).allow(&lint::CRLF_LINES, "on purpose"),
         },
     ]
 }

@@ -1,6 +1,6 @@
 //! Tests the lints for HAProxy and for the programs that write its configuration.
 
-use super::{Case, with_files};
+use super::{Case, cluster_with_files};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::haproxy::HaProxy;
 use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
@@ -182,10 +182,10 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lints::MARATHONS_COMMENT,
             bad: || {
                 let text = "# Configuration file for the bridge\n10.0.0.1:8080\n";
-                with_files([("/etc/haproxy-marathon-bridge/marathons", text)])
+                cluster_with_files([("/etc/haproxy-marathon-bridge/marathons", text)])
             },
             good: || {
-                with_files([(
+                cluster_with_files([(
                     "/etc/haproxy-marathon-bridge/marathons",
                     "10.0.0.1:8080\n10.0.0.2:8080\n",
                 )])

@@ -164,7 +164,7 @@ fn pins_without_packages_are_reported() {
 
 /// If the package version is not pinned, lints use the software version that was passed to the role.
 mod releases_of_roles {
-    use super::super::{by_hand, lab, triggers_lint};
+    use super::super::{by_hand, cluster_with_hosts, triggers_lint};
     use mesos_iac::lint::Lint;
     use mesos_iac::prelude::*;
     use mesos_iac::roles::docker::{DOCKER_VERSION, Docker};
@@ -282,7 +282,7 @@ mod releases_of_roles {
                 .running_service("mesos-slave")
                 .file("/etc/mesos/zk", format!("{ZOOKEEPER_URL}\n"))
                 .file("/etc/mesos-slave/containerizers", "docker,mesos\n");
-            lab([("a", by_hand)]).role(Docker::new(version, Source::present()))
+            cluster_with_hosts([("a", by_hand)]).role(Docker::new(version, Source::present()))
         };
         assert_lint_finds_only_bad_cluster(
             &DOCKER_VERSION,

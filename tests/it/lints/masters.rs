@@ -1,6 +1,6 @@
 //! Tests the lints for Mesos masters and for their ZooKeeper URLs.
 
-use super::{ByHand, Case, by_hand, lab, one_host_cluster};
+use super::{ByHand, Case, by_hand, cluster_with_hosts, one_host_cluster};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::mesos::{Mesos, MesosLayout};
 use mesos_iac::roles::zookeeper::{ZooKeeper, ZooKeeperHost};
@@ -37,7 +37,7 @@ fn master_and_agent(
     let files = |role: ByHand, (path, content): (&'static str, &'static str)| role.file(path, content);
     let master = master_files.into_iter().fold(master(ZOOKEEPER_URL, Some("1")), files);
     let agent = agent_files.into_iter().fold(agent(ZOOKEEPER_URL), files);
-    lab([("m1", master), ("a1", agent)])
+    cluster_with_hosts([("m1", master), ("a1", agent)])
 }
 
 /// Paths and contents of the files that give a master its list of accepted credentials.
@@ -80,10 +80,12 @@ fn credential_files(credential: &'static str) -> [(&'static str, &'static str); 
 const HOST_NAMES: [&str; 5] = ["m1", "m2", "m3", "m4", "m5"];
 
 fn masters(count: usize, quorum: Option<&str>) -> ClusterBuilder {
-    lab(HOST_NAMES
-        .into_iter()
-        .take(count)
-        .map(|name| (name, master(ZOOKEEPER_URL, quorum))))
+    cluster_with_hosts(
+        HOST_NAMES
+            .into_iter()
+            .take(count)
+            .map(|name| (name, master(ZOOKEEPER_URL, quorum))),
+    )
 }
 
 fn cluster_with_versions(master_version: &'static str, agent_version: &'static str) -> ClusterBuilder {
@@ -93,7 +95,7 @@ fn cluster_with_versions(master_version: &'static str, agent_version: &'static s
         role.packages = vec![("mesos", Some(version))];
         role
     };
-    lab([("m1", pin(master, master_version)), ("s1", pin(agent, agent_version))])
+    cluster_with_hosts([("m1", pin(master, master_version)), ("s1", pin(agent, agent_version))])
 }
 
 pub(super) fn cases() -> Vec<Case> {
@@ -164,7 +166,7 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::ZK_PATH_MISMATCH,
             bad: || {
-                lab([
+                cluster_with_hosts([
                     ("m1", master(ZOOKEEPER_URL, None)),
                     ("s1", agent(&format!("{ZOOKEEPER_URL}/"))),
                 ])
@@ -173,7 +175,7 @@ pub(super) fn cases() -> Vec<Case> {
             // ensemble.
             good: || {
                 let other = ZOOKEEPER_URL.replace("/mesos", "/staging");
-                lab([
+                cluster_with_hosts([
                     ("m1", master(ZOOKEEPER_URL, None)),
                     ("s1", agent(ZOOKEEPER_URL)),
                     ("m2", master(&other, None)),
@@ -184,13 +186,13 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::ZK_SERVERS_DIFFER,
             bad: || {
-                lab([
+                cluster_with_hosts([
                     ("m1", master(ZOOKEEPER_URL, None)),
                     ("s1", agent("zk://10.0.0.1:2181/mesos")),
                 ])
             },
             good: || {
-                lab([
+                cluster_with_hosts([
                     ("m1", master(ZOOKEEPER_URL, None)),
                     ("s1", agent("zk://10.0.0.3:2181,10.0.0.2:2181,10.0.0.1:2181/mesos")),
                 ])
@@ -206,7 +208,7 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lints::ZK_LOCALHOST,
             // Without `/etc/mesos/zk`, the agent uses the package's default, `localhost`.
             bad: || {
-                lab([
+                cluster_with_hosts([
                     ("m1", master(ZOOKEEPER_URL, None)),
                     (
                         "s1",
@@ -219,12 +221,14 @@ pub(super) fn cases() -> Vec<Case> {
             },
             good: || {
                 let zookeeper = master("zk://localhost:2181/mesos", None).package("zookeeperd");
-                lab([("m1", zookeeper), ("s1", agent("zk://198.18.0.1:2181/mesos"))])
+                cluster_with_hosts([("m1", zookeeper), ("s1", agent("zk://198.18.0.1:2181/mesos"))])
             },
         },
         Case {
             lint: &lints::ZK_ONE_SERVER,
-            bad: || lab(["m1", "m2", "m3"].map(|name| (name, master("zk://10.0.0.1:2181/mesos", Some("2"))))),
+            bad: || {
+                cluster_with_hosts(["m1", "m2", "m3"].map(|name| (name, master("zk://10.0.0.1:2181/mesos", Some("2")))))
+            },
             good: || one_host_cluster(master("zk://10.0.0.1:2181/mesos", None)),
         },
         Case {
@@ -254,7 +258,7 @@ fn invalid_quorum_is_reported_with_file_and_hint() {
 #[test]
 fn quorum_excludes_masters_of_other_clusters() {
     let other = ZOOKEEPER_URL.replace("/mesos", "/staging");
-    let cluster = lab([
+    let cluster = cluster_with_hosts([
         ("m1", master(ZOOKEEPER_URL, Some("1"))),
         ("m2", master(&other, Some("1"))),
     ])
@@ -276,7 +280,9 @@ fn unit_flags_are_checked_like_flag_files() {
         )
     };
     let cluster = |quorum| {
-        lab(["m1", "m2", "m3"].map(|name| (name, by_hand().file("/etc/systemd/system/master.service", unit(quorum)))))
+        cluster_with_hosts(
+            ["m1", "m2", "m3"].map(|name| (name, by_hand().file("/etc/systemd/system/master.service", unit(quorum)))),
+        )
     };
     let found = |quorum| super::findings(&cluster(quorum).build().unwrap()).found;
     assert!(found("2").is_empty(), "{:#?}", found("2"));
@@ -285,7 +291,7 @@ fn unit_flags_are_checked_like_flag_files() {
 
 /// Tests for the lint that finds passwords on command lines.
 mod passwords {
-    use super::{ByHand, ZOOKEEPER_URL, by_hand, lab, master, one_host_cluster};
+    use super::{ByHand, ZOOKEEPER_URL, by_hand, cluster_with_hosts, master, one_host_cluster};
     use crate::lints::{findings, triggers_lint};
     use mesos_iac::prelude::*;
     use mesos_iac::roles::chronos::{Chronos, ChronosLayout};
@@ -307,7 +313,7 @@ mod passwords {
         shown.map(|finding| finding.problem.message.clone()).collect()
     }
 
-    fn on_one_host(role: impl Role) -> ClusterBuilder {
+    fn cluster_with_role(role: impl Role) -> ClusterBuilder {
         Cluster::new("lab").hosts(host("a").addr("198.18.0.1").os(Os::debian("12")).role(role))
     }
 
@@ -321,11 +327,11 @@ mod passwords {
             MesosLayout::apache_rpm,
         ] {
             assert_eq!(
-                password_warnings(on_one_host(mesos_with_password(layout()).master())),
+                password_warnings(cluster_with_role(mesos_with_password(layout()).master())),
                 [""; 0]
             );
             assert_eq!(
-                password_warnings(on_one_host(mesos_with_password(layout()).agent())),
+                password_warnings(cluster_with_role(mesos_with_password(layout()).agent())),
                 [""; 0]
             );
         }
@@ -338,7 +344,7 @@ mod passwords {
 
     fn cluster_with_marathon(version: Version, layout: MarathonLayout) -> ClusterBuilder {
         let marathon = Marathon::new(version, layout, &mesos_with_password(MesosLayout::mesosphere()));
-        on_one_host(marathon.credentials(Secret::from_env("MARATHON")))
+        cluster_with_role(marathon.credentials(Secret::from_env("MARATHON")))
     }
 
     #[test]
@@ -371,7 +377,7 @@ mod passwords {
     #[test]
     fn chronos_exposes_passwords_on_command_line() {
         let with_layout =
-            |mesos: &Mesos, layout| on_one_host(Chronos::new(Version::new(3, 0, 2), mesos).layout(layout));
+            |mesos: &Mesos, layout| cluster_with_role(Chronos::new(Version::new(3, 0, 2), mesos).layout(layout));
         let with_password = mesos_with_password(MesosLayout::mesosphere());
         let message =
             |place: &str| format!("the command line of Chronos shows the ZooKeeper password (set by {place})");
@@ -392,7 +398,7 @@ mod passwords {
             "file:///etc/chronos/master".parse::<MasterUrl>().unwrap(),
         );
         assert_eq!(
-            password_warnings(on_one_host(behind_a_file)),
+            password_warnings(cluster_with_role(behind_a_file)),
             [message("/etc/chronos/conf/zk_auth")]
         );
         let without_password =
@@ -403,7 +409,7 @@ mod passwords {
         let with_mail_password = Chronos::new(Version::new(3, 1, 0), &without_password)
             .flag(chronos::MAIL_PASSWORD, Secret::from_env("MAIL"));
         assert_eq!(
-            password_warnings(on_one_host(with_mail_password)),
+            password_warnings(cluster_with_role(with_mail_password)),
             ["the command line of Chronos shows the secret `--mail_password` (set by /etc/chronos/conf/mail_password)"]
         );
     }
@@ -439,7 +445,7 @@ mod passwords {
     fn zk_url_in_a_file_is_checked_but_not_exposed() {
         let masters = |path: &str, quorum| {
             let zk = format!("zk://u:correct-horse@10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181{path}");
-            lab(["m1", "m2", "m3"].map(|name| (name, master_with_zk_file(&zk, quorum)))).hosts(
+            cluster_with_hosts(["m1", "m2", "m3"].map(|name| (name, master_with_zk_file(&zk, quorum)))).hosts(
                 host("s1").addr("198.18.0.9").role(
                     super::agent("zk://u:correct-horse@10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos")
                         .file("/etc/default/mesos-slave", "MASTER=file:///etc/mesos/zk\n"),
@@ -474,7 +480,7 @@ mod passwords {
     #[test]
     fn masters_are_grouped_by_zookeeper_url() {
         let other = ZOOKEEPER_URL.replace("/mesos", "/staging");
-        let cluster = lab([
+        let cluster = cluster_with_hosts([
             ("m1", master_with_zk_file(ZOOKEEPER_URL, "1")),
             ("m2", master_with_zk_file(&other, "1")),
         ]);

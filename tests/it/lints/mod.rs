@@ -5,10 +5,10 @@ mod ensembles;
 mod flags;
 mod general;
 mod haproxy;
+mod late_failures;
 mod library;
 mod marathon;
 mod masters;
-mod ordinary;
 mod releases;
 mod security;
 mod units;
@@ -34,7 +34,7 @@ struct BuiltCase {
 
 /// Returns a cluster that imports `version` from an Ansible inventory. The result is not a builder, as in the other
 /// helpers, because attributes can be imported only into a built cluster.
-fn with_imported_version(version: &str) -> Cluster {
+fn cluster_with_imported_version(version: &str) -> Cluster {
     let inventory = ansible::ini("hosts", &format!("a\n[all:vars]\nversion={version}")).unwrap();
     let mapping = inventory
         .attributes()
@@ -42,7 +42,7 @@ fn with_imported_version(version: &str) -> Cluster {
     mapping.apply_to(one_host_cluster(by_hand()).build().unwrap()).unwrap()
 }
 
-fn with_imported_hosts(text: &str) -> Cluster {
+fn cluster_with_imported_hosts(text: &str) -> Cluster {
     Cluster::new("lab")
         .hosts(ansible::ini("hosts", text).unwrap().group("all"))
         .build()
@@ -58,8 +58,8 @@ fn build_all_cases() -> Vec<BuiltCase> {
         haproxy::cases(),
         marathon::cases(),
         masters::cases(),
-        ordinary::cases(),
-        ordinary::firewall_cases(),
+        late_failures::cases(),
+        late_failures::firewall_cases(),
         releases::cases(),
         security::cases(),
         units::cases(),
@@ -76,13 +76,13 @@ fn build_all_cases() -> Vec<BuiltCase> {
     .chain([
         BuiltCase {
             lint: &lint::SUSPICIOUS_IMPORT,
-            bad: with_imported_version("1.10"),
-            good: with_imported_version("'1.10'"),
+            bad: cluster_with_imported_version("1.10"),
+            good: cluster_with_imported_version("'1.10'"),
         },
         BuiltCase {
             lint: &lint::UNAPPLIED_IMPORT,
-            bad: with_imported_hosts("a version=1"),
-            good: with_imported_hosts("a ansible_user=anna"),
+            bad: cluster_with_imported_hosts("a version=1"),
+            good: cluster_with_imported_hosts("a ansible_user=anna"),
         },
     ])
     .collect()
@@ -181,7 +181,7 @@ impl Declares for ByHand {
 
 /// Returns a cluster with one Debian 12 host for each pair of name and role. The hosts get the addresses 198.18.0.1,
 /// 198.18.0.2 and so on.
-fn lab(hosts: impl IntoIterator<Item = (&'static str, ByHand)>) -> ClusterBuilder {
+fn cluster_with_hosts(hosts: impl IntoIterator<Item = (&'static str, ByHand)>) -> ClusterBuilder {
     let mut cluster = Cluster::new("lab");
     for (number, (name, role)) in hosts.into_iter().enumerate() {
         let address = format!("198.18.0.{}", number + 1);
@@ -192,11 +192,11 @@ fn lab(hosts: impl IntoIterator<Item = (&'static str, ByHand)>) -> ClusterBuilde
 
 /// Returns a cluster with one host.
 fn one_host_cluster(role: ByHand) -> ClusterBuilder {
-    lab([("a", role)])
+    cluster_with_hosts([("a", role)])
 }
 
 /// Returns a cluster with one host that has these files.
-fn with_files(files: impl IntoIterator<Item = (&'static str, &'static str)>) -> ClusterBuilder {
+fn cluster_with_files(files: impl IntoIterator<Item = (&'static str, &'static str)>) -> ClusterBuilder {
     let add = |role: ByHand, (path, content)| role.file(path, content);
     one_host_cluster(files.into_iter().fold(by_hand(), add))
 }
@@ -256,7 +256,7 @@ fn every_lint_is_tested_and_documented() {
 #[test]
 fn allowed_finding_is_listed_with_its_reason() {
     let files = [("/etc/motd", "hello\r\n")];
-    let cluster = with_files(files)
+    let cluster = cluster_with_files(files)
         .allow(&lint::CRLF_LINES, "for a terminal of 1983")
         .build()
         .unwrap();

@@ -1,6 +1,6 @@
 //! Tests the lints for differences between software releases, and for package repositories that were shut down.
 
-use super::{ByHand, Case, by_hand, findings, one_host_cluster, triggers_lint, with_files};
+use super::{ByHand, Case, by_hand, cluster_with_files, findings, one_host_cluster, triggers_lint};
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::lints;
@@ -99,8 +99,8 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::DEPLOY_COMMENT,
-            bad: || with_files([("/usr/etc/mesos/masters", "m1 # the old one\nm2\n")]),
-            good: || with_files([("/usr/etc/mesos/masters", "# the old one\nm1\nm2\n")]),
+            bad: || cluster_with_files([("/usr/etc/mesos/masters", "m1 # the old one\nm2\n")]),
+            good: || cluster_with_files([("/usr/etc/mesos/masters", "# the old one\nm1\nm2\n")]),
         },
         Case {
             lint: &lints::DOCKER_OTHER_ARGS,
@@ -111,11 +111,11 @@ pub(super) fn cases() -> Vec<Case> {
             lint: &lints::REPOSITORY_GONE,
             bad: || {
                 let line = "deb http://repos.mesosphere.io/debian wheezy main\n";
-                with_files([("/etc/apt/sources.list.d/mesosphere.list", line)])
+                cluster_with_files([("/etc/apt/sources.list.d/mesosphere.list", line)])
             },
             good: || {
                 let line = "deb http://mirror.lan/repos.mesosphere.io/debian wheezy main\n";
-                with_files([("/etc/apt/sources.list.d/mesosphere.list", line)])
+                cluster_with_files([("/etc/apt/sources.list.d/mesosphere.list", line)])
             },
         },
     ]

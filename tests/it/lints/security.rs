@@ -1,6 +1,6 @@
 //! Tests the lints for secrets, passwords, firewalls and Docker's API.
 
-use super::{Case, by_hand, one_host_cluster, with_files};
+use super::{Case, by_hand, cluster_with_files, one_host_cluster};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::lints;
@@ -34,14 +34,14 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lint::PRIVATE_KEY_IN_DEFINITION,
-            bad: || with_files([("/etc/mesos/tls.key", "-----BEGIN PRIVATE KEY-----\nMIG\n")]),
-            good: || with_files([("/etc/mesos/tls.pem", "-----BEGIN CERTIFICATE-----\nMIG\n")]),
+            bad: || cluster_with_files([("/etc/mesos/tls.key", "-----BEGIN PRIVATE KEY-----\nMIG\n")]),
+            good: || cluster_with_files([("/etc/mesos/tls.pem", "-----BEGIN CERTIFICATE-----\nMIG\n")]),
         },
         Case {
             lint: &lint::DEFAULT_PASSWORD,
-            bad: || with_files([("/etc/haproxy/haproxy.cfg", "listen stats\n  stats auth admin:admin\n")]),
+            bad: || cluster_with_files([("/etc/haproxy/haproxy.cfg", "listen stats\n  stats auth admin:admin\n")]),
             good: || {
-                with_files([(
+                cluster_with_files([(
                     "/etc/haproxy/haproxy.cfg",
                     "listen stats\n  stats auth operator:correct-horse\n",
                 )])
@@ -49,9 +49,9 @@ pub(super) fn cases() -> Vec<Case> {
         },
         Case {
             lint: &lints::DOCKER_INSECURE_NETWORK,
-            bad: || with_files([("/etc/sysconfig/docker", "other_args='--insecure-registry 10.0.0.0/8'\n")]),
+            bad: || cluster_with_files([("/etc/sysconfig/docker", "other_args='--insecure-registry 10.0.0.0/8'\n")]),
             good: || {
-                with_files([(
+                cluster_with_files([(
                     "/etc/sysconfig/docker",
                     "other_args='--insecure-registry registry.lan:5000'\n",
                 )])
@@ -60,13 +60,13 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::DOCKER_OPEN_API,
             bad: || {
-                with_files([(
+                cluster_with_files([(
                     "/etc/docker/daemon.json",
                     r#"{"hosts": ["unix:///run/docker.sock", "tcp://0.0.0.0:2375"]}"#,
                 )])
             },
             good: || {
-                with_files([(
+                cluster_with_files([(
                     "/etc/docker/daemon.json",
                     r#"{"hosts": ["tcp://0.0.0.0:2376"], "tlsverify": true}"#,
                 )])
@@ -111,13 +111,13 @@ pub(super) fn cases() -> Vec<Case> {
         Case {
             lint: &lints::FIREWALL_OFF,
             bad: || {
-                with_files([(
+                cluster_with_files([(
                     "/etc/cron.d/rules",
                     "@reboot root iptables -A INPUT -j DROP\n@daily root iptables -F\n",
                 )])
             },
             good: || {
-                with_files([(
+                cluster_with_files([(
                     "/etc/cron.d/rules",
                     "@reboot root iptables -F; iptables -A INPUT -j DROP\n",
                 )])

@@ -22,7 +22,7 @@ fn single_host_cluster(docker: Docker) -> ClusterBuilder {
 /// The test reads `/etc/default/docker` in the same way as the init scripts: a shell sources the file and splits
 /// `$DOCKER_OPTS` into words.
 #[test]
-fn old_engine_gets_options_on_its_command_line() {
+fn old_docker_gets_options_on_its_command_line() {
     let cluster = single_host_cluster(docker_with_options(Version::new(1, 8, 1)))
         .build()
         .unwrap();

@@ -22,7 +22,7 @@ fn marathon_host(address: &str, secret: &str) -> Hosts {
 
 /// Returns the configuration of the HAProxy bridge on the host `proxy`, and the bridge's credential files. Each file is
 /// shown as `path mode owner content`.
-fn bridge_files(cluster: ClusterBuilder) -> (BridgeConfig, Vec<String>) {
+fn bridge_config_and_credential_files(cluster: ClusterBuilder) -> (BridgeConfig, Vec<String>) {
     let compiled = cluster.build().unwrap().compile().unwrap();
     let catalog = &compiled.host("proxy").unwrap().catalog;
     let json = catalog.get::<File>("/etc/mesos-iac/haproxy-bridge.json").unwrap();
@@ -45,7 +45,7 @@ fn marathon_credentials_are_in_private_files() {
         .hosts(marathon_host("10.0.0.1", "MARATHON"))
         .hosts(marathon_host("10.0.0.2", "MARATHON"))
         .hosts(host("proxy").role(HaProxy::new()));
-    let (bridge, files) = bridge_files(same);
+    let (bridge, files) = bridge_config_and_credential_files(same);
     let file = "/etc/mesos-iac/haproxy-bridge.credentials";
     assert_eq!(files, [format!("{file} 0400 root «env:MARATHON»")]);
     let named: Vec<String> = bridge
@@ -66,7 +66,7 @@ fn marathon_credentials_are_in_private_files() {
             .hosts(marathon_host("10.0.0.1", "ONE"))
             .hosts(marathon_host("10.0.0.2", "TWO"))
             .hosts(host("proxy").role(role.marathons(named)));
-        bridge_files(cluster)
+        bridge_config_and_credential_files(cluster)
     };
     let (bridge, files) = differing(HaProxy::new());
     assert_eq!(
@@ -119,7 +119,7 @@ fn marathon_host_without_ip_address_is_rejected() {
                 .credentials(Secret::from_env("ONE")),
         ),
     );
-    assert_eq!(bridge_files(cluster).0.credentials.len(), 1);
+    assert_eq!(bridge_config_and_credential_files(cluster).0.credentials.len(), 1);
 }
 
 /// Role that exposes the Marathon API of the host `m1` a second time, with conflicting credentials.

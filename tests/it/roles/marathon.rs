@@ -1,4 +1,4 @@
-use crate::compile::edges;
+use crate::compile::direct_dependencies_of;
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;
 use mesos_iac::roles::marathon::{Marathon, MarathonLayout};
@@ -73,6 +73,6 @@ fn package_is_installed_before_secret_is_written() {
         .unwrap()
         .compile()
         .unwrap();
-    let before = edges(&compiled, "file[/etc/marathon/mesos-secret]");
+    let before = direct_dependencies_of(&compiled, "file[/etc/marathon/mesos-secret]");
     assert!(before.iter().any(|(id, _)| id == "package[marathon]"), "{before:?}");
 }

@@ -16,7 +16,7 @@ use std::process::Command;
 const UNIT_DIRECTORY: &str = "/etc/systemd/system/";
 
 /// Returns clusters that together contain every systemd unit and script that the roles can generate.
-fn clusters() -> Vec<Cluster> {
+fn clusters_with_all_units_and_scripts() -> Vec<Cluster> {
     let versions = [Version::new(0, 23, 0), Version::new(1, 11, 0)];
     let layouts = [
         MesosLayout::environment_file(),
@@ -66,7 +66,7 @@ fn managed_files(cluster: &Cluster, below: &[&str]) -> BTreeSet<(String, String)
 
 /// Creates a temporary root directory for `systemd-analyze`. It contains `files`, systemd's target units, and a stub
 /// for each program that the units in `files` run.
-fn create_root(files: &BTreeSet<(String, String)>) -> tempfile::TempDir {
+fn create_root_directory(files: &BTreeSet<(String, String)>) -> tempfile::TempDir {
     let root = tempfile::tempdir().unwrap();
     let write = |path: &str, text: &str, mode: u32| {
         let target = root.path().join(path.trim_start_matches('/'));
@@ -110,9 +110,9 @@ fn systemd_accepts_the_units_of_every_role() {
         return;
     }
     let mut verified = BTreeSet::new();
-    for cluster in clusters() {
+    for cluster in clusters_with_all_units_and_scripts() {
         let files = managed_files(&cluster, &[UNIT_DIRECTORY]);
-        let root = create_root(&files);
+        let root = create_root_directory(&files);
         let names = files.iter().filter_map(|(path, _)| path.strip_prefix(UNIT_DIRECTORY));
         let names: Vec<&str> = names.filter(|name| !name.contains('/')).collect();
         if !names.is_empty() {
@@ -123,7 +123,10 @@ fn systemd_accepts_the_units_of_every_role() {
     // Misspell a setting to prove that the check above can fail.
     let (path, text) = verified.iter().find(|(_, text)| text.contains("Restart=")).unwrap();
     let broken = BTreeSet::from([(path.clone(), text.replace("Restart=", "Restrt="))]);
-    let output = verify_units(create_root(&broken).path(), &[path.trim_start_matches(UNIT_DIRECTORY)]);
+    let output = verify_units(
+        create_root_directory(&broken).path(),
+        &[path.trim_start_matches(UNIT_DIRECTORY)],
+    );
     assert!(output.contains("Restrt"), "{output}");
     let names: BTreeSet<&str> = verified
         .iter()
@@ -139,7 +142,7 @@ fn systemd_accepts_the_units_of_every_role() {
 #[test]
 fn shell_accepts_the_scripts_of_every_role() {
     let mut checked = 0;
-    for cluster in clusters() {
+    for cluster in clusters_with_all_units_and_scripts() {
         for (path, text) in managed_files(&cluster, &["/etc/init.d/", "/usr/local/lib/"]) {
             assert!(text.starts_with("#!/bin/sh\n"), "{path}");
             let file = tempfile::NamedTempFile::new().unwrap();

@@ -58,7 +58,7 @@ fn roles_use_the_packages_of_each_family() {
 fn examples_have_variants_with_rpm_packages() {
     assert_snapshot_and_validity(
         "stacki_mesos_on_centos",
-        stacki_mesos::cluster_on(Os::centos("7")).unwrap(),
+        stacki_mesos::cluster_with_os(Os::centos("7")).unwrap(),
     );
     assert_snapshot_and_validity(
         "photon_agents_with_packages",

@@ -119,7 +119,7 @@ fn assert_drained(agent: MesosAgent, master: MesosMaster) {
 /// Asserts that a rolling update would not drain the agent, that the warning contains both texts, and that
 /// `.without_drain()` silences the warning.
 #[track_caller]
-fn assert_warned(agent: MesosAgent, master: MesosMaster, texts: [&str; 2]) {
+fn assert_undrained_with_warning(agent: MesosAgent, master: MesosMaster, texts: [&str; 2]) {
     let (is_drained, warning) = drain_decision_and_warning(agent.clone(), master.clone());
     assert!(
         !is_drained && texts.iter().all(|text| warning.contains(text)),
@@ -142,7 +142,7 @@ fn check_warns_if_login_for_drain_is_missing() {
         let master = |value| mesos.master().flags(Flags::new().set_text(flag, value));
         assert_drained(mesos.agent(), master("false"));
         assert_drained(mesos.clone().http_login(login()).agent(), master("true"));
-        assert_warned(
+        assert_undrained_with_warning(
             mesos.agent(),
             master("true"),
             ["a master requires a login", "http_login"],
@@ -151,7 +151,7 @@ fn check_warns_if_login_for_drain_is_missing() {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere());
     let flags = Flags::new().set_text("authenticate_http_readonly", "true");
     let texts = ["the agent requires a login", "http_login"];
-    assert_warned(mesos.agent().flags(flags), mesos.master(), texts);
+    assert_undrained_with_warning(mesos.agent().flags(flags), mesos.master(), texts);
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn check_warns_if_drain_requires_tls() {
         (&lenient, &strict, "a master accepts only TLS"),
         (&strict, &lenient, "the agent accepts only TLS"),
     ] {
-        assert_warned(agent.agent(), master.master(), [problem, "support_downgrade"]);
+        assert_undrained_with_warning(agent.agent(), master.master(), [problem, "support_downgrade"]);
     }
     // Mesos 0.24 cannot drain agents with or without TLS, so there must be no warning about TLS.
     let old = mesos(Version::new(0, 24, 1), false);
@@ -272,12 +272,12 @@ fn serve_master(number: u8, (recovered, ensemble_size, leader_status): (u8, u8, 
 
 #[test]
 fn master_outside_the_quorum_fails_health_check() {
-    const HEALTHY: (u8, u8, u16) = (1, 3, 200);
+    const HEALTHY_MASTER_STATE: (u8, u8, u16) = (1, 3, 200);
     let update = |first| {
         let apis = [
             serve_master(1, first),
-            serve_master(2, HEALTHY),
-            serve_master(3, HEALTHY),
+            serve_master(2, HEALTHY_MASTER_STATE),
+            serve_master(3, HEALTHY_MASTER_STATE),
         ];
         let cluster = |open_files| {
             // With an explicit quorum, the health check does not query the other masters to find the leader. Instead,
@@ -301,7 +301,10 @@ fn master_outside_the_quorum_fails_health_check() {
         let run = fake.prepare("*", FakeSystem::with_real_http).apply();
         (format_batches(&run), run.failures().concat())
     };
-    assert_eq!(update(HEALTHY), ("m1:1 m3:2 m2:3".to_owned(), String::new()));
+    assert_eq!(
+        update(HEALTHY_MASTER_STATE),
+        ("m1:1 m3:2 m2:3".to_owned(), String::new())
+    );
     for (first, reason) in [
         ((0, 3, 200), "registrar/log/recovered is 0, expected at least 1"),
         ((1, 1, 200), "registrar/log/ensemble_size is 1, expected at least 2"),

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 /// that prints the secrets and then fails.
 #[derive(Attributes)]
 #[attributes(prefix = "canary")]
-struct Canary {
+struct CanaryAttributes {
     #[attr(default = Secret::from_env("CANARY_ENVIRONMENT"))]
     from_environment: Secret<String>,
     #[attr(default = Secret::from_file("canary.secret"))]
@@ -32,13 +32,13 @@ impl Declares for SecretConsumer {
             file("/etc/canary/all")
                 .content(template!(
                     source = "{{ from_environment }}\n{{ from_file }}\n{{ from_command }}\n{{ rotated }}\n",
-                    Canary
+                    CanaryAttributes
                 ))
                 .verify(["sh", "-c", "sleep 1; grep -q canary \"$0\"", "{}"]),
         );
         let slow = command(["sleep", "2"]).name("pause").only_if(["true"]);
         let slow = cx.add(slow.after(all));
-        if cx.get(Canary::LEAKS)? {
+        if cx.get(CanaryAttributes::LEAKS)? {
             let leak = "cat /etc/canary/all; cat /etc/canary/all >&2; printf 'it is %s' \"$(head -1 /etc/canary/all)\" >&2; exit 1";
             cx.add(command(["sh", "-c", leak]).name("leak").only_if(["true"]).after(slow));
         }
@@ -48,7 +48,10 @@ impl Declares for SecretConsumer {
 
 fn cluster() -> Result<Cluster> {
     Cluster::new("canary")
-        .set(Canary::FROM_COMMAND, Secret::from_command(["cat", "canary.command"])?)
+        .set(
+            CanaryAttributes::FROM_COMMAND,
+            Secret::from_command(["cat", "canary.command"])?,
+        )
         .appliance(appliance("cage").role(SecretConsumer))
         .hosts(hosts("lab-0-[0-9]").appliance("cage"))
         .build()

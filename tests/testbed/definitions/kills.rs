@@ -7,7 +7,7 @@ use std::process::ExitCode;
 /// Attributes that the suite changes between runs.
 #[derive(Attributes)]
 #[attributes(prefix = "kills")]
-struct Kills {
+struct KillsAttributes {
     /// Version number that is written into every configuration file. Odd editions also install a package, and even ones
     /// remove it.
     #[attr(default = 1)]
@@ -40,11 +40,11 @@ WantedBy=multi-user.target
 
 #[derive(Role, Clone)]
 #[role(name = "victim")]
-struct Victim;
+struct KilledRunRole;
 
-impl Declares for Victim {
+impl Declares for KilledRunRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let edition = cx.get(Kills::EDITION)?;
+        let edition = cx.get(KillsAttributes::EDITION)?;
         let marathon = package("marathon");
         cx.add(if edition % 2 == 1 { marathon } else { marathon.absent() });
         cx.add(directory("/etc/kills"));
@@ -53,15 +53,15 @@ impl Declares for Victim {
             let text = format!("file {number}, edition {edition}\n").repeat(50);
             read.push(cx.add(file(format!("/etc/kills/{number}.conf")).content(text)));
         }
-        if cx.get(Kills::STRAY)? {
+        if cx.get(KillsAttributes::STRAY)? {
             let endless = command(["sh", "-c", "setsid sleep 4242 & exec sleep 4243"]);
             cx.add(endless.creates("/run/kills.never"));
         }
-        if cx.get(Kills::STRAY_GUARD)? {
+        if cx.get(KillsAttributes::STRAY_GUARD)? {
             let endless = ["sh", "-c", "setsid sleep 4242 & exec sleep 4243"];
             cx.add(command(["false"]).name("guarded").only_if(endless));
         }
-        if cx.get(Kills::DAEMON)? {
+        if cx.get(KillsAttributes::DAEMON)? {
             let daemon = command([
                 "sh",
                 "-c",
@@ -76,7 +76,7 @@ impl Declares for Victim {
 
 fn cluster() -> Result<Cluster> {
     Cluster::new("kills")
-        .appliance(appliance("victim").role(Victim))
+        .appliance(appliance("victim").role(KilledRunRole))
         .hosts(hosts("lab-0-[0-9]").appliance("victim"))
         .build()
 }

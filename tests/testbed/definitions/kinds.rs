@@ -7,7 +7,7 @@ use std::time::Duration;
 /// Attributes that the suite changes between runs.
 #[derive(Attributes)]
 #[attributes(prefix = "kinds")]
-struct Kinds {
+struct KindsAttributes {
     /// Public key that verifies the signatures of the apt repository in `/srv/own`.
     key: String,
     /// Version of the package `own-flags` to install from `/srv/own`.
@@ -25,13 +25,13 @@ struct Kinds {
 /// Role with a service that reads its flags from a directory with one file per flag, as `mesos-init-wrapper` does.
 #[derive(Role, Clone)]
 #[role(name = "flags")]
-struct Flags;
+struct ServiceWithFlagFiles;
 
-impl Declares for Flags {
+impl Declares for ServiceWithFlagFiles {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add(
             package("own-flags")
-                .version(cx.get(Kinds::PACKAGE_VERSION)?)
+                .version(cx.get(KindsAttributes::PACKAGE_VERSION)?)
                 .provides_path("/etc/own-flags"),
         );
         let directory = cx.add(directory("/etc/own-flags").exclusive().keeping(["*.local"]));
@@ -58,11 +58,11 @@ impl Declares for Flags {
 /// Role that downloads an application's archive over HTTP and unpacks it.
 #[derive(Role, Clone)]
 #[role(name = "artifacts")]
-struct Artifacts;
+struct DownloadedArchive;
 
-impl Declares for Artifacts {
+impl Declares for DownloadedArchive {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let digest = cx.get(Kinds::ARCHIVE)?;
+        let digest = cx.get(KindsAttributes::ARCHIVE)?;
         if digest == "none" {
             return Ok(());
         }
@@ -106,8 +106,8 @@ struct AllKinds;
 
 impl Declares for AllKinds {
     fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
-        cx.include(Flags);
-        cx.include(Artifacts);
+        cx.include(ServiceWithFlagFiles);
+        cx.include(DownloadedArchive);
         Ok(())
     }
 
@@ -116,11 +116,11 @@ impl Declares for AllKinds {
             apt_repository("own")
                 .uri("file:/srv/own")
                 .suite("./")
-                .signed_by(cx.get(Kinds::KEY)?),
+                .signed_by(cx.get(KindsAttributes::KEY)?),
         );
         cx.add(sysctl("net.ipv4.ip_forward").value(1));
         cx.add(apt_pin("own").package("own-*").version("1.*").priority(1001));
-        let edition = cx.get(Kinds::EDITION)?;
+        let edition = cx.get(KindsAttributes::EDITION)?;
         let job = cx.add(unit_file("own-job").service("Type", "oneshot").exec_start([
             "/bin/sh",
             "-c",

@@ -12,7 +12,7 @@ const GREETING: &str = match option_env!("LAB_GREETING") {
 /// Attributes that the suite changes between runs.
 #[derive(Attributes)]
 #[attributes(prefix = "lab")]
-struct Lab {
+struct LabAttributes {
     /// Text to write to `/etc/lab/greeting`.
     #[attr(default = GREETING.to_owned())]
     greeting: String,
@@ -29,8 +29,8 @@ struct Greeter;
 impl Declares for Greeter {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         cx.add(directory("/etc/lab"));
-        let greeting = cx.add(file("/etc/lab/greeting").content(template!(source = "{{ greeting }}\n", Lab)));
-        let pause = cx.get(Lab::PAUSE)?;
+        let greeting = cx.add(file("/etc/lab/greeting").content(template!(source = "{{ greeting }}\n", LabAttributes)));
+        let pause = cx.get(LabAttributes::PAUSE)?;
         if pause > 0 {
             let slow = command(["sleep".to_owned(), pause.to_string()])
                 .name("pause")

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 /// Attributes that the suite changes between runs.
 #[derive(Attributes)]
 #[attributes(prefix = "lockout")]
-struct Lockout {
+struct LockoutAttributes {
     /// If true, the firewall drops new SSH connections.
     #[attr(default = false)]
     firewall: bool,
@@ -41,7 +41,7 @@ struct SshAccess;
 
 impl Declares for SshAccess {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let rules = if cx.get(Lockout::FIREWALL)? {
+        let rules = if cx.get(LockoutAttributes::FIREWALL)? {
             BLOCK_SSH_RULES
         } else {
             ALLOW_SSH_RULES
@@ -54,13 +54,13 @@ impl Declares for SshAccess {
                 .after(nftables),
         );
         cx.add(service("nftables").enabled().running().restart_on(rules));
-        let port = cx.get(Lockout::PORT)?;
+        let port = cx.get(LockoutAttributes::PORT)?;
         let config = cx.add(
             file("/etc/ssh/sshd_config.d/lockout.conf")
-                .content(format!("Port {port}\n{}", cx.get(Lockout::SSHD_LINE)?)),
+                .content(format!("Port {port}\n{}", cx.get(LockoutAttributes::SSHD_LINE)?)),
         );
         cx.add(service("ssh").enabled().running().restart_on(config));
-        cx.add(file("/etc/lockout-greeting").content(cx.get(Lockout::GREETING)?));
+        cx.add(file("/etc/lockout-greeting").content(cx.get(LockoutAttributes::GREETING)?));
         Ok(())
     }
 }

@@ -30,7 +30,7 @@ impl Declares for Peers {
 
 /// Returns the arguments of a Terraform block that creates no real machine. A host whose name ends in the digit N gets
 /// the address 127.0.0.N.
-fn fake_machine(machine: &MachineSpec, user_data: &str) -> serde_json::Value {
+fn fake_machine_arguments(machine: &MachineSpec, user_data: &str) -> serde_json::Value {
     let digit = machine.name.as_str().chars().last().unwrap_or_default();
     let user_data = format!("${{base64encode(\"{user_data}\")}}");
     json!({ "input": format!("127.0.0.{digit}"), "triggers_replace": user_data })
@@ -57,12 +57,12 @@ fn cluster() -> Result<Cluster> {
         )
         .provider(Terraform::aws("eu-central-1").named("aws").network(range))
         .provider(
-            Terraform::resource("terraform_data", fake_machine)
+            Terraform::resource("terraform_data", fake_machine_arguments)
                 .named("fake-resource")
                 .address_from("output"),
         )
         .provider(
-            Terraform::module(module, fake_machine)
+            Terraform::module(module, fake_machine_arguments)
                 .named("fake-module")
                 .address_from("address"),
         )

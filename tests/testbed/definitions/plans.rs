@@ -7,7 +7,7 @@ use std::process::ExitCode;
 /// Attributes that the suite changes between runs.
 #[derive(Attributes)]
 #[attributes(prefix = "plans")]
-struct Plans {
+struct PlansAttributes {
     /// Seed of the random catalog, or 0 for the fixed catalog.
     #[attr(default = 0)]
     seed: u32,
@@ -57,7 +57,7 @@ struct SelectedCatalog;
 
 impl Declares for SelectedCatalog {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        match cx.get(Plans::SEED)? {
+        match cx.get(PlansAttributes::SEED)? {
             0 => declare_fixed_catalog(cx)?,
             seed => declare_random_catalog(cx, &mut Dice::new(seed)),
         }
@@ -74,7 +74,7 @@ macro_rules! add {
 
 /// Declares the fixed catalog. It is simple enough that a test can create the same state with a shell script.
 fn declare_fixed_catalog(cx: &mut Cx<'_>) -> Result<()> {
-    let edition = cx.get(Plans::EDITION)?;
+    let edition = cx.get(PlansAttributes::EDITION)?;
     cx.add(package("tree"));
     cx.add(user("plain").system().shell("/usr/sbin/nologin"));
     cx.add(directory("/etc/plain"));

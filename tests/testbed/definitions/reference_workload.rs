@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// Values for the templates.
 #[derive(Attributes)]
-struct Workload {
+struct WorkloadAttributes {
     /// Name of the cluster.
     #[attr(default = "MesosCluster")]
     mesos_cluster_name: String,
@@ -59,9 +59,9 @@ impl Declares for Slave {
         for number in 0..50 {
             let content = FlagFile {
                 number,
-                cluster_name: cx.get(Workload::MESOS_CLUSTER_NAME)?,
-                zookeeper_ip: cx.get(Workload::ZOOKEEPER_IP)?,
-                rev: cx.get(Workload::REV)?,
+                cluster_name: cx.get(WorkloadAttributes::MESOS_CLUSTER_NAME)?,
+                zookeeper_ip: cx.get(WorkloadAttributes::ZOOKEEPER_IP)?,
+                rev: cx.get(WorkloadAttributes::REV)?,
                 lines: (0..20).collect(),
             };
             flags.push(
@@ -73,10 +73,11 @@ impl Declares for Slave {
             );
         }
         let unit = cx.add(
-            file("/etc/systemd/system/mesos-slave.service").content(template!("mesos-slave.service.j2", Workload)),
+            file("/etc/systemd/system/mesos-slave.service")
+                .content(template!("mesos-slave.service.j2", WorkloadAttributes)),
         );
         let mut slave = service("mesos-slave").enabled().running();
-        if !cx.get(Workload::WATCH)? {
+        if !cx.get(WorkloadAttributes::WATCH)? {
             slave = slave.watch_for(Duration::ZERO);
         }
         cx.add(slave.restart_on((flags, unit)));

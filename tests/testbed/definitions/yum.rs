@@ -6,7 +6,7 @@ use std::process::ExitCode;
 /// Attributes that the suite changes between runs.
 #[derive(Attributes)]
 #[attributes(prefix = "yum")]
-struct Yum {
+struct YumAttributes {
     /// Public key that verifies the packages in `/srv/yum`, or `none` if the packages do not exist yet.
     #[attr(default = "none".to_owned())]
     key: String,
@@ -28,9 +28,9 @@ impl Declares for YumClient {
         for place in ["/etc/yum.repos.d", "/etc/pki", "/etc/pki/rpm-gpg"] {
             cx.add(directory(place));
         }
-        let key = cx.get(Yum::KEY)?;
+        let key = cx.get(YumAttributes::KEY)?;
         let own = yum_repository("own");
-        if !cx.get(Yum::KNOWN)? {
+        if !cx.get(YumAttributes::KNOWN)? {
             cx.add(own.absent());
         } else if key != "none" {
             cx.add(own.base_url("file:///srv/yum").signed_by(key).option("priority", "10"));

@@ -8,7 +8,7 @@ use std::time::Duration;
 /// Attributes that the suite sets.
 #[derive(Attributes)]
 #[attributes(prefix = "ensemble")]
-struct Ensemble {
+struct EnsembleAttributes {
     /// Password digest of the super user.
     #[attr(default = Secret::from_env("ENSEMBLE_SUPER"))]
     super_digest: Secret<String>,
@@ -25,7 +25,7 @@ impl Declares for CustomZooKeeper {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let digest = cx.get(Ensemble::SUPER_DIGEST)?;
+        let digest = cx.get(EnsembleAttributes::SUPER_DIGEST)?;
         self.0.clone().super_digest(digest).declare(cx)
     }
 }

@@ -13,7 +13,7 @@ pub(crate) const TESTS: &[Test] = &[
 ];
 
 /// Makes system calls fail by running all SSH commands under `strace`. `options` selects the calls and errors.
-fn inject_errors(host: &Host<'_>, options: &str) {
+fn inject_system_call_errors(host: &Host<'_>, options: &str) {
     let setting = format!("ForceCommand exec strace -f -A -o /run/calls {options} sh -c \"$SSH_ORIGINAL_COMMAND\"\n");
     host.bed.write_file(
         host.name,
@@ -44,11 +44,12 @@ esac
 }
 
 fn run_works_with_fake_old_kernel_and_tools(host: &Host<'_>) {
-    const MISSING: &str = "getrandom,memfd_create,statx,openat2,pidfd_open,renameat2,copy_file_range,clone3,faccessat2";
-    inject_errors(
+    const MISSING_SYSTEM_CALLS: &str =
+        "getrandom,memfd_create,statx,openat2,pidfd_open,renameat2,copy_file_range,clone3,faccessat2";
+    inject_system_call_errors(
         host,
         &format!(
-            "--seccomp-bpf -e trace={MISSING},fstatfs -e inject={MISSING}:error=ENOSYS -e inject=fstatfs:error=EBADF"
+            "--seccomp-bpf -e trace={MISSING_SYSTEM_CALLS},fstatfs -e inject={MISSING_SYSTEM_CALLS}:error=ENOSYS -e inject=fstatfs:error=EBADF"
         ),
     );
     install_fake_old_tool(host, "setpriv", "--init-groups");
@@ -63,7 +64,7 @@ fn run_works_with_fake_old_kernel_and_tools(host: &Host<'_>) {
 
 fn fake_fapolicyd_denial_gets_a_hint(host: &Host<'_>) {
     host.program("mixed").run(&["plan"], 0);
-    inject_errors(
+    inject_system_call_errors(
         host,
         "-P /var/lib/mesos-iac/agents/* -e trace=execve -e inject=execve:error=EPERM",
     );

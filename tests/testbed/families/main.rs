@@ -62,7 +62,7 @@ const AREAS: &[Area] = &[
     Area::new(
         "mirror-local",
         &["l-dnf:rocky9", "l-zypper:opensuse15", "l-apt"],
-        mirror::LOCAL_TESTS,
+        mirror::LOCAL_MIRROR_TESTS,
     ),
     Area::new(
         "mirror-new",

@@ -17,13 +17,13 @@ pub(crate) const TESTS: &[Test] = &[
         hosts_get_exactly_the_locked_packages,
     ),
     (
-        "damaged_directory_stops_lock_and_apply",
-        damaged_directory_stops_lock_and_apply,
+        "damaged_package_fails_lock_and_apply",
+        damaged_package_fails_lock_and_apply,
     ),
     ("rpm_index_matches_createrepo", rpm_index_matches_createrepo),
 ];
 
-pub(crate) const LOCAL_TESTS: &[Test] = &[
+pub(crate) const LOCAL_MIRROR_TESTS: &[Test] = &[
     (
         "built_repository_works_on_any_web_server",
         built_repository_works_on_any_web_server,
@@ -31,9 +31,9 @@ pub(crate) const LOCAL_TESTS: &[Test] = &[
     ("hosts_need_no_server", local_mirror_needs_no_server),
 ];
 
-const POOL: &str = "/var/lib/mesos-iac-mirrors/site/packages";
-const OLD: &str = "2.4.57-5";
-const NEW: &str = "2.4.57-8";
+const MIRROR_PACKAGE_DIRECTORY: &str = "/var/lib/mesos-iac-mirrors/site/packages";
+const OLD_VERSION: &str = "2.4.57-5";
+const NEW_VERSION: &str = "2.4.57-8";
 
 /// A directory of package files on the machine that runs the tests.
 struct PackageDirectory<'h> {
@@ -107,13 +107,13 @@ fn resource_outcomes(report: &Report, host: &Host<'_>) -> String {
 fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     let hosts = first.all_in_area();
     let (server, clients) = hosts.split_last().unwrap();
-    let program = PackageDirectory::create_with_lock_file(first, "served", OLD).program("served");
+    let program = PackageDirectory::create_with_lock_file(first, "served", OLD_VERSION).program("served");
     program.run(&["plan", "--detailed-exitcode"], 2);
     // The mirror server is declared last. Even with `--parallel 1`, `apply` must configure it before its clients.
     program.run(&["apply", "--parallel", "1"], 0);
-    assert_installed(&hosts, OLD);
-    assert_eq!(first.sh(&format!("ls -A {POOL}")), "");
-    let inodes = || server.sh(&format!("stat -c '%n %i %z' {POOL}/*"));
+    assert_installed(&hosts, OLD_VERSION);
+    assert_eq!(first.sh(&format!("ls -A {MIRROR_PACKAGE_DIRECTORY}")), "");
+    let inodes = || server.sh(&format!("stat -c '%n %i %z' {MIRROR_PACKAGE_DIRECTORY}/*"));
     let before = inodes();
     program.run(&["apply", "--detailed-exitcode"], 0);
     assert_eq!(inodes(), before);
@@ -121,22 +121,26 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
 
     // The clients depend on the mirror server, so `apply` must not touch them if it fails on the server. To cause a
     // failure, add a non-empty subdirectory to the package pool, which `apply` refuses to delete.
-    server.sh(&format!("mkdir {POOL}/own && touch {POOL}/own/file"));
+    server.sh(&format!(
+        "mkdir {MIRROR_PACKAGE_DIRECTORY}/own && touch {MIRROR_PACKAGE_DIRECTORY}/own/file"
+    ));
     let report = program.run_and_parse_report(&["apply", "--fail-fast"], 4);
     for client in clients {
         assert_eq!(resource_outcomes(&report, client), "", "{}", client.name);
     }
-    server.sh(&format!("rm {POOL}/own/file && rmdir {POOL}/own"));
+    server.sh(&format!(
+        "rm {MIRROR_PACKAGE_DIRECTORY}/own/file && rmdir {MIRROR_PACKAGE_DIRECTORY}/own"
+    ));
 
     // Test that the clients reject corrupt packages from the mirror. In particular, dnf must not fall back to an intact
     // copy in another repository. First, publish the new version on the mirror server only.
-    let program = PackageDirectory::create_with_lock_file(first, "served", NEW).program("other-port");
+    let program = PackageDirectory::create_with_lock_file(first, "served", NEW_VERSION).program("other-port");
     program.clone().limit(&[server.name]).run(&["apply"], 0);
-    assert!(!inodes().contains(OLD));
+    assert!(!inodes().contains(OLD_VERSION));
     // Overwrite one byte of each package, so that the digest changes but the package stays installable. Byte 24 is part
     // of a timestamp in a `.deb` file, and is unused in an `.rpm` file.
     server.sh(&format!(
-        "for f in {POOL}/httpd-like_*; do printf 0 | dd of=$f bs=1 seek=24 conv=notrunc; done"
+        "for f in {MIRROR_PACKAGE_DIRECTORY}/httpd-like_*; do printf 0 | dd of=$f bs=1 seek=24 conv=notrunc; done"
     ));
     let names: Vec<&str> = clients.iter().map(|host| host.name).collect();
     let report = program.clone().limit(&names).run_and_parse_report(&["apply"], 4);
@@ -156,16 +160,16 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
             );
         }
     }
-    assert_installed(clients, OLD);
+    assert_installed(clients, OLD_VERSION);
 
     let report = program.run_and_parse_report(&["apply"], 0);
     assert_eq!(resource_outcomes(&report, server).matches("uploaded").count(), 2);
-    assert_installed(&hosts, NEW);
+    assert_installed(&hosts, NEW_VERSION);
 }
 
 fn assert_serves_only_packages(server: &Host<'_>) {
     let statuses = server.sh(&format!(
-        r#"bash -c 'for target in packages/$(ls {POOL} | head -1) packages/none.deb packages/../Packages packages/.. Packages; do
+        r#"bash -c 'for target in packages/$(ls {MIRROR_PACKAGE_DIRECTORY} | head -1) packages/none.deb packages/../Packages packages/.. Packages; do
             exec 3<>/dev/tcp/127.0.0.1/8079; printf "HEAD /site/$target HTTP/1.0\r\n\r\n" >&3; head -1 <&3 | cut -c 10-12
         done'"#
     ));
@@ -174,7 +178,7 @@ fn assert_serves_only_packages(server: &Host<'_>) {
 
 fn local_mirror_needs_no_server(first: &Host<'_>) {
     let hosts = first.all_in_area();
-    for version in [OLD, NEW] {
+    for version in [OLD_VERSION, NEW_VERSION] {
         let program = PackageDirectory::create_with_lock_file(first, "local", version).program("local");
         let plan = first.bed.path("mirror-plan.json");
         program.run(&["plan", "-o", plan.to_str().unwrap()], 0);
@@ -184,10 +188,10 @@ fn local_mirror_needs_no_server(first: &Host<'_>) {
         assert!(
             hosts
                 .iter()
-                .all(|host| host.sh(&format!("ls -A {POOL} | wc -l")) == "2\n")
+                .all(|host| host.sh(&format!("ls -A {MIRROR_PACKAGE_DIRECTORY} | wc -l")) == "2\n")
         );
     }
-    PackageDirectory::create_with_lock_file(first, "unused", NEW)
+    PackageDirectory::create_with_lock_file(first, "unused", NEW_VERSION)
         .program("nothing")
         .run(&["apply", "--prune"], 0);
     assert!(
@@ -198,7 +202,7 @@ fn local_mirror_needs_no_server(first: &Host<'_>) {
 }
 
 fn built_repository_works_on_any_web_server(first: &Host<'_>) {
-    let packages = PackageDirectory::create_with_lock_file(first, "built", OLD);
+    let packages = PackageDirectory::create_with_lock_file(first, "built", OLD_VERSION);
     let output = packages.path.with_extension("www");
     packages.run_mirror_command(&["build", "-o", output.to_str().unwrap()], 0);
     let archive = Command::new("tar")
@@ -217,11 +221,11 @@ fn built_repository_works_on_any_web_server(first: &Host<'_>) {
     packages
         .program(&format!("http://{}:8000/", first.bed.address(first.name)))
         .run(&["apply"], 0);
-    assert_installed(&first.all_in_area(), OLD);
+    assert_installed(&first.all_in_area(), OLD_VERSION);
 }
 
-fn damaged_directory_stops_lock_and_apply(first: &Host<'_>) {
-    let packages = PackageDirectory::create_with_lock_file(first, "damaged", OLD);
+fn damaged_package_fails_lock_and_apply(first: &Host<'_>) {
+    let packages = PackageDirectory::create_with_lock_file(first, "damaged", OLD_VERSION);
     let mut files = fs::read_dir(&packages.path).unwrap().map(|entry| entry.unwrap().path());
     let file = files.find(|file| file.extension().unwrap() == "rpm").unwrap();
     let mut bytes = fs::read(&file).unwrap();

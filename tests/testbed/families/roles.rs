@@ -10,7 +10,7 @@ pub(crate) const TESTS: &[Test] = &[("all_roles_converge_and_upgrade", all_roles
 pub(crate) const STACKI_TESTS: &[Test] = &[("master_converges", stacki_master_converges)];
 pub(crate) const PHOTON_TESTS: &[Test] = &[("agent_converges", photon_agent_converges)];
 
-fn build_fixtures(host: &Host<'_>, arguments: &str) {
+fn build_fixture_rpms(host: &Host<'_>, arguments: &str) {
     let directory = repository().join("tests/testbed");
     let archive = Command::new("tar")
         .args(["-c", "fixtures"])
@@ -25,20 +25,20 @@ fn build_fixtures(host: &Host<'_>, arguments: &str) {
     ));
 }
 
-fn wait_for(host: &Host<'_>, script: &str) {
+fn wait_until_script_succeeds(host: &Host<'_>, script: &str) {
     eventually(script, Duration::from_secs(60), || host.succeeds(script));
 }
 
 /// Waits until a fixture daemon has accepted its flags, including the address of ZooKeeper.
 fn wait_for_daemon(host: &Host<'_>, name: &str) {
-    wait_for(
+    wait_until_script_succeeds(
         host,
         &format!("grep -q zk:// /run/mesos-fixture/{name}.argv && systemctl is-active {name}"),
     );
 }
 
 fn all_roles_converge_and_upgrade(host: &Host<'_>) {
-    build_fixtures(host, "/srv/fixtures 1.11.0 24.0.7");
+    build_fixture_rpms(host, "/srv/fixtures 1.11.0 24.0.7");
     assert!(
         host.program("1")
             .run_and_parse_report(&["plan"], 0)
@@ -50,7 +50,7 @@ fn all_roles_converge_and_upgrade(host: &Host<'_>) {
     for name in ["mesos-master", "mesos-slave", "marathon", "chronos"] {
         wait_for_daemon(host, name);
     }
-    wait_for(host, "grep -qx 1 /var/lib/zookeeper/started-with-id");
+    wait_until_script_succeeds(host, "grep -qx 1 /var/lib/zookeeper/started-with-id");
     host.sh("systemctl is-active docker && grep journald /etc/docker/daemon.json");
     assert_eq!(
         host.program("1")
@@ -65,7 +65,7 @@ fn all_roles_converge_and_upgrade(host: &Host<'_>) {
     host.sh("systemctl reload haproxy");
     for port in [9089, 9100] {
         let request = format!(r#"exec 3<>/dev/tcp/127.0.0.1/{port}; printf "GET / HTTP/1.0\r\n\r\n" >&3; head -1 <&3"#);
-        wait_for(host, &format!("bash -c '{request}' | grep -q 200"));
+        wait_until_script_succeeds(host, &format!("bash -c '{request}' | grep -q 200"));
     }
 
     host.sh("rm /run/mesos-fixture/mesos-*");
@@ -79,16 +79,16 @@ fn all_roles_converge_and_upgrade(host: &Host<'_>) {
 }
 
 fn stacki_master_converges(host: &Host<'_>) {
-    build_fixtures(host, "/srv/rpm 0.22.1 1.8.1");
+    build_fixture_rpms(host, "/srv/rpm 0.22.1 1.8.1");
     host.apply("example");
     wait_for_daemon(host, "mesos-master");
     wait_for_daemon(host, "marathon");
-    wait_for(host, "grep -qx 1 /var/lib/zookeeper/started-with-id");
+    wait_until_script_succeeds(host, "grep -qx 1 /var/lib/zookeeper/started-with-id");
     assert!(!host.succeeds("systemctl is-active mesos-slave"));
 }
 
 fn photon_agent_converges(host: &Host<'_>) {
-    build_fixtures(host, "/srv/rpm 0.23.0 1.8.1");
+    build_fixture_rpms(host, "/srv/rpm 0.23.0 1.8.1");
     host.sh(
         "ip link add eno1 type veth peer name other && ip address add 198.18.240.1/32 dev eno1 && ip link set eno1 up",
     );

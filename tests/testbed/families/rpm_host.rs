@@ -24,7 +24,7 @@ impl<'b> Host<'b> {
                 .start(&[command, "--format", "json"])
                 .wait()
                 .expect_one_of(&[0, 4])
-                .report()
+                .parse_report()
         };
         let before = self.installed_packages();
         let comparison = Comparison {

@@ -24,7 +24,7 @@ const CATALOG_COUNT: usize = 10;
 const KILL_COUNT: usize = 25;
 
 /// Resources to choose from. A random catalog contains one entry from each row.
-const ALTERNATIVES: [&[&str]; 7] = [
+const RESOURCE_CHOICES: [&[&str]; 7] = [
     &[
         "httpd-like=2.4.57 service=httpd-like",
         "httpd-like=2.4.62 service=httpd-like file=/etc/sysconfig/httpd-like=a",
@@ -65,7 +65,7 @@ const DRIFT_COMMANDS: [&str; 5] = [
 ];
 
 /// Returns a pseudorandom number below `limit`. The same seed always gives the same number.
-fn random(seed: impl Hash, limit: usize) -> usize {
+fn random_below(seed: impl Hash, limit: usize) -> usize {
     let mut hasher = DefaultHasher::new();
     seed.hash(&mut hasher);
     usize::try_from(hasher.finish()).unwrap() % limit
@@ -76,16 +76,16 @@ fn plan_matches_apply(host: &Host<'_>) {
     for seed in (1..).take(rounds(CATALOG_COUNT)) {
         host.sh(&format!(
             "{}; systemctl reset-failed",
-            DRIFT_COMMANDS[random((host.name, seed), DRIFT_COMMANDS.len())]
+            DRIFT_COMMANDS[random_below((host.name, seed), DRIFT_COMMANDS.len())]
         ));
-        let resources = ALTERNATIVES.map(|row| row[random((host.name, seed, row), row.len())]);
+        let resources = RESOURCE_CHOICES.map(|row| row[random_below((host.name, seed, row), row.len())]);
         host.compare_plan_with_apply(&resources.join(" "), seed, &mut totals);
     }
     println!("{}: {totals}", host.name);
 }
 
 /// Resources of three consecutive runs, which install, upgrade and remove the package `victim`.
-const STEPS: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data=absent"];
+const RESOURCES_PER_STEP: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data=absent"];
 
 /// Script that prints every part of the host's state that installing, upgrading or removing the package `victim` can
 /// change.
@@ -98,11 +98,11 @@ const KILL_ALL: &str = "kill -9 $(processes)";
 const KILL_TOOL: &str = "kill -9 $(processes | sed 1d)";
 const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";
 
-/// Applies each of [`STEPS`] without interruption, and returns the state of the host after each step.
+/// Applies each of [`RESOURCES_PER_STEP`] without interruption, and returns the state of the host after each step.
 fn record_expected_states(host: &Host<'_>) -> [String; 3] {
     host.reset_packages_to("");
     host.sh("rm -rf /var/lib/victim /etc/victim*; echo edited >/etc/victim.conf");
-    STEPS.map(|resources| {
+    RESOURCES_PER_STEP.map(|resources| {
         host.program_with_resources(resources).run(&["apply"], 0);
         let state = host.sh(PRINT_STATE);
         assert!(state.contains("/etc/victim.conf:edited"), "{state}");
@@ -128,7 +128,7 @@ fn next_run_finishes_killed_transaction(host: &Host<'_>) {
         host.sh("touch /run/victim-pause");
         assert!(apply_and_kill(
             host,
-            STEPS[step],
+            RESOURCES_PER_STEP[step],
             "until pgrep -fx \"sleep 999\"; do sleep 0.1; done",
             KILL_ALL
         ));
@@ -136,9 +136,9 @@ fn next_run_finishes_killed_transaction(host: &Host<'_>) {
         assert_eq!(host.installed_versions("victim"), versions);
         let repository = host.sh("find /etc -name testbed.repo");
         host.sh(&format!("sed -i s/enabled=1/enabled=0/ {repository}"));
-        host.assert_rejected(STEPS[step], &["cannot finish the interrupted transaction"]);
+        host.assert_rejected(RESOURCES_PER_STEP[step], &["cannot finish the interrupted transaction"]);
         host.sh(&format!("sed -i s/enabled=0/enabled=1/ {repository}"));
-        assert_eq!(host.converge(STEPS[step]).summary_number("changed"), 1);
+        assert_eq!(host.converge(RESOURCES_PER_STEP[step]).summary_number("changed"), 1);
         assert_eq!(host.sh(PRINT_STATE), expected[step]);
     }
 }
@@ -147,17 +147,17 @@ fn next_run_recovers_from_random_kills(host: &Host<'_>) {
     let expected = record_expected_states(host);
     let mut hits = 0;
     for round in 0..4 * KILL_COUNT {
-        let step = round % STEPS.len();
-        let delay = random((host.name, round), [250, 350, 100][step]);
+        let step = round % RESOURCES_PER_STEP.len();
+        let delay = random_below((host.name, round), [250, 350, 100][step]);
         let kill = [KILL_ALL, KILL_ALL, KILL_TOOL, KILL_AGENT][round % 4];
         let wait = format!("until test -e /run/victim-busy; do sleep 0.02; done; sleep 0.{delay:03}");
-        hits += usize::from(apply_and_kill(host, STEPS[step], &wait, kill));
-        host.program_with_resources(STEPS[step]).run(&["apply"], 0);
+        hits += usize::from(apply_and_kill(host, RESOURCES_PER_STEP[step], &wait, kill));
+        host.program_with_resources(RESOURCES_PER_STEP[step]).run(&["apply"], 0);
         assert_eq!(
             host.sh(PRINT_STATE),
             expected[step],
             "{}: `{kill}` after {delay} ms",
-            STEPS[step]
+            RESOURCES_PER_STEP[step]
         );
         if hits == rounds(KILL_COUNT) {
             println!(

@@ -9,12 +9,16 @@ use std::path::Path;
 use std::process::Output;
 use std::time::Duration;
 
-pub(crate) const TESTS: &[Test] = &[("five_services_work_on_two_families", five_services_work)];
+pub(crate) const TESTS: &[Test] = &[(
+    "five_services_work_on_two_families",
+    server_roles_work_on_debian_and_rocky,
+)];
 
 const PASSWORD: &str = r#"it's a "$ecret"#;
 
 /// Docker configuration for test hosts, which lack the overlay driver and have a read-only `/proc/sys`.
-const DAEMON_JSON: &str = r#"{"log-driver": "local", "storage-driver": "vfs", "ip-forward": false, "iptables": false}"#;
+const DOCKER_DAEMON_JSON: &str =
+    r#"{"log-driver": "local", "storage-driver": "vfs", "ip-forward": false, "iptables": false}"#;
 
 /// Settings for the second run. They change the options that the example leaves at their defaults.
 const CHANGED_SETTINGS: [&str; 9] = [
@@ -31,7 +35,7 @@ const CHANGED_SETTINGS: [&str; 9] = [
     r#"node_exporter.disabled_collectors=["loadavg"]"#,
 ];
 
-fn five_services_work(debian: &Host<'_>) {
+fn server_roles_work_on_debian_and_rocky(debian: &Host<'_>) {
     let hosts = debian.all_in_area();
     let program = prepare_hosts(debian, &hosts[1]);
     let plan = program.run(&["plan", "--detailed-exitcode"], 2);
@@ -81,12 +85,12 @@ fn prepare_hosts<'b>(debian: &Host<'b>, rocky: &Host<'b>) -> Program<'b> {
     let settings = [
         format!("docker.mirror={mirror}/docker"),
         format!("docker.apt_key_sha256={}", digest("docker/debian/gpg")),
-        format!("docker.daemon_json={DAEMON_JSON}"),
+        format!("docker.daemon_json={DOCKER_DAEMON_JSON}"),
         format!("node_exporter.mirror={mirror}/exporter"),
         format!("node_exporter.sha256={}", digest("exporter/*/*")),
     ];
     Program::new(bed, &crate::areas::build_stripped_program("server_roles").unwrap())
-        .with_options(["--inputs", &bed.write("server_roles.toml", inputs.concat())])
+        .with_options(["--inputs", &bed.write_temp_file("server_roles.toml", inputs.concat())])
         .with_options(settings.iter().flat_map(|setting| ["--set", setting]))
         .with_env_var("DATABASE_PASSWORD", PASSWORD)
 }
@@ -104,7 +108,13 @@ fn run_over_ssh(host: &Host<'_>, user: &str, command: &str) -> Output {
     let bed = host.bed;
     let known_hosts = format!("-oUserKnownHostsFile={}", bed.known_hosts().display());
     let mut ssh = bed.controller_command(Path::new("ssh"));
-    ssh.args(["-F/dev/null", "-oBatchMode=yes", &known_hosts, "-i", bed.key()]);
+    ssh.args([
+        "-F/dev/null",
+        "-oBatchMode=yes",
+        &known_hosts,
+        "-i",
+        bed.private_key_path(),
+    ]);
     ssh.args(["-l", user, bed.address(host.name), command]);
     ssh.output().unwrap()
 }

@@ -118,7 +118,7 @@ fn tls_life_cycle(host: &Host<'_>) {
         .run(&["apply", "--prune"], 0)
         .assert_output_contains("manages it now");
     let renewed = |host: &Host<'_>| host.apply("tls").changed_resources(host.name);
-    let renamed = host.with_variable("ACCESS_VALUE", "more.example.org");
+    let renamed = host.with_env_var("ACCESS_VALUE", "more.example.org");
     assert_eq!(renewed(&renamed), ["certificate[/srv/tls/web.crt] names"]);
     host.sh("cd /srv/tls; openssl x509 -in web.crt -text | grep more.example.org && openssl x509 -in own.crt -signkey own.key -days 2 -out own.crt");
     renamed

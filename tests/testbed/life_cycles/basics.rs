@@ -26,7 +26,7 @@ const TESTS: &[Test] = &[
             drift: "rm -r /opt/app",
             pruning: Pruning::Keeps("may hold data"),
         }
-        .verify(&host.with_variable("DIGEST", &digest[..64]));
+        .verify(&host.with_env_var("DIGEST", &digest[..64]));
     }),
     ("unit_file_and_service", |host| {
         LifeCycle {

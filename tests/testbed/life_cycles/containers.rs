@@ -140,7 +140,7 @@ fn docker_life_cycle(host: &Host<'_>) {
     host.sh("! docker volume inspect data");
 }
 
-fn verify_recreation(host: &Host<'_>, engine: &str, port: u16) {
+fn verify_container_recreation(host: &Host<'_>, engine: &str, port: u16) {
     let case = |suffix: &str| format!("{engine}-{suffix}");
     let id = || host.sh(&format!("{engine} ps -aq"));
     let log = || {
@@ -186,7 +186,7 @@ fn verify_recreation(host: &Host<'_>, engine: &str, port: u16) {
 fn docker_recreates_only_after_changes(host: &Host<'_>) {
     install_docker(host, "");
     build_image(host, "docker");
-    verify_recreation(host, "docker", 8080);
+    verify_container_recreation(host, "docker", 8080);
     host.apply("docker-memory");
     host.sh("docker network disconnect front web");
     host.apply("docker-memory");
@@ -430,5 +430,5 @@ fn compose_life_cycle(host: &Host<'_>) {
 fn podman_life_cycle(host: &Host<'_>) {
     host.sh(&format!("{INSTALL_PACKAGES} podman iptables && {CONFIGURE_PODMAN}"));
     verify_life_cycle(host, "podman", 8000);
-    verify_recreation(host, "podman", 8000);
+    verify_container_recreation(host, "podman", 8000);
 }

@@ -52,7 +52,7 @@ fn ensure_servers_are_installed<'b>(host: &Host<'b>) -> Host<'b> {
             my "USE first; SET GLOBAL general_log_file = 'all.log', GLOBAL general_log = 1""#,
         ));
     }
-    host.with_variable("DATABASE_PASSWORD", PASSWORD)
+    host.with_env_var("DATABASE_PASSWORD", PASSWORD)
 }
 
 #[track_caller]
@@ -113,7 +113,7 @@ fn postgres_keeps_data_and_md5_passwords(host: &Host<'_>) {
     host.sh(&with_prelude(r#"pg "CREATE USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
     host.assert_converged("postgres-password");
     host.sh(&with_prelude(r#"pg "DROP USER U&\"x\\000Auser\\0009old\\0009-1\"""#));
-    host.with_variable("DATABASE_PASSWORD", "changed")
+    host.with_env_var("DATABASE_PASSWORD", "changed")
         .apply("postgres-password");
     host.sh("PGPASSWORD=changed psql -Xw -h 127.0.0.1 -U old data -c ''");
 

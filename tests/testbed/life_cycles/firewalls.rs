@@ -40,7 +40,7 @@ const FIREWALLD_TESTS: &[Test] = &[
 /// dependency on `netbase`.
 const FIREWALLD_PACKAGES: &str = "firewalld netbase";
 
-fn install(host: &Host<'_>, package: &str) {
+fn install_packages(host: &Host<'_>, package: &str) {
     host.sh(&format!(
         "dpkg -s {package} || DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends {package}"
     ));
@@ -64,15 +64,15 @@ pub(crate) fn assert_lockout_is_reverted(host: &Host<'_>, case: &str, state: &st
         .assert_output_contains("so it was reverted");
 }
 
-const CHECK_TABLE_SCRIPT: &str = "nft list table inet host | grep 'tcp dport { 22, 443 } accept' &&
+const CHECK_NFTABLES_TABLE_SCRIPT: &str = "nft list table inet host | grep 'tcp dport { 22, 443 } accept' &&
     ! nft list table inet host | grep 'dport 23'";
 
 fn nftables_life_cycle(host: &Host<'_>) {
-    install(host, "nftables");
+    install_packages(host, "nftables");
     host.sh("nft add table ip other");
     LifeCycle {
         case: "nftables",
-        is_applied: CHECK_TABLE_SCRIPT,
+        is_applied: CHECK_NFTABLES_TABLE_SCRIPT,
         drift: "nft add rule inet host input tcp dport 23 accept",
         pruning: Pruning::Undoes(
             "nft list table ip other && ! nft list table inet host && ! find /etc | grep inet-host",
@@ -82,17 +82,17 @@ fn nftables_life_cycle(host: &Host<'_>) {
 }
 
 fn nftables_table_survives_bad_runs_and_reboot(host: &Host<'_>) {
-    install(host, "nftables");
+    install_packages(host, "nftables");
     host.apply("nftables");
     host.assert_apply_fails("nftables-invalid", "99999");
     let state = "nft --stateless --terse list table inet host && cat /etc/mesos-iac-nftables/*";
     assert_lockout_is_reverted(host, "nftables-lockout", state);
     for action in ["start", "restart", "reload"] {
         host.sh(&format!("systemctl {action} nftables"));
-        host.sh(CHECK_TABLE_SCRIPT);
+        host.sh(CHECK_NFTABLES_TABLE_SCRIPT);
     }
     host.bed.run_subcommand(&["reboot", host.name]);
-    host.sh(CHECK_TABLE_SCRIPT);
+    host.sh(CHECK_NFTABLES_TABLE_SCRIPT);
     host.assert_converged("nftables");
 }
 
@@ -125,7 +125,7 @@ fn ufw_life_cycle(host: &Host<'_>) {
 }
 
 fn ufw_lockouts_are_reverted(host: &Host<'_>) {
-    install(host, "ufw");
+    install_packages(host, "ufw");
     let state = "ufw status verbose && cat /etc/ufw/user.rules /etc/default/ufw";
     assert_lockout_is_reverted(host, "ufw-lockout", state);
     host.sh("ufw allow 22/tcp && ufw --force enable");
@@ -153,7 +153,7 @@ fn rules_absent_script(command: &str) -> String {
 }
 
 fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
-    install(host, FIREWALLD_PACKAGES);
+    install_packages(host, FIREWALLD_PACKAGES);
     host.sh("systemctl stop firewalld");
     LifeCycle {
         case: "firewalld",
@@ -166,7 +166,7 @@ fn firewalld_life_cycle_while_stopped(host: &Host<'_>) {
 }
 
 fn firewalld_life_cycle_while_running(host: &Host<'_>) {
-    install(host, FIREWALLD_PACKAGES);
+    install_packages(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld && firewall-cmd --add-service dhcpv6-client");
     // Let only rules drift, not zones. To repair a zone, `apply` reloads firewalld. That reload would bring back the
     // `https` service from the permanent configuration, and so hide a bug in the repair of rules.
@@ -181,7 +181,7 @@ fn firewalld_life_cycle_while_running(host: &Host<'_>) {
 }
 
 fn default_zone_life_cycle(host: &Host<'_>) {
-    install(host, FIREWALLD_PACKAGES);
+    install_packages(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld");
     let select_public = "firewall-cmd --set-default-zone public";
     LifeCycle {
@@ -196,7 +196,7 @@ fn default_zone_life_cycle(host: &Host<'_>) {
 }
 
 fn firewalld_lockouts_are_reverted(host: &Host<'_>) {
-    install(host, FIREWALLD_PACKAGES);
+    install_packages(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld");
     for case in ["firewalld-lockout", "firewalld-default-lockout"] {
         let state = "firewall-cmd --list-all && firewall-cmd --permanent --list-all && firewall-cmd --get-zones";
@@ -205,7 +205,7 @@ fn firewalld_lockouts_are_reverted(host: &Host<'_>) {
 }
 
 fn default_zone_is_set_only_after_its_rules(host: &Host<'_>) {
-    install(host, FIREWALLD_PACKAGES);
+    install_packages(host, FIREWALLD_PACKAGES);
     host.sh("systemctl start firewalld");
     host.assert_apply_fails("firewalld-default-mistyped", "shs");
     host.sh("grep -x DefaultZone=public /etc/firewalld/firewalld.conf");

@@ -39,7 +39,7 @@ const APT_INSTALL_COMMAND: &str = "apt-get install -y -qq --no-install-recommend
 /// Runs a script as `nosudo`, the user who owns the Git repositories. The script can call `commit TEXT`, which writes
 /// TEXT to the file `version` and commits that file.
 #[track_caller]
-fn run_as_owner(host: &Host<'_>, script: &str) -> String {
+fn run_as_repository_owner(host: &Host<'_>, script: &str) -> String {
     host.sh(&format!(
         "runuser -u nosudo -- sh -e <<'END'
 export GIT_AUTHOR_NAME=a GIT_COMMITTER_NAME=a EMAIL=a@example.org
@@ -51,18 +51,18 @@ END"
 }
 
 /// Creates the repository `shop` with the commits `one`, `two` and `three`. The commit `one` has the tag `v1`.
-fn create_origin(host: &Host<'_>) {
+fn create_origin_repository(host: &Host<'_>) {
     host.sh(&format!(
         "{APT_INSTALL_COMMAND} git && rm -rf /srv/origin /srv/shop && install -d -o nosudo /srv/origin"
     ));
-    run_as_owner(
+    run_as_repository_owner(
         host,
         "git init -qb main shop; cd shop; commit one; git tag -am v1 v1; commit two; commit three",
     );
 }
 
 fn checkout_follows_branch(host: &Host<'_>) {
-    create_origin(host);
+    create_origin_repository(host);
     LifeCycle {
         case: "branch",
         is_applied: "grep -x three /srv/shop/version && test -f /srv/shop/.git/shallow \
@@ -71,13 +71,13 @@ fn checkout_follows_branch(host: &Host<'_>) {
         pruning: Pruning::Keeps("a checkout may contain local changes and data"),
     }
     .verify(host);
-    run_as_owner(host, "cd shop; git reset -q --hard HEAD~; commit forced");
+    run_as_repository_owner(host, "cd shop; git reset -q --hard HEAD~; commit forced");
     host.assert_converged("clone-only");
     host.apply("branch");
     host.sh("grep -x forced /srv/shop/version");
     host.apply("tag");
     host.sh("grep -x one /srv/shop/version");
-    let commit = run_as_owner(host, "git -C shop rev-parse HEAD~");
+    let commit = run_as_repository_owner(host, "git -C shop rev-parse HEAD~");
     let program = host.program("commit").with_env_var("COMMIT", commit.trim());
     program.run(&["apply", "--detailed-exitcode"], 2);
     host.sh("grep -x two /srv/shop/version");
@@ -92,16 +92,16 @@ fn checkout_follows_branch(host: &Host<'_>) {
 }
 
 fn checkout_keeps_local_changes(host: &Host<'_>) {
-    create_origin(host);
+    create_origin_repository(host);
     host.sh("mkdir /srv/shop && touch /srv/shop/data");
     host.assert_apply_fails("branch", "the directory has other content");
     host.sh("rm -r /srv/shop");
     host.apply("branch");
-    run_as_owner(host, "echo edited >/srv/shop/version; cd shop; touch new; commit four");
+    run_as_repository_owner(host, "echo edited >/srv/shop/version; cd shop; touch new; commit four");
     host.assert_plan_fails("branch", "version has local changes");
-    run_as_owner(host, "cd /srv/shop; commit local");
+    run_as_repository_owner(host, "cd /srv/shop; commit local");
     host.assert_apply_fails("branch", "exists only on this host");
-    run_as_owner(
+    run_as_repository_owner(
         host,
         "cd /srv/shop; git reset -q --hard HEAD~; echo mine | tee new untracked",
     );
@@ -112,7 +112,7 @@ fn checkout_keeps_local_changes(host: &Host<'_>) {
 }
 
 /// Perl script that serves the files in `/srv/origin` over HTTP. It requires the login `robot:s3cr3t-t0ken`.
-const HTTP_SERVER: &str = r#"use IO::Socket::INET;
+const HTTP_SERVER_SCRIPT: &str = r#"use IO::Socket::INET;
 my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1:8000", Listen => 9, ReuseAddr => 1);
 while (my $client = $server->accept) {
     my $head = do { local $/ = "\r\n\r\n"; <$client> };
@@ -123,11 +123,11 @@ while (my $client = $server->accept) {
 }"#;
 
 fn checkout_authenticates_with_token_or_key(host: &Host<'_>) {
-    create_origin(host);
+    create_origin_repository(host);
     host.sh(&format!(
-        "cat >/srv/server.pl <<'END'\n{HTTP_SERVER}\nEND\nsystemd-run -q perl /srv/server.pl"
+        "cat >/srv/server.pl <<'END'\n{HTTP_SERVER_SCRIPT}\nEND\nsystemd-run -q perl /srv/server.pl"
     ));
-    run_as_owner(
+    run_as_repository_owner(
         host,
         "git -C shop update-server-info; git init -qb main parent; cd parent
          git -c protocol.file.allow=always submodule -q add ../shop; commit parent",
@@ -151,7 +151,7 @@ fn checkout_authenticates_with_token_or_key(host: &Host<'_>) {
     let program = host.program("key").with_env_var("KEY", key.trim_end());
     program.run(&["apply"], 0);
     host.sh("grep -x three /srv/key/shop/version");
-    run_as_owner(
+    run_as_repository_owner(
         host,
         "cd shop; commit four; cd ../parent; git -C shop pull -q; commit next",
     );

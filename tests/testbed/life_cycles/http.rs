@@ -78,7 +78,7 @@ fn request_life_cycle(host: &Host<'_>) {
 
 fn request_sends_header_and_login(host: &Host<'_>) {
     start_server(host);
-    let with_password = |password| host.with_variable("HTTP_PASSWORD", password);
+    let with_password = |password| host.with_env_var("HTTP_PASSWORD", password);
     with_password("correct-horse").assert_converged("login");
     with_password("wrong-horse").assert_apply_fails("login", "got status 401");
     with_password("correct-horse").assert_apply_fails("login-without-header", "got status 400");

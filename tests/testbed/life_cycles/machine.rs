@@ -226,9 +226,9 @@ for name in first second; do
 done";
 
 /// Guard that detaches the loop devices when dropped, because they would otherwise outlive the test host.
-struct LoopDevices<'h>(&'h Host<'h>);
+struct LoopDeviceGuard<'h>(&'h Host<'h>);
 
-impl Drop for LoopDevices<'_> {
+impl Drop for LoopDeviceGuard<'_> {
     fn drop(&mut self) {
         self.0
             .succeeds("losetup --detach /dev/first; losetup --detach /dev/second");
@@ -236,7 +236,7 @@ impl Drop for LoopDevices<'_> {
 }
 
 fn lvm_life_cycle(host: &Host<'_>) {
-    let _devices = LoopDevices(host);
+    let _devices = LoopDeviceGuard(host);
     host.sh(PREPARE_LVM);
     LifeCycle {
         case: "disk",

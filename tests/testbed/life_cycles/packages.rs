@@ -50,7 +50,7 @@ publish() (
 "#;
 
 /// Removes the test packages and the state of mesos-iac, recreates the test apt repository, and runs `script`.
-fn reset_and_run(host: &Host<'_>, script: &str) {
+fn reset_packages_and_run(host: &Host<'_>, script: &str) {
     host.sh(&format!(
         "{SHELL_FUNCTIONS}
         dpkg --purge --force-all app web local asks library extra web-extra rival >/dev/null 2>&1
@@ -74,7 +74,7 @@ fn package_check_script(packages: &str) -> String {
 }
 
 fn latest_version_life_cycle(host: &Host<'_>) {
-    reset_and_run(host, "");
+    reset_packages_and_run(host, "");
     let plan = host.program("latest").run(&["plan"], 0);
     plan.assert_output_contains("web-extra 1");
     LifeCycle {
@@ -92,7 +92,7 @@ fn latest_version_life_cycle(host: &Host<'_>) {
 }
 
 fn hold_life_cycle(host: &Host<'_>) {
-    reset_and_run(host, "");
+    reset_packages_and_run(host, "");
     LifeCycle {
         case: "held-1",
         is_applied: &package_check_script("hi app 1"),
@@ -109,7 +109,7 @@ fn hold_life_cycle(host: &Host<'_>) {
 }
 
 fn package_file_life_cycle(host: &Host<'_>) {
-    reset_and_run(host, "");
+    reset_packages_and_run(host, "");
     host.assert_plan_fails("wrong-file", "it contains local 1; expected other");
     host.program("file")
         .run(&["plan"], 0)
@@ -143,7 +143,7 @@ fn package_file_life_cycle(host: &Host<'_>) {
 }
 
 fn upgrade_life_cycle(host: &Host<'_>) {
-    reset_and_run(
+    reset_packages_and_run(
         host,
         "dpkg -i /srv/own/app_2.deb /srv/own/web_1.deb /srv/own/extra_1.deb; deb app 3 ''; publish",
     );
@@ -195,7 +195,7 @@ fn diversion_life_cycle(host: &Host<'_>) {
 }
 
 fn debconf_life_cycle(host: &Host<'_>) {
-    reset_and_run(host, "");
+    reset_packages_and_run(host, "");
     LifeCycle {
         case: "answers",
         is_applied: "test \"$(printf 'get later/%s\\n' on some password | debconf-communicate | paste -sd/)\" = '0 true/0 a, b/0 hunter2 #x'",

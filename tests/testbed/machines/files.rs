@@ -5,7 +5,7 @@ use crate::support::{assert_snapshot, repository};
 
 /// Returns a project in which `launch --write-only` has written the files for `provider`. The symbolic link `out` in
 /// the project points to the output directory.
-fn project_with_files(provider: &str, image: &str) -> Project {
+fn project_with_generated_files(provider: &str, image: &str) -> Project {
     let project = Project::new();
     let options = format!("--inputs $TESTS/sizes.toml --set machine.provider={provider} --set machine.image={image}");
     project
@@ -13,7 +13,7 @@ fn project_with_files(provider: &str, image: &str) -> Project {
             "fleet launch --write-only {options} && ln -s .machines/fleet/providers/{provider} out"
         ))
         .expect(0);
-    project.assert_private();
+    project.assert_machines_directory_is_private();
     project
 }
 
@@ -23,7 +23,7 @@ fn cloud_files_match_snapshots() {
         ("heat", "debian-12", "out/template.json"),
         ("aws", "ami-0123", "out/main.tf.json"),
     ] {
-        let project = project_with_files(provider, image);
+        let project = project_with_generated_files(provider, image);
         let text = project
             .read(file)
             .replace(&project.read(".machines/fleet/machines.id"), "[id]");
@@ -59,7 +59,7 @@ fn each_host_gets_its_own_image_and_login() {
 
 #[test]
 fn heat_accepts_examples_and_rejects_wrong_fields() {
-    let project = project_with_files("heat", "debian-12");
+    let project = project_with_generated_files("heat", "debian-12");
     let files = std::fs::read_dir(repository().join("examples")).unwrap();
     let names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
     let examples: Vec<String> = names
@@ -91,7 +91,7 @@ fn heat_accepts_examples_and_rejects_wrong_fields() {
 
 #[test]
 fn cloud_init_accepts_generated_seeds() {
-    let project = project_with_files("static", "debian-12");
+    let project = project_with_generated_files("static", "debian-12");
     let cloud_init = format!(
         "PYTHONPATH={0}/lib/python3/dist-packages /usr/bin/python3 {0}/bin/cloud-init",
         installed_tool_path("cloud-init/usr").display()
@@ -120,7 +120,7 @@ fn cloud_init_accepts_generated_seeds() {
 
 #[test]
 fn ksvalidator_accepts_generated_kickstart_files() {
-    let project = project_with_files("kickstart", "http://198.18.0.1/rocky/9");
+    let project = project_with_generated_files("kickstart", "http://198.18.0.1/rocky/9");
     for version in ["RHEL7", "RHEL9"] {
         project
             .sh(&format!("ksvalidator -v {version} out/hosts/*/ks.cfg"))
@@ -136,7 +136,7 @@ fn ksvalidator_accepts_generated_kickstart_files() {
 #[test]
 #[ignore = "needs `tools.sh --aws`, which downloads 300 MB"]
 fn aws_provider_accepts_generated_json() {
-    let project = project_with_files("aws", "ami-0123");
+    let project = project_with_generated_files("aws", "ami-0123");
     let plugins = installed_tool_path("terraform-provider-aws/plugins");
     project
         .sh(&format!("terraform -chdir=out init -plugin-dir={}", plugins.display()))

@@ -72,7 +72,7 @@ fn seeded_key_is_valid_only_for_first_login() {
         project
             .sh(&format!("$ON_HOST sh -c '{restore}' <.machines/fleet/seeds/first/key"))
             .expect(0);
-        project.run_and_expect(&format!("{run} -- true"), 5, &seeded_fingerprint(project));
+        project.run_and_expect(&format!("{run} -- true"), 5, &seeded_host_key_fingerprint(project));
         project.run_and_expect(&format!("{run} --transport openssh -- true"), 5, "cannot verify first");
         project.run_and_expect(launch, 5, "find out why the host key changed");
     });
@@ -95,7 +95,7 @@ fn run_cloud_init(project: &Project) {
     project.sh(&script).expect(0);
 }
 
-fn seeded_fingerprint(project: &Project) -> String {
+fn seeded_host_key_fingerprint(project: &Project) -> String {
     let listed = project
         .sh("ssh-keygen -lf .machines/fleet/seeds/first/key")
         .expect(0)
@@ -129,7 +129,7 @@ fn launch_continues_after_a_kill_at_each_step() {
                 );
 
                 project.run_and_expect(&format!("{launch} --wait 30s"), 0, "first  ready");
-                let seeded = seeded_fingerprint(project);
+                let seeded = seeded_host_key_fingerprint(project);
                 assert!(!records().contains(&seeded) && seeds.insert(seeded), "step {step}");
                 project
                     .sh("fleet run --inputs in.toml -- sh -c '! ls /etc/ssh/mesos-iac*'")

@@ -51,7 +51,7 @@ fn terraform_launches_and_terminates_five_hosts() {
     let launch = "fleet launch --set machine.provider=terraform --wait 1m";
     let launched = project.sh(&format!("{launch} --yes")).expect(0).stdout;
     assert_eq!(launched.matches("  ready at ").count(), 5, "{launched}");
-    project.assert_private();
+    project.assert_machines_directory_is_private();
     project.run_and_expect(LIST_LEFTOVERS, 0, "mounts\nnamespaces\ncgroups\nprocesses\nfiles\n");
 
     project.run_and_expect("fleet apply", 1, "add `--lab`");

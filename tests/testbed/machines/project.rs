@@ -1,6 +1,6 @@
 //! Test fixture that simulates the working directory from which a user runs `launch`.
 
-use crate::support::{ProgramOutput, example, repository};
+use crate::support::{ProgramOutput, example_program_path, repository};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
@@ -34,7 +34,7 @@ impl Project {
         project
             .sh("mkdir .ssh bin && ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
             .expect(0);
-        std::os::unix::fs::symlink(example("testbed_machines"), project.path("bin/fleet")).unwrap();
+        std::os::unix::fs::symlink(example_program_path("testbed_machines"), project.path("bin/fleet")).unwrap();
         project
     }
 
@@ -57,7 +57,7 @@ impl Project {
         let inherited = std::env::var_os("PATH").unwrap();
         let own = [
             self.path("bin"),
-            example(""),
+            example_program_path(""),
             installed_tool_path("python/bin"),
             installed_tool_path("opentofu/bin"),
         ];
@@ -99,7 +99,7 @@ impl Project {
 
     /// Asserts that only the owner has access to the `.machines` directory and its files.
     #[track_caller]
-    pub(crate) fn assert_private(&self) {
+    pub(crate) fn assert_machines_directory_is_private(&self) {
         assert_eq!(self.sh("find .machines ! -type l -perm /077").expect(0).stdout, "");
     }
 }

@@ -1,7 +1,7 @@
 use crate::Test;
 use crate::bed::eventually;
 use crate::host::Host;
-use crate::program::{Program, Running};
+use crate::program::{Program, RunningProgram};
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
@@ -47,7 +47,7 @@ fn program_for_both_peers<'b>(host: &Host<'b>, case: &str) -> Program<'b> {
 }
 
 /// Starts a run, and blocks until `consumer` is waiting for the token of `producer`.
-fn start_run_that_awaits_token(producer: &Host<'_>, consumer: &Host<'_>, words: &[&str]) -> Running {
+fn start_run_that_awaits_token(producer: &Host<'_>, consumer: &Host<'_>, words: &[&str]) -> RunningProgram {
     producer.sh("touch /run/gate");
     let running = program_for_both_peers(producer, "gated").start(words);
     eventually("the consumer waits", TIME_LIMIT, || {
@@ -140,7 +140,7 @@ fn fail_fast_stops_the_other_host(host: &Host<'_>) {
     let [first, second] = prepare_peers(host);
     let running = start_run_that_awaits_token(&first, &second, &["apply", "--fail-fast", "--format=json"]);
     first.sh("kill -9 $(cat /run/agent); rm /run/gate");
-    let report = running.wait().expect(5).report();
+    let report = running.wait().expect(5).parse_report();
     // The first host failed before it sent its token. Without `--fail-fast`, the second host would continue, and skip
     // the file that needs the token. With the option, that host must stop and report its remaining resources as
     // `NotReached`.

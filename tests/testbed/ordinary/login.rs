@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 #[path = "../../sshd/agent.rs"]
 mod agent;
 
-use agent::Agent;
+use agent::SshAgent;
 
 pub(crate) const TESTS: &[Test] = &[
     (
@@ -64,10 +64,10 @@ fn create_key_directory(host: &Host<'_>, name: &str) -> PathBuf {
 
 fn encrypted_identity_uses_ssh_agent(host: &Host<'_>) {
     let directory = create_key_directory(host, "encrypted");
-    let agent = Agent::start(&directory);
-    agent.add_key(Path::new(host.bed.key()));
+    let agent = SshAgent::start(&directory);
+    agent.add_key(Path::new(host.bed.private_key_path()));
     let key = directory.join("key");
-    std::fs::copy(host.bed.key(), &key).unwrap();
+    std::fs::copy(host.bed.private_key_path(), &key).unwrap();
     run_ssh_keygen(&["-p", "-P", "", "-N", "a passphrase"], &key);
     let mut program = host.program("notice");
     program.identity = key;
@@ -84,7 +84,7 @@ fn encrypted_identity_uses_ssh_agent(host: &Host<'_>) {
 
 fn identity_excludes_other_ssh_agent_keys(host: &Host<'_>) {
     let directory = create_key_directory(host, "others");
-    let agent = Agent::start(&directory);
+    let agent = SshAgent::start(&directory);
     for number in 0..7 {
         let key = directory.join(number.to_string());
         run_ssh_keygen(&["-t", "ed25519", "-N", ""], &key);
@@ -97,7 +97,7 @@ fn identity_excludes_other_ssh_agent_keys(host: &Host<'_>) {
         program.run(&["run", "--transport", transport, "--", "true"], 0);
     }
     // The login must fail if `--identity` selects a wrong key, even though the SSH agent holds the right one.
-    agent.add_key(Path::new(host.bed.key()));
+    agent.add_key(Path::new(host.bed.private_key_path()));
     program.identity = directory.join("0");
     for transport in TRANSPORTS {
         program.run(&["run", "--transport", transport, "--", "true"], 5);
@@ -122,34 +122,34 @@ fn run_survives_shell_idle_timeout(host: &Host<'_>) {
 }
 
 /// Creates a user who logs in with the SSH key of the testbed, and who must enter [`PASSWORD`] to use `sudo`.
-fn add_admin(host: &Host<'_>, name: &str) {
+fn create_sudo_user(host: &Host<'_>, name: &str) {
     host.sh(&format!(
         "useradd -m -G sudo {name} && printf '%s\\n' '{name}:{PASSWORD}' | chpasswd && \
          cp -r /root/.ssh /home/{name} && chown -R {name} /home/{name}"
     ));
 }
 
-fn with_password<'b>(program: Program<'b>, password: &str) -> Program<'b> {
+fn with_sudo_password<'b>(program: Program<'b>, password: &str) -> Program<'b> {
     program
         .with_env_var("PASSWORD", password)
         .with_options(["--sudo-password-from", "env:PASSWORD"])
 }
 
 fn sudo_password_reaches_only_sudo(host: &Host<'_>) {
-    add_admin(host, "anna");
+    create_sudo_user(host, "anna");
     // Make `sudo` log the arguments and input of its commands, so that the test can search the logs for the password.
     host.sh("echo 'Defaults log_input, !compress_io, logfile=/var/log/sudo.log' >/etc/sudoers.d/log");
     for transport in TRANSPORTS {
         host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
         let program = host.program("notice").with_transport((transport, "anna"));
         program.run(&["plan"], 5).assert_output_contains("--ask-sudo-password");
-        let ran =
-            with_password(program.clone(), PASSWORD).run(&["apply", "--confirm", "60s", "-vvv", "--format", "json"], 0);
+        let ran = with_sudo_password(program.clone(), PASSWORD)
+            .run(&["apply", "--confirm", "60s", "-vvv", "--format", "json"], 0);
         ran.assert_output_contains("agent_uploaded")
             .assert_output_contains("host_confirmed");
         assert!(!(ran.stdout + &ran.stderr).contains("$horse"));
         assert!(host.succeeds("test -f /etc/notice"));
-        let file = format!("file:{}", host.bed.write("password", format!("{PASSWORD}\n")));
+        let file = format!("file:{}", host.bed.write_temp_file("password", format!("{PASSWORD}\n")));
         let ran = program.run(
             &[
                 "run",
@@ -165,7 +165,7 @@ fn sudo_password_reaches_only_sudo(host: &Host<'_>) {
         assert_eq!(ran.stdout, "login  0\nlogin  error\n");
         // Passing a password must also work for users that need no `sudo` password.
         for user in ["deploy", "root"] {
-            let program = with_password(host.program("notice").with_transport((transport, user)), PASSWORD);
+            let program = with_sudo_password(host.program("notice").with_transport((transport, user)), PASSWORD);
             assert!(
                 program
                     .run_and_parse_report(&["plan"], 0)
@@ -180,12 +180,12 @@ fn sudo_password_reaches_only_sudo(host: &Host<'_>) {
 }
 
 fn wrong_sudo_password_is_explained(host: &Host<'_>) {
-    add_admin(host, "bert");
+    create_sudo_user(host, "bert");
     for (transport, tries) in TRANSPORTS.into_iter().zip([3, 1]) {
         host.sh(&format!(
             "echo 'Defaults:bert passwd_tries={tries}' >/etc/sudoers.d/tries"
         ));
-        let program = with_password(host.program("notice").with_transport((transport, "bert")), "wrong");
+        let program = with_sudo_password(host.program("notice").with_transport((transport, "bert")), "wrong");
         program
             .run(&["apply"], 5)
             .assert_output_contains("sudo on login rejected the password");
@@ -193,7 +193,7 @@ fn wrong_sudo_password_is_explained(host: &Host<'_>) {
     let program = host.program("notice").with_options(["--user", "bert"]);
     let ran = program.run(&["plan", "--sudo-password-from", PASSWORD], 1);
     assert!(!ran.assert_output_contains("env:NAME").stderr.contains("horse"));
-    let program = with_password(program, PASSWORD);
+    let program = with_sudo_password(program, PASSWORD);
     host.sh("gpasswd -d bert sudo");
     program
         .run(&["plan"], 5)
@@ -212,7 +212,7 @@ fn doas_is_used_if_sudo_is_unavailable(host: &Host<'_>) {
         .assert_output_contains("deploy");
 
     host.sh("mv /usr/bin/sudo /root && echo 'permit deploy as root' >>/etc/doas.conf");
-    let allowed = with_password(program("openssh", "nosudo"), PASSWORD)
+    let allowed = with_sudo_password(program("openssh", "nosudo"), PASSWORD)
         .start(&["run", "--", "printenv", "DOAS_USER"])
         .wait();
     let denied = program("libssh2", "deploy").start(&["plan"]).wait();
@@ -225,12 +225,12 @@ fn doas_is_used_if_sudo_is_unavailable(host: &Host<'_>) {
 fn login_uses_jump_host_from_ssh_config(host: &Host<'_>) {
     let home = create_key_directory(host, "home");
     create_key_directory(host, "home/.ssh");
-    let (address, key) = (host.bed.address(host.name), host.bed.key());
+    let (address, key) = (host.bed.address(host.name), host.bed.private_key_path());
     let config = format!(
         "IdentityFile {key}\nHost {address}\nHostName 127.0.0.1\nUser deploy\nProxyJump nosudo@gate\n\
          Host gate\nHostName {address}\n"
     );
-    host.bed.write("home/.ssh/config", config);
+    host.bed.write_temp_file("home/.ssh/config", config);
     let program = host.program("notice").with_env_var("HOME", home.to_str().unwrap());
     program
         .run(&["plan"], 5)
@@ -262,7 +262,7 @@ fn login_uses_jump_host_from_ssh_config(host: &Host<'_>) {
 /// Runs the program inside the test host, because with `connect = 'local'` the program modifies the machine that it
 /// runs on.
 fn local_run_reads_password_without_echo(host: &Host<'_>) {
-    add_admin(host, "carl");
+    create_sudo_user(host, "carl");
     let stripped = host.bed.path("stripped");
     assert!(
         Command::new("strip")

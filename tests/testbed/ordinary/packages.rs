@@ -130,15 +130,19 @@ $| = 1; print "locked\n"; close STDOUT;
 select(undef, undef, undef, 0.05) until (-s "/run/refusals") >= 2' </dev/null 2>/dev/null &) | grep -q locked"#;
     // This wrapper appends one byte to `/run/refusals` each time apt-get fails to get the lock. The Perl script above
     // releases the lock after two failures.
-    const COUNTING_APT_GET: &str = r#"#!/bin/sh
+    const APT_GET_COUNTING_LOCK_FAILURES: &str = r#"#!/bin/sh
 /usr/bin/apt-get.real "$@" 2>/run/apt-errors
 status=$?
 if grep -q 'Could not get lock' /run/apt-errors; then echo >>/run/refusals; fi
 cat /run/apt-errors >&2
 exit $status"#;
     ensure_repository(host).sh("mv /usr/bin/apt-get /usr/bin/apt-get.real");
-    host.bed
-        .write_file(host.name, "/usr/bin/apt-get", "0755", COUNTING_APT_GET.as_bytes());
+    host.bed.write_file(
+        host.name,
+        "/usr/bin/apt-get",
+        "0755",
+        APT_GET_COUNTING_LOCK_FAILURES.as_bytes(),
+    );
     let results = ["locked", "removed_while_locked"].map(|case| {
         host.sh(&format!(": >/run/refusals; {HOLD_APT_LOCK}"));
         let ran = host.program(case).start(&["apply", "--detailed-exitcode"]).wait();

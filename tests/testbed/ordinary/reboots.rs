@@ -71,7 +71,7 @@ fn rolling_update_continues_after_reboot(host: &Host<'_>) {
     let modified = |node: &Host<'_>, path| node.sh(&format!("date -r {path} +%s%N")).trim().parse::<u64>().unwrap();
     assert!(modified(host, "/etc/boots") <= modified(balancer, "/etc/state-of-node-1"));
     assert_eq!(balancer.sh("cat /etc/state-of-node-1"), "ready");
-    let report = ran.report();
+    let report = ran.parse_report();
     for ((node, old), changes) in host.all_in_area().iter().zip(&before).zip([1, 3]) {
         let new = boot_id(node);
         assert!(new != *old && !ran.stdout.contains(old));

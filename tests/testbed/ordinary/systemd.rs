@@ -214,7 +214,7 @@ fn socket_of_disabled_service_is_stopped(host: &Host<'_>) {
 }
 
 /// Installs a service, and enables a timer that starts the service immediately.
-fn install_with_timer(host: &Host<'_>, name: &str) {
+fn install_service_with_timer(host: &Host<'_>, name: &str) {
     install_packaged_unit(
         host,
         &format!("{name}.service"),
@@ -228,7 +228,7 @@ fn install_with_timer(host: &Host<'_>, name: &str) {
 }
 
 fn timer_of_disabled_service_is_stopped(host: &Host<'_>) {
-    install_with_timer(host, "timed");
+    install_service_with_timer(host, "timed");
     host.apply("timed-off");
     assert!(!host.succeeds("systemctl is-active timed timed.timer || systemctl is-enabled timed.timer"));
 }
@@ -296,7 +296,7 @@ fn error_quotes_the_invalid_calendar_event(host: &Host<'_>) {
 }
 
 fn units_are_as_declared_after_reboot(host: &Host<'_>) {
-    install_with_timer(host, "boot-timed");
+    install_service_with_timer(host, "boot-timed");
     let text = "[Service]\\nExecStart=/bin/sleep 1000\\n[Install]\\nWantedBy=multi-user.target\\n";
     install_packaged_unit(host, "boot-runtime.service", text);
     host.sh(&format!(

@@ -4,7 +4,7 @@
 use crate::Test;
 use crate::bed::eventually;
 use crate::example::{
-    TIME_LIMIT, assert_converged, connect, enter_network, release_of, repeat_during, send_and_read_reply,
+    TIME_LIMIT, assert_converged, connect, enter_network_namespace, release_of, repeat_during, send_and_read_reply,
 };
 use crate::host::Host;
 use crate::program::Program;
@@ -35,16 +35,17 @@ const SLOW_START_SCRIPT: &str = r"mkdir -p /etc/systemd/system/app.service.d && 
 const SESSIONS_COLUMN: usize = 4;
 const STATUS_COLUMN: usize = 17;
 
-struct Site<'b> {
+struct LoadBalancedSite<'b> {
     balancer: Host<'b>,
     apps: Vec<Host<'b>>,
     stats_socket: String,
 }
 
-impl<'b> Site<'b> {
-    /// Creates a `Site` for the balancer and its app hosts. Installs release 1 if any app is not yet serving requests.
+impl<'b> LoadBalancedSite<'b> {
+    /// Creates a `LoadBalancedSite` for the balancer and its app hosts. Installs release 1 if any app is not yet
+    /// serving requests.
     fn new(balancer: &Host<'b>) -> Self {
-        enter_network(balancer);
+        enter_network_namespace(balancer);
         let site = Self {
             balancer: balancer.clone(),
             apps: balancer.all_in_area().split_off(1),
@@ -53,7 +54,7 @@ impl<'b> Site<'b> {
                 balancer.bed.init_pid(balancer.name)
             ),
         };
-        if site.releases().contains(&None) || !site.unavailable_apps().is_empty() {
+        if site.served_releases().contains(&None) || !site.unavailable_apps().is_empty() {
             for app in &site.apps {
                 app.sh(SLOW_START_SCRIPT);
             }
@@ -107,7 +108,7 @@ impl<'b> Site<'b> {
         eventually("a new worker", TIME_LIMIT, || worker() != old);
     }
 
-    fn releases(&self) -> Vec<Option<String>> {
+    fn served_releases(&self) -> Vec<Option<String>> {
         self.apps.iter().map(release_of).collect()
     }
 
@@ -121,7 +122,7 @@ impl<'b> Site<'b> {
 
     #[track_caller]
     fn assert_serves(&self, release: &str) {
-        assert_eq!(self.releases(), vec![Some(release.to_owned()); 4]);
+        assert_eq!(self.served_releases(), vec![Some(release.to_owned()); 4]);
         assert_eq!(self.unavailable_apps(), BTreeSet::new());
     }
 
@@ -171,7 +172,7 @@ fn finish_request(stream: TcpStream) {
 }
 
 fn no_request_fails_during_a_release(balancer: &Host<'_>) {
-    let site = Site::new(balancer);
+    let site = LoadBalancedSite::new(balancer);
     site.run_under_load(2, || {
         // The balancer must drain `app-3`, even though `--limit` excludes the balancer from the run.
         site.program("2").run(&["apply", "--limit", "app-3"], 0);
@@ -182,13 +183,13 @@ fn no_request_fails_during_a_release(balancer: &Host<'_>) {
 }
 
 fn broken_release_stops_at_first_host(balancer: &Host<'_>) {
-    let site = Site::new(balancer);
-    let mut expected = site.releases();
+    let site = LoadBalancedSite::new(balancer);
+    let mut expected = site.served_releases();
     expected[0] = None;
     site.run_under_load(1, || {
         for _ in 0..2 {
             site.apply_broken_release();
-            assert_eq!(site.releases(), expected);
+            assert_eq!(site.served_releases(), expected);
             assert_eq!(site.statistics_column(STATUS_COLUMN), ["MAINT", "UP", "UP", "UP"]);
         }
     });
@@ -199,7 +200,7 @@ fn broken_release_stops_at_first_host(balancer: &Host<'_>) {
 }
 
 fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
-    let site = Site::new(balancer);
+    let site = LoadBalancedSite::new(balancer);
     let requests: Vec<_> = (0..8).map(|_| site.start_request()).collect();
     eventually("a session on the first app", TIME_LIMIT, || {
         site.statistics_column(SESSIONS_COLUMN)[0] != "0"
@@ -234,7 +235,7 @@ fn drain_survives_reload_and_restart(balancer: &Host<'_>) {
 /// limit. Set the environment variable `KILL_SEED` to choose different moments.
 fn killed_updates_keep_enough_apps_available(balancer: &Host<'_>) {
     const KILLS_PER_BATCH_SIZE: u32 = 25;
-    let site = Site::new(balancer);
+    let site = LoadBalancedSite::new(balancer);
     let seed = std::env::var("KILL_SEED").unwrap_or_else(|_| "1".to_owned());
     let mut delays = (0_u32..).map(|index| BuildHasherDefault::<DefaultHasher>::new().hash_one((&seed, index)));
     for (limit, setting) in [(1, "demo.batch_percent=25"), (2, "demo.batch_percent=50")] {
@@ -279,7 +280,7 @@ fn killed_updates_keep_enough_apps_available(balancer: &Host<'_>) {
 
 /// A series of releases. Each release is applied repeatedly until one run finishes without being killed.
 struct ReleaseSeries<'s> {
-    site: &'s Site<'s>,
+    site: &'s LoadBalancedSite<'s>,
     setting: &'s str,
     release: usize,
     locked_runs: u32,
@@ -311,7 +312,7 @@ impl ReleaseSeries<'_> {
         }
         // This run may have found a host locked, which is not an error. After an earlier run was killed, its agents
         // keep their locks until they finish their current step.
-        if HOSTS.iter().all(|host| ran.report().result(host) != "locked") {
+        if HOSTS.iter().all(|host| ran.parse_report().result(host) != "locked") {
             ran.expect(0);
             self.site.assert_serves(&self.release.to_string());
             self.release += 1;

@@ -17,7 +17,7 @@ pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(120);
 pub(crate) fn build_example_program<'b>(host: &Host<'b>, example: &str, names: &[&str]) -> Program<'b> {
     let table = |(name, host): (_, Host<'_>)| format!("[host.{name}]\naddress = \"{}\"\n", host.bed.address(host.name));
     let inputs: String = names.iter().zip(host.all_in_area()).map(table).collect();
-    let inputs = host.bed.write(&format!("{example}.toml"), inputs);
+    let inputs = host.bed.write_temp_file(&format!("{example}.toml"), inputs);
     Program::new(host.bed, &crate::areas::build_stripped_program(example).unwrap()).with_options(["--inputs", &inputs])
 }
 
@@ -45,12 +45,12 @@ pub(crate) fn assert_converged(program: &Program<'_>) {
 }
 
 /// Moves this thread, and the threads that it starts later, to the network namespace of a host.
-pub(crate) fn enter_network(host: &Host<'_>) {
+pub(crate) fn enter_network_namespace(host: &Host<'_>) {
     let namespace = std::fs::File::open(format!("/proc/{}/ns/net", host.bed.init_pid(host.name))).unwrap();
     move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
 }
 
-/// Connects to a port of a host. The thread must have called [`enter_network`].
+/// Connects to a port of a host. The thread must have called [`enter_network_namespace`].
 pub(crate) fn connect(host: &Host<'_>, port: u16) -> io::Result<TcpStream> {
     let stream = TcpStream::connect((host.bed.address(host.name), port))?;
     stream.set_read_timeout(Some(Duration::from_secs(30)))?;

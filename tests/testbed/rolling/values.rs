@@ -4,7 +4,7 @@
 use crate::Test;
 use crate::bed::eventually;
 use crate::example::{
-    TIME_LIMIT, assert_converged, build_example_program, enter_network, install_fake_dependencies, release_of,
+    TIME_LIMIT, assert_converged, build_example_program, enter_network_namespace, install_fake_dependencies, release_of,
 };
 use crate::host::Host;
 
@@ -26,7 +26,7 @@ fn clear_state_of_all_hosts<'b>(host: &Host<'b>) -> Vec<Host<'b>> {
     host.all_in_area()
 }
 
-fn query(host: &Host<'_>, sql: &str) -> String {
+fn run_sql(host: &Host<'_>, sql: &str) -> String {
     host.sh(&format!("runuser -u postgres -- psql -Atc \"{sql}\""))
         .trim()
         .to_owned()
@@ -87,21 +87,21 @@ fn row_reaches_postgresql_replica(primary: &Host<'_>) {
     let program = build_example_program(primary, "postgresql_replica", &["db-1", "db-2"]);
     program.run(&["plan", "--detailed-exitcode"], 2);
     program.start(&["apply"]).wait_at_most(4 * TIME_LIMIT).expect(0);
-    query(primary, "CREATE TABLE items AS SELECT 'teapot' AS name");
+    run_sql(primary, "CREATE TABLE items AS SELECT 'teapot' AS name");
     eventually("replication", TIME_LIMIT, || {
-        query(replica, "SELECT to_regclass('items')") == "items"
+        run_sql(replica, "SELECT to_regclass('items')") == "items"
     });
     assert_eq!(
-        query(replica, "SELECT name, pg_is_in_recovery() FROM items"),
+        run_sql(replica, "SELECT name, pg_is_in_recovery() FROM items"),
         "teapot|t"
     );
-    assert!(query(replica, "SELECT conninfo FROM pg_stat_wal_receiver").contains("sslmode=verify-ca"));
+    assert!(run_sql(replica, "SELECT conninfo FROM pg_stat_wal_receiver").contains("sslmode=verify-ca"));
     assert_converged(&program);
 }
 
 fn migration_runs_once_before_apps(database: &Host<'_>) {
     let apps = &clear_state_of_all_hosts(database)[1..];
-    enter_network(database);
+    enter_network_namespace(database);
     let expect_release = |release| {
         for app in apps {
             eventually("the release", TIME_LIMIT, || {
@@ -109,7 +109,7 @@ fn migration_runs_once_before_apps(database: &Host<'_>) {
             });
             let started = app.sh("systemctl show --timestamp=us+utc -P ExecMainStartTimestamp app | cut -c 5-");
             let earlier = format!("SELECT count(*) FROM migrations WHERE at < '{started}'");
-            assert_eq!(query(database, &earlier), release);
+            assert_eq!(run_sql(database, &earlier), release);
         }
     };
     let program = build_example_program(database, "schema_migration", &["db", "app-1", "app-2"]);
@@ -117,11 +117,11 @@ fn migration_runs_once_before_apps(database: &Host<'_>) {
     expect_release("1");
 
     let program = program.with_options(["--set", "orders.release=2"]);
-    query(database, "ALTER TABLE orders ADD COLUMN quantity text");
+    run_sql(database, "ALTER TABLE orders ADD COLUMN quantity text");
     program.run(&["apply"], 4).assert_output_contains("already exists");
     expect_release("1");
 
-    query(database, "ALTER TABLE orders DROP COLUMN quantity");
+    run_sql(database, "ALTER TABLE orders DROP COLUMN quantity");
     program.run(&["apply"], 0);
     // This check also proves that the migration is not repeated. A second migration would fail, because the new column
     // already exists.

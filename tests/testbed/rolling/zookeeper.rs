@@ -3,7 +3,8 @@
 use crate::Test;
 use crate::bed::eventually;
 use crate::example::{
-    TIME_LIMIT, assert_converged, build_example_program, connect, enter_network, repeat_during, send_and_read_reply,
+    TIME_LIMIT, assert_converged, build_example_program, connect, enter_network_namespace, repeat_during,
+    send_and_read_reply,
 };
 use crate::host::Host;
 use std::io::{self, Read as _, Write as _};
@@ -14,8 +15,8 @@ const HOSTS: [&str; 3] = ["zk-1", "zk-2", "zk-3"];
 pub(crate) const TESTS: &[Test] = &[("updates_lose_no_acknowledged_write", updates_lose_no_acknowledged_write)];
 
 /// Setting with Java options that make the JVM use less memory and start faster.
-const SMALL_JVM: &str = "ensemble.java_options=-Xmx48m -XX:+UseSerialGC -XX:TieredStopAtLevel=1";
-const BROKEN_JVM: &str = "ensemble.java_options=-XX:+NoSuchOption";
+const SMALL_JVM_SETTING: &str = "ensemble.java_options=-Xmx48m -XX:+UseSerialGC -XX:TieredStopAtLevel=1";
+const BROKEN_JVM_SETTING: &str = "ensemble.java_options=-XX:+NoSuchOption";
 
 /// A client session that speaks ZooKeeper's binary protocol.
 struct Session(TcpStream);
@@ -29,11 +30,11 @@ impl Session {
         let mut session = Self(connect(host, 2181)?);
         let (version_and_last_zxid, timeout_ms, id, password) =
             ([0; 12], 30_000_u32, [0; 8], with_length_prefix(&[0; 16]));
-        session.send(&[&version_and_last_zxid, &timeout_ms.to_be_bytes(), &id, &password])?;
+        session.send_and_receive(&[&version_and_last_zxid, &timeout_ms.to_be_bytes(), &id, &password])?;
         Ok(session)
     }
 
-    fn send(&mut self, fields: &[&[u8]]) -> io::Result<Vec<u8>> {
+    fn send_and_receive(&mut self, fields: &[&[u8]]) -> io::Result<Vec<u8>> {
         self.0.write_all(&with_length_prefix(&fields.concat()))?;
         let mut length = [0; 4];
         self.0.read_exact(&mut length)?;
@@ -43,8 +44,8 @@ impl Session {
     }
 
     /// Sends a request, and returns whether the server reports success.
-    fn call(&mut self, operation: u32, path: &str, arguments: &[u8]) -> bool {
-        let reply = self.send(&[
+    fn send_request(&mut self, operation: u32, path: &str, arguments: &[u8]) -> bool {
+        let reply = self.send_and_receive(&[
             &1_u32.to_be_bytes(),
             &operation.to_be_bytes(),
             &with_length_prefix(path.as_bytes()),
@@ -64,11 +65,11 @@ impl Session {
             with_length_prefix(b"anyone"),
             persistent,
         ];
-        self.call(Self::CREATE_OPCODE, path, &arguments.concat())
+        self.send_request(Self::CREATE_OPCODE, path, &arguments.concat())
     }
 
     fn exists(&mut self, path: &str) -> bool {
-        self.call(Self::EXISTS_OPCODE, path, &[0])
+        self.send_request(Self::EXISTS_OPCODE, path, &[0])
     }
 }
 
@@ -91,11 +92,11 @@ fn start_time(host: &Host<'_>) -> u64 {
 }
 
 fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
-    enter_network(host);
+    enter_network_namespace(host);
     let hosts = host.all_in_area();
     let program = build_example_program(host, "rolling_zookeeper", &HOSTS);
     program
-        .start(&["apply", "--set", SMALL_JVM])
+        .start(&["apply", "--set", SMALL_JVM_SETTING])
         .wait_at_most(4 * TIME_LIMIT)
         .expect(0);
     let serving = || {
@@ -124,7 +125,7 @@ fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
         });
     };
     let program = program.with_options(["--set", "ensemble.max_connections=70"]);
-    let working = program.clone().with_options(["--set", SMALL_JVM]);
+    let working = program.clone().with_options(["--set", SMALL_JVM_SETTING]);
     let roll_out = || {
         working.run(&["apply"], 0);
         eventually("the new setting", TIME_LIMIT, || {
@@ -148,7 +149,16 @@ fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
         );
         let before: Vec<_> = hosts.iter().map(start_time).collect();
         for _ in 0..2 {
-            program.run(&["apply", "--set", BROKEN_JVM, "--set", "ensemble.start_seconds=3"], 4);
+            program.run(
+                &[
+                    "apply",
+                    "--set",
+                    BROKEN_JVM_SETTING,
+                    "--set",
+                    "ensemble.start_seconds=3",
+                ],
+                4,
+            );
             let untouched = hosts.iter().filter(|host| before.contains(&start_time(host)));
             assert_eq!((untouched.count(), serving()), (2, 2));
             expect_writes();
@@ -159,7 +169,7 @@ fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
     let acknowledged = acknowledged.into_inner().unwrap();
     for host in &hosts {
         let mut session = Session::open(host).unwrap();
-        assert!(session.call(Session::SYNC_OPCODE, "/", &[]) && !session.exists("/never-written"));
+        assert!(session.send_request(Session::SYNC_OPCODE, "/", &[]) && !session.exists("/never-written"));
         let lost: Vec<_> = acknowledged.iter().filter(|path| !session.exists(path)).collect();
         assert!(lost.is_empty(), "{} lost {lost:?}", host.name);
     }

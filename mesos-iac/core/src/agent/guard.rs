@@ -13,14 +13,14 @@ use std::time::{Duration, Instant};
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Maximum number of attempts to revert the changes of a run.
-const MAX_ATTEMPTS: u32 = 5;
+const MAX_REVERT_ATTEMPTS: u32 = 5;
 
 /// Waits for a `--confirm` run to end, and then for the controller to confirm that run. Reverts the run if the
 /// confirmation does not arrive in time.
 ///
 /// # Errors
 /// The state cannot be read or written. The caller then retries.
-pub(crate) fn run_guard(machinery: &dyn Machinery) -> Result<(), String> {
+pub(crate) fn revert_unless_confirmed(machinery: &dyn Machinery) -> Result<(), String> {
     let Some(state) = machinery.state_directory() else {
         return Ok(());
     };
@@ -87,7 +87,7 @@ fn revert_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_b
         }
         let options = UndoOptions {
             is_boot,
-            tries: MAX_ATTEMPTS,
+            tries: MAX_REVERT_ATTEMPTS,
         };
         let messages = undo_log(&log, &*system, options, &mut |ledger| take_back(state, ledger));
         lines.splice(0..0, messages);

@@ -14,7 +14,7 @@ pub(crate) mod uploads;
 mod work;
 
 pub use frame::{Frame, FrameError, MOST_JSON, decode_header, encode};
-pub(crate) use guard::{revert_at_boot, run_guard};
+pub(crate) use guard::{revert_at_boot, revert_unless_confirmed};
 #[cfg(feature = "controller")]
 pub(crate) use handshake::unsupported_kinds;
 pub use handshake::{GREETING, PROTOCOL, kinds_digest, refuse};

@@ -126,7 +126,7 @@ mod tests {
     use super::*;
     use crate::model::{Diff, Shown};
 
-    fn new_report(state: &Path) -> PendingReports {
+    fn pending_reports(state: &Path) -> PendingReports {
         PendingReports::new(state, "anna@workstation")
     }
 
@@ -143,14 +143,14 @@ mod tests {
 
     fn read_earlier_reports(state: &Path) -> Vec<Event> {
         let mut events = Vec::new();
-        new_report(state).emit_earlier_reports(&mut |event| events.push(event));
+        pending_reports(state).emit_earlier_reports(&mut |event| events.push(event));
         events
     }
 
     #[test]
     fn shortens_long_reports() {
         let directory = tempfile::tempdir().unwrap();
-        let mut run = new_report(directory.path());
+        let mut run = pending_reports(directory.path());
         let text = "x".repeat(200_000);
         (0..30).for_each(|_| run.record(&change_event(&text)));
         run.record(&Event::Noted("kept".to_owned()));

@@ -1,8 +1,8 @@
 //! Transfer of files that are too large for a catalog. The agent requests these files during a run.
 //!
 //! The agent requests a file by sending a blob with the file's digest. The controller replies with blobs whose first
-//! byte is a tag: one `PART_TAG` blob for each part of the file, then one `END_TAG` blob. If the transfer failed, an
-//! error message follows `END_TAG`.
+//! byte is a tag: one `FILE_PART_TAG` blob for each part of the file, then one `FILE_END_TAG` blob. If the transfer
+//! failed, an error message follows `FILE_END_TAG`.
 
 use super::frame::{Frame, encode};
 use super::serve::{AnswerWriter, RESPONSE_TIMEOUT};
@@ -11,8 +11,8 @@ use std::io::{self, Write};
 use std::sync::mpsc::Receiver;
 use std::sync::{Mutex, PoisonError};
 
-pub(crate) const PART_TAG: u8 = b'P';
-pub(crate) const END_TAG: u8 = b'E';
+pub(crate) const FILE_PART_TAG: u8 = b'P';
+pub(crate) const FILE_END_TAG: u8 = b'E';
 
 /// An implementation of `Uploads` that requests each file from the connected controller.
 pub(super) struct ControllerFiles {
@@ -40,9 +40,9 @@ impl Uploads for ControllerFiles {
             match blob.split_first() {
                 // After a write error, keep receiving the remaining parts and discard them. Otherwise, they would fill
                 // the queue and block all later messages from the controller.
-                Some((&PART_TAG, part)) => written = written.and_then(|()| target.write_all(part)),
-                Some((&END_TAG, [])) => return written,
-                Some((&END_TAG, message)) => return Err(io::Error::other(String::from_utf8_lossy(message))),
+                Some((&FILE_PART_TAG, part)) => written = written.and_then(|()| target.write_all(part)),
+                Some((&FILE_END_TAG, [])) => return written,
+                Some((&FILE_END_TAG, message)) => return Err(io::Error::other(String::from_utf8_lossy(message))),
                 _ => return Err(io::Error::other("invalid message")),
             }
         }

@@ -13,10 +13,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Time for which an agent file must be unchanged before its digest is cached. The cache detects changes by timestamp,
 /// and two writes in quick succession can get the same timestamp.
-const MIN_AGE: Duration = Duration::from_secs(2);
+const MIN_AGE_FOR_CACHING: Duration = Duration::from_secs(2);
 
 /// An agent executable, and whether it was built from the same sources as this program.
-pub(super) struct Agent {
+pub(super) struct AgentExecutable {
     pub(super) program: AgentProgram,
     /// True if the agent and this program were built from the same mesos-iac sources.
     pub(super) has_same_sources: bool,
@@ -30,7 +30,7 @@ pub(super) struct AgentCache {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Record {
+struct CacheRecord {
     /// Combination of the agent's file metadata and this program's source digests. The record is valid only while this
     /// key is unchanged.
     key: String,
@@ -48,15 +48,17 @@ impl AgentCache {
     }
 
     /// Opens an agent executable. Reads the whole file only if the cache has no valid record for it.
-    pub(super) fn open(&self, path: &Path) -> Result<Agent, ProgramError> {
+    pub(super) fn open_agent(&self, path: &Path) -> Result<AgentExecutable, ProgramError> {
         let unreadable = |error| ProgramError::unreadable(path, &error);
         let mut file = File::open(path).map_err(unreadable)?;
         let entry = self.record_path(path).zip(self.cache_key(&file));
         if let Some(record) = entry.as_ref().and_then(|(path, key)| read_record(path, key)) {
-            // The digest is cached, so `with_digest` reads only the start of the file. That fails if the ELF headers
-            // lie further in. In that case, rewind and read the whole file below.
-            if let Ok(program) = AgentProgram::with_digest(path, file.try_clone().map_err(unreadable)?, record.digest) {
-                return Ok(Agent {
+            // The digest is cached, so `read_header_with_known_digest` reads only the start of the file. That fails if
+            // the ELF headers lie further in. In that case, rewind and read the whole file below.
+            if let Ok(program) =
+                AgentProgram::read_header_with_known_digest(path, file.try_clone().map_err(unreadable)?, record.digest)
+            {
+                return Ok(AgentExecutable {
                     program,
                     has_same_sources: record.has_same_sources,
                 });
@@ -70,14 +72,14 @@ impl AgentCache {
         if let Some((path, key)) = entry
             && let Ok(digest) = program.digest().parse()
         {
-            let record = Record {
+            let record = CacheRecord {
                 key,
                 digest,
                 has_same_sources,
             };
             write_record(&path, &record);
         }
-        Ok(Agent {
+        Ok(AgentExecutable {
             program,
             has_same_sources,
         })
@@ -106,16 +108,16 @@ impl AgentCache {
             changed,
             source_digests(),
         );
-        (UNIX_EPOCH + changed + MIN_AGE <= self.now).then(|| format!("{key:?}"))
+        (UNIX_EPOCH + changed + MIN_AGE_FOR_CACHING <= self.now).then(|| format!("{key:?}"))
     }
 }
 
-fn read_record(path: &Path, key: &str) -> Option<Record> {
-    let record: Record = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
+fn read_record(path: &Path, key: &str) -> Option<CacheRecord> {
+    let record: CacheRecord = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
     (record.key == key).then_some(record)
 }
 
-fn write_record(path: &Path, record: &Record) -> Option<()> {
+fn write_record(path: &Path, record: &CacheRecord) -> Option<()> {
     let temporary = path.with_extension(std::process::id().to_string());
     fs::create_dir_all(path.parent()?).ok()?;
     fs::write(&temporary, serde_json::to_vec(record).ok()?).ok()?;
@@ -148,13 +150,13 @@ mod tests {
     }
 
     fn has_correct_digest(cache: &AgentCache, agent: &Path) -> bool {
-        cache.open(agent).unwrap().program.digest() == Sha256Digest::of(&fs::read(agent).unwrap()).to_string()
+        cache.open_agent(agent).unwrap().program.digest() == Sha256Digest::of(&fs::read(agent).unwrap()).to_string()
     }
 
     #[test]
     fn cached_agent_survives_the_removal_of_its_file() {
         let (_directory, agent, cache) = create_agent_and_cache(Duration::from_secs(3600));
-        let (read, cached) = (cache.open(&agent).unwrap(), cache.open(&agent).unwrap());
+        let (read, cached) = (cache.open_agent(&agent).unwrap(), cache.open_agent(&agent).unwrap());
         fs::remove_file(&agent).unwrap();
         assert_eq!(read.program.digest(), cached.program.digest());
         assert!(read.program.compressed().unwrap() == cached.program.compressed().unwrap());
@@ -173,8 +175,8 @@ mod tests {
     #[test]
     fn agent_changed_during_a_run_is_not_uploaded() {
         let (_directory, agent, cache) = create_agent_and_cache(Duration::from_secs(3600));
-        cache.open(&agent).unwrap();
-        let cached = cache.open(&agent).unwrap();
+        cache.open_agent(&agent).unwrap();
+        let cached = cache.open_agent(&agent).unwrap();
         append_byte(&agent);
         let error = cached.program.compressed().unwrap_err();
         assert!(error.contains("changed during the run"), "{error}");

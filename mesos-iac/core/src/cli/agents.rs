@@ -3,7 +3,7 @@
 //! The standalone program `mesos-iac-agent` is called a kinds-only agent: it contains the resource kinds, but no
 //! cluster definition.
 
-use super::agent_cache::{Agent, AgentCache};
+use super::agent_cache::{AgentCache, AgentExecutable};
 use super::environment::Environment;
 use super::error::CliError;
 use super::session::Session;
@@ -19,7 +19,7 @@ use std::time::Duration;
 
 /// Marker in the file name `PROGRAM.agent-new-PID`. A stripped copy of this program has that name while `strip` is
 /// still writing it.
-const UNFINISHED_MARKER: &str = "new-";
+const UNFINISHED_COPY_MARKER: &str = "new-";
 
 /// Age after which an unfinished copy is assumed to have been left behind by a killed process.
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
@@ -34,7 +34,7 @@ pub(super) fn select_agents(
 ) -> Result<AgentPrograms, CliError> {
     let cache = AgentCache::new(session.terminal.environment.cache_directory());
     if !named.is_empty() {
-        let agents = named.iter().map(|path| cache.open(path));
+        let agents = named.iter().map(|path| cache.open_agent(path));
         let agents = agents.collect::<Result<Vec<_>, _>>()?;
         for agent in agents.iter().filter(|agent| !agent.has_same_sources) {
             warn_about_source_mismatch(&agent.program, "it may ignore settings and lack fixes");
@@ -43,7 +43,7 @@ pub(super) fn select_agents(
     }
     let own = std::env::current_exe()?;
     for path in find_agents_with_kinds(&own, kinds) {
-        let agent = cache.open(&path)?;
+        let agent = cache.open_agent(&path)?;
         if is_up_to_date(&agent, &own) {
             tracing::debug!(agent = %path.display(), "found a kinds-only agent");
             return Ok(AgentPrograms::new([agent.program]));
@@ -51,8 +51,8 @@ pub(super) fn select_agents(
     }
     // Use a stripped copy of this program as the agent. Fall back to the unstripped program if the copy cannot be
     // opened, for example because another build has just removed it.
-    let copy = ensure_stripped_copy(&own, session.cluster.name()).and_then(|copy| cache.open(&copy).ok());
-    let agent = copy.map_or_else(|| cache.open(&own), Ok)?.program;
+    let copy = ensure_stripped_copy(&own, session.cluster.name()).and_then(|copy| cache.open_agent(&copy).ok());
+    let agent = copy.map_or_else(|| cache.open_agent(&own), Ok)?.program;
     tracing::debug!(agent = %agent.path().display(), "using this program as the agent");
     Ok(AgentPrograms::new([agent]))
 }
@@ -60,7 +60,7 @@ pub(super) fn select_agents(
 /// Returns whether `agent` was built from the same sources as this program (`own`). If not, prints a warning, but only
 /// for an agent in this program's directory. An agent built by `cargo agent` is ignored silently, because every edit of
 /// the library makes it outdated.
-fn is_up_to_date(agent: &Agent, own: &Path) -> bool {
+fn is_up_to_date(agent: &AgentExecutable, own: &Path) -> bool {
     if agent.has_same_sources {
         return true;
     }
@@ -73,7 +73,7 @@ fn is_up_to_date(agent: &Agent, own: &Path) -> bool {
 }
 
 fn warn_about_source_mismatch(agent: &AgentProgram, consequence: &str) {
-    Environment::print_error(&format!(
+    Environment::print_to_stderr(&format!(
         "warning: the agent {} contains another version of mesos-iac than this program, so {consequence}; build the \
          agent again\n",
         agent.path().display()
@@ -82,24 +82,28 @@ fn warn_about_source_mismatch(agent: &AgentProgram, consequence: &str) {
 
 /// Finds the kinds-only agents that support all required resource kinds, in order of preference.
 fn find_agents_with_kinds(own: &Path, kinds: &BTreeSet<&str>) -> impl Iterator<Item = PathBuf> {
-    let agents = agent_paths(own).into_iter();
-    agents.filter(|agent| agent.is_file() && has_kinds(agent, kinds))
+    let agents = candidate_agent_paths(own).into_iter();
+    agents.filter(|agent| agent.is_file() && supports_all_kinds(agent, kinds))
 }
 
 /// Returns the possible paths of a kinds-only agent: a path next to this program, and the output path of `cargo agent`.
-fn agent_paths(own: &Path) -> Vec<PathBuf> {
-    const NAME: &str = "mesos-iac-agent";
-    let mut paths: Vec<PathBuf> = own.parent().map(|directory| directory.join(NAME)).into_iter().collect();
+fn candidate_agent_paths(own: &Path) -> Vec<PathBuf> {
+    const AGENT_FILE_NAME: &str = "mesos-iac-agent";
+    let mut paths: Vec<PathBuf> = own
+        .parent()
+        .map(|directory| directory.join(AGENT_FILE_NAME))
+        .into_iter()
+        .collect();
     if let Some(target) = target_directory(own) {
         let triple = format!("{}-unknown-linux-gnu", std::env::consts::ARCH);
-        paths.push(target.join(triple).join("agent").join(NAME));
+        paths.push(target.join(triple).join("agent").join(AGENT_FILE_NAME));
     }
     paths
 }
 
 /// Runs an agent to check whether it supports all required kinds. Returns `false` for an agent that cannot run on this
 /// machine's architecture.
-fn has_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
+fn supports_all_kinds(agent: &Path, kinds: &BTreeSet<&str>) -> bool {
     let Ok(output) = Command::new(agent).arg("kinds").output() else {
         return false;
     };
@@ -137,7 +141,7 @@ fn ensure_stripped_copy(own: &Path, cluster: &str) -> Option<PathBuf> {
     }
     // Write to a temporary file first. Its name includes the process ID, because several instances of this program may
     // run `strip` at the same time.
-    let fresh = own.with_file_name(format!("{stem}{UNFINISHED_MARKER}{}", std::process::id()));
+    let fresh = own.with_file_name(format!("{stem}{UNFINISHED_COPY_MARKER}{}", std::process::id()));
     let is_stripped = Command::new("strip")
         .arg("-o")
         .args([&fresh, own])
@@ -181,7 +185,8 @@ fn remove_old_stripped_copies(own: &Path, stem: &str, current: &Path) {
     for path in entries.into_iter().flatten().flatten().map(|entry| entry.path()) {
         let code = path.file_name().and_then(|name| name.to_str()?.strip_prefix(stem));
         let age = || path.metadata().ok()?.modified().ok()?.elapsed().ok();
-        let is_unused = code.is_some_and(|code| !code.starts_with(UNFINISHED_MARKER) || age() > Some(ABANDONED_AFTER));
+        let is_unused =
+            code.is_some_and(|code| !code.starts_with(UNFINISHED_COPY_MARKER) || age() > Some(ABANDONED_AFTER));
         if is_unused && path != current {
             // Ignore errors: another program may already have removed the copy.
             let _gone = std::fs::remove_file(&path);
@@ -231,7 +236,7 @@ mod tests {
     fn selects_agent_with_all_required_kinds() {
         let directory = tempfile::tempdir().unwrap();
         let own = directory.path().join("target/debug/examples/lab");
-        let built = agent_paths(&own).pop().unwrap();
+        let built = candidate_agent_paths(&own).pop().unwrap();
         assert!(
             built.starts_with(directory.path().join("target")),
             "{}",

@@ -229,7 +229,7 @@ pub(super) enum Command {
     /// Show SSH host keys and add them to the known hosts
     Trust {
         #[command(flatten)]
-        selection: TrustSelection,
+        selection: TrustHostSelection,
         #[command(flatten)]
         connection: ConnectionArguments,
         /// Add the keys without confirmation
@@ -349,7 +349,7 @@ pub(super) struct DeployArguments {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct TrustSelection {
+pub(super) struct TrustHostSelection {
     /// Host patterns
     #[arg(value_name = "HOST,…", required_unless_present = "limit", conflicts_with = "limit")]
     hosts: Option<String>,

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Value of `--ssh-config` that turns off reading the SSH configuration.
-const NO_CONFIG: &str = "none";
+const NO_SSH_CONFIG: &str = "none";
 
 /// Returns a task that contains the SSH target of a host, but no requests yet.
 pub(super) fn host_task(host: &Host, connection: &ConnectionArguments) -> HostTask {
@@ -74,7 +74,7 @@ pub(super) fn resolve_routes(
         ));
         Ok(SshConfig::empty(environment.local_user()))
     };
-    let config = match hosts.is_empty() || file == Some(Path::new(NO_CONFIG)) {
+    let config = match hosts.is_empty() || file == Some(Path::new(NO_SSH_CONFIG)) {
         true => SshConfig::empty(environment.local_user()),
         false => SshConfig::read(file, environment.local_user()).or_else(&mut tolerate)?,
     };
@@ -86,7 +86,9 @@ pub(super) fn resolve_routes(
             .or_else(|error| tolerate(error)?.route(&target, &options).map_err(fatal))
     });
     let routes = routes.collect();
-    warnings.iter().for_each(|warning| Environment::print_error(warning));
+    warnings
+        .iter()
+        .for_each(|warning| Environment::print_to_stderr(warning));
     routes
 }
 
@@ -132,7 +134,7 @@ pub(super) fn prepare_access_unchecked(
     }
     // With the OpenSSH transport, do not read ssh_config here, because the `ssh` command reads that file itself.
     let file = match connection.transport == TransportMethod::Openssh {
-        true => Some(Path::new(NO_CONFIG)),
+        true => Some(Path::new(NO_SSH_CONFIG)),
         false => connection.ssh_config.as_deref(),
     };
     let names = remote.iter().map(|host| host.name().clone());

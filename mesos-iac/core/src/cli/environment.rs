@@ -63,7 +63,7 @@ impl Environment {
     /// Returns the local user who runs this program. Connections use the SSH configuration of that user.
     pub(super) fn local_user(&self) -> LocalUser {
         let name = self.user.as_ref().map(|name| name.to_string_lossy().into_owned());
-        let name = name.or_else(account_name).unwrap_or_else(|| "root".to_owned());
+        let name = name.or_else(user_name_from_passwd).unwrap_or_else(|| "root".to_owned());
         LocalUser::new(name, self.home.clone(), |name| std::env::var(name).ok())
     }
 
@@ -83,7 +83,7 @@ impl Environment {
     }
 
     /// Returns whether a question can be asked on the terminal.
-    pub(super) fn can_ask() -> bool {
+    pub(super) fn can_prompt_user() -> bool {
         std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
     }
 
@@ -114,7 +114,7 @@ impl Environment {
     }
 
     /// Writes a message to standard error.
-    pub(super) fn print_error(text: &str) {
+    pub(super) fn print_to_stderr(text: &str) {
         // Ignore write errors, because there is nowhere else to report them.
         let _closed = print_above_live_lines(|| std::io::stderr().write_all(text.as_bytes()));
     }
@@ -122,7 +122,7 @@ impl Environment {
 
 /// Looks up the name of the current user in /etc/passwd. This is the fallback for containers, which often do not set
 /// `USER`.
-fn account_name() -> Option<String> {
+fn user_name_from_passwd() -> Option<String> {
     let id = rustix::process::getuid().as_raw().to_string();
     let accounts = std::fs::read_to_string("/etc/passwd").ok()?;
     let account = accounts.lines().find(|line| line.split(':').nth(2) == Some(&id))?;

@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn returns_worst_result() {
+    fn worst_result_determines_exit_code() {
         let mut verdict = Verdict::new();
         assert_eq!(verdict.status(true), SUCCESS);
         verdict.add(Grade::Changed);

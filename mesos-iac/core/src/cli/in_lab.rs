@@ -72,7 +72,7 @@ impl Drop for LabRunGuard {
             .skip(self.earlier_refusals)
             .collect();
         for reason in reasons {
-            Environment::print_error(&format!("warning: refused a download: {reason}\n"));
+            Environment::print_to_stderr(&format!("warning: refused a download: {reason}\n"));
         }
     }
 }
@@ -80,7 +80,7 @@ impl Drop for LabRunGuard {
 /// Makes `command` run against the lab: gives each host its lab address, and switches to the lab's SSH settings. Also
 /// moves this thread into the lab's network namespace, so that neither this thread nor the threads and programs that it
 /// starts can reach a real host.
-pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabRunGuard, CliError> {
+pub(super) fn redirect_command_to_lab(cluster: &mut Cluster, command: &mut Command) -> Result<LabRunGuard, CliError> {
     let arguments = connection_arguments(command)?;
     let lab = Lab::of_cluster(&labs_directory(), cluster.name())?;
     let namespace = lab.namespace()?;
@@ -89,7 +89,7 @@ pub(super) fn enter(cluster: &mut Cluster, command: &mut Command) -> Result<LabR
         let address = addresses
             .get(host.name())
             .ok_or_else(|| LabError::UnknownHost(host.name().clone()))?;
-        host.redirect(*address);
+        host.redirect_connections(*address);
     }
     if let Some((connection, selection)) = arguments {
         connection.ssh_config = Some("none".into());
@@ -169,7 +169,7 @@ fn warn_about_stopped_hosts(lab: &Lab, cluster: &Cluster, selection: &Selection)
         stopped.remove(&host.name);
     }
     if !stopped.is_empty() {
-        Environment::print_error(&format!(
+        Environment::print_to_stderr(&format!(
             "warning: not running in the lab: {}; run `lab up`, or select other hosts with `--limit`\n",
             fold_names(&stopped)
         ));
@@ -188,12 +188,12 @@ fn allow_sysctls(lab: &Lab, hosts: &[CompiledHost]) -> Result<(), CliError> {
             .filter(|entry| entry.id.kind.as_str() == "core.sysctl");
         let names: Vec<&str> = sysctls.map(|entry| entry.id.key.as_str()).collect();
         if !names.is_empty() {
-            simulated.extend(lab.allow_sysctls(&catalog.host, &names)?);
+            simulated.extend(lab.make_sysctls_writable(&catalog.host, &names)?);
         }
     }
     if !simulated.is_empty() {
         let names = simulated.into_iter().collect::<Vec<_>>().join(", ");
-        Environment::print_error(&format!(
+        Environment::print_to_stderr(&format!(
             "warning: the lab only simulates these kernel parameters: {names}\n"
         ));
     }

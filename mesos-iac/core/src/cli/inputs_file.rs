@@ -174,7 +174,7 @@ fn parse_host(source: &KeyLocations, path: &[String], pattern: String, fields: T
 
 fn parse_attributes(source: &KeyLocations, path: &[String], values: Table) -> Result<Vec<InputValue>, CliError> {
     let mut all: Vec<InputValue> = Vec::new();
-    flatten(source, path, "", values, &mut all)?;
+    flatten_to_dotted_keys(source, path, "", values, &mut all)?;
     // Reject an attribute that is set twice. TOML treats `"lab.port"` and `lab.port` as different keys, but both name
     // the same attribute.
     let mut seen = BTreeSet::new();
@@ -190,7 +190,7 @@ fn parse_attributes(source: &KeyLocations, path: &[String], values: Table) -> Re
 }
 
 /// Converts nested tables to dotted keys: `[set.lab] port = 5050` equals `set."lab.port" = 5050`.
-fn flatten(
+fn flatten_to_dotted_keys(
     source: &KeyLocations,
     path: &[String],
     prefix: &str,
@@ -205,7 +205,7 @@ fn flatten(
             format!("{prefix}.{name}")
         };
         match value {
-            Value::Table(inner) => flatten(source, &path, &key, inner, all)?,
+            Value::Table(inner) => flatten_to_dotted_keys(source, &path, &key, inner, all)?,
             // Reject NUL bytes. The value may later be used in a command argument, an environment variable or a
             // configuration file, where NUL is not allowed.
             value if has_nul(&value) => {

@@ -5,12 +5,12 @@ use super::error::CliError;
 use super::exit_code;
 use super::in_lab;
 use super::inputs_file;
-use super::limited;
+use super::limited_compile;
 use super::only::remove_unselected;
 use super::other_tools;
 use super::registered::{self, CommandCx, ProgramCommand};
 use super::selection;
-use super::session::{Session, Terminal};
+use super::session::{OutputSettings, Session};
 use crate::lint::{self, Findings};
 use crate::machines::with_launched_machines;
 use crate::model::{Cluster, Error, Inputs, Problems, Result};
@@ -76,12 +76,12 @@ fn parse_and_run(
     };
     program
         .try_get_matches()
-        .and_then(|matches| dispatch(&matches, cluster, environment))
+        .and_then(|matches| run_selected_command(&matches, cluster, environment))
         .unwrap_or_else(|error| print_clap_message(&other_tools::add_hint(error), environment))
 }
 
 /// Runs the selected command, which is either built in or registered by another crate.
-fn dispatch(
+fn run_selected_command(
     matches: &ArgMatches,
     cluster: impl FnOnce() -> Result<Cluster>,
     environment: &Environment,
@@ -116,7 +116,7 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
     // colors.
     let arguments = message.context().map(|(_, value)| value.to_string());
     if arguments.into_iter().any(|value| escape_each_line(&value) != value) {
-        Environment::print_error(&escape_each_line(&message.render().to_string()));
+        Environment::print_to_stderr(&escape_each_line(&message.render().to_string()));
     } else {
         // If standard error is closed, the exit code still reports the error.
         let _closed = message.print();
@@ -137,7 +137,7 @@ fn report_result(result: std::result::Result<ExitCode, CliError>, environment: &
     });
     flushed.unwrap_or_else(|error| {
         if !error.is_broken_pipe() {
-            Environment::print_error(&error.render(environment.stderr_style()));
+            Environment::print_to_stderr(&error.render(environment.stderr_style()));
         }
         error.exit_code()
     })
@@ -150,7 +150,11 @@ fn build_cluster(cluster: impl FnOnce() -> Result<Cluster>, inputs: &Inputs) -> 
 }
 
 /// Compiles the cluster, and runs the lints if `needs_lints` is set. On failure, returns all compile errors.
-fn compile(cluster: Cluster, terminal: Terminal<'_>, needs_lints: bool) -> std::result::Result<Session<'_>, Problems> {
+fn compile_and_lint(
+    cluster: Cluster,
+    terminal: OutputSettings<'_>,
+    needs_lints: bool,
+) -> std::result::Result<Session<'_>, Problems> {
     let compiled = cluster.compile()?;
     let findings = match needs_lints {
         true => lint::check(&cluster, &compiled),
@@ -187,7 +191,7 @@ fn run_built_in_command(
     cluster: impl FnOnce() -> Result<Cluster>,
     environment: &Environment,
 ) -> std::result::Result<ExitCode, CliError> {
-    let terminal = Terminal {
+    let terminal = OutputSettings {
         format: cli.global.format,
         verbose: cli.global.verbose > 0,
         environment,
@@ -208,23 +212,23 @@ fn run_built_in_command(
         cluster => Ok(cluster),
     };
     let compiled = |cluster: Cluster| -> std::result::Result<Session<'_>, CliError> {
-        let session = compile(cluster, terminal, needs_lints)?;
+        let session = compile_and_lint(cluster, terminal, needs_lints)?;
         session.check_lints()?;
         Ok(session)
     };
     let limited = |cluster: Cluster, selection: &Selection| {
         let selected = selection::selected_names(&cluster, selection.limit.as_deref())?;
-        limited::compile_session(cluster, &selected, terminal, needs_lints)
+        limited_compile::compile_session(cluster, &selected, terminal, needs_lints)
     };
     let inspect = |cluster, arguments: InspectArguments, view| {
         let session = limited(cluster, &arguments.target.selection)?;
-        commands::plan(&session, &arguments, view, None, false, &[])
+        commands::run_read_only_command(&session, &arguments, view, None, false, &[])
     };
     let mut command = cli.command.move_hosts_into_limit();
     let (define, _lab_run): (Box<dyn FnOnce() -> _>, _) = match cli.global.lab {
         true => {
             let mut cluster = define()?;
-            let run = in_lab::enter(&mut cluster, &mut command)?;
+            let run = in_lab::redirect_command_to_lab(&mut cluster, &mut command)?;
             (Box::new(|| Ok(cluster)), Some(run))
         }
         false => (Box::new(define), None),
@@ -233,7 +237,7 @@ fn run_built_in_command(
         Command::Check { deny_warnings } => {
             // Call `compile` directly instead of `compiled`, which fails on lint errors. `check` prints those errors
             // itself.
-            match define().and_then(|cluster| compile(cluster, terminal, needs_lints)) {
+            match define().and_then(|cluster| compile_and_lint(cluster, terminal, needs_lints)) {
                 Err(problems) if terminal.format == Format::Json => commands::print_compile_errors(&problems),
                 session => commands::check(&session?, deny_warnings),
             }
@@ -253,7 +257,7 @@ fn run_built_in_command(
         Command::Explain { host, subject, limit } => {
             let (host, subject) = resolve_explain_arguments(host, subject, limit)?;
             let cluster = define()?;
-            let index = selection::index_of(&cluster, &host)?;
+            let index = selection::resolve_host_index(&cluster, &host)?;
             match subject.as_deref().and_then(|subject| cluster.attributes().get(subject)) {
                 Some(spec) => commands::explain_attribute(&terminal, &cluster, index, spec),
                 None => commands::explain(&compiled(cluster)?, index, subject.as_deref()),
@@ -282,7 +286,7 @@ fn run_built_in_command(
             arguments,
             confirm,
             only,
-        } => commands::plan(
+        } => commands::run_read_only_command(
             &limited(define()?, &arguments.target.selection)?,
             &arguments,
             View::Changes,

@@ -1,8 +1,8 @@
 //! Implements `--only`, which restricts a command to some of each host's resources.
 
 use super::error::CliError;
+use super::host_run::RunRequest;
 use super::plan_file::PlanFileUsage;
-use super::run_over::RunRequest;
 use super::session::Session;
 use crate::compile::CompiledHost;
 use crate::coordinator::{SelectedResourcesByHost, resolve_only_option, validate_only_option};
@@ -17,12 +17,12 @@ pub(super) struct OnlyArgument {
 
 /// Returns the resources that `--only` selects on each host. Removes a host from `hosts` if none of its resources is
 /// selected. Returns an empty map if the run is not restricted by `--only`.
-pub(super) fn select_for_run(
+pub(super) fn select_resources_for_run(
     session: &Session<'_>,
     hosts: &mut Vec<&CompiledHost>,
     request: &RunRequest<'_>,
 ) -> Result<SelectedResourcesByHost, CliError> {
-    let values = request.only_values();
+    let values = request.only_option_values();
     if values.is_empty() {
         return Ok(SelectedResourcesByHost::new());
     }
@@ -58,7 +58,11 @@ pub(super) fn remove_unselected<'e>(
     if values.is_empty() {
         return Ok(session);
     }
-    let parts = validate_and_select_resources(&session, &super::selection::select(&session, limit)?, values)?;
+    let parts = validate_and_select_resources(
+        &session,
+        &super::selection::select_compiled_hosts(&session, limit)?,
+        values,
+    )?;
     session.compiled.deployments.clear();
     session.compiled.hosts.retain_mut(|host| {
         let Some(part) = parts.get(host.name()) else {

@@ -31,11 +31,11 @@ impl PlanFileUsage<'_> {
 }
 
 /// Hint for a missing or invalid plan file.
-const CREATE_HINT: &str = "create a plan with `plan -o FILE`";
+const CREATE_PLAN_HINT: &str = "create a plan with `plan -o FILE`";
 
 /// Reads a plan file.
 pub(super) fn load(file: &Path) -> Result<SavedPlan, CliError> {
-    let invalid = |reason: String| CliError::usage(format!("{}: {reason}", file.display())).with_hint(CREATE_HINT);
+    let invalid = |reason: String| CliError::usage(format!("{}: {reason}", file.display())).with_hint(CREATE_PLAN_HINT);
     let json = std::fs::read(file).map_err(|error| invalid(format!("cannot read the plan: {error}")))?;
     SavedPlan::from_json(&json).map_err(|error| invalid(error.to_string()))
 }
@@ -77,7 +77,10 @@ pub(super) fn kind_versions(catalog: &Catalog) -> BTreeMap<String, u32> {
 /// Returns the hosts that must be applied in the resource order of release 0.1.0, recompiled in that order. That
 /// release ordered some resources differently, and a plan that it saved must run as it was reviewed. For newer plans,
 /// the result is empty.
-pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Result<Vec<CompiledHost>, CliError> {
+pub(super) fn check_unchanged_and_restore_order(
+    saved: &SavedPlan,
+    session: &Session<'_>,
+) -> Result<Vec<CompiledHost>, CliError> {
     let current = session.cluster.name();
     if saved.cluster != current {
         let planned = &saved.cluster;
@@ -123,7 +126,7 @@ pub(super) fn check_definition(saved: &SavedPlan, session: &Session<'_>) -> Resu
 }
 
 /// Keeps only the hosts that the plan covers.
-pub(super) fn retain_planned(
+pub(super) fn retain_planned_hosts(
     saved: &SavedPlan,
     hosts: &mut Vec<&CompiledHost>,
     limit: Option<&str>,

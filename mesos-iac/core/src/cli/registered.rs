@@ -62,7 +62,7 @@ impl ProgramCommand {
         let mut stdout = std::io::stdout();
         stdout.write_all(output.text.as_bytes())?;
         stdout.flush()?;
-        Environment::print_error(&escape_each_line(&output.remarks));
+        Environment::print_to_stderr(&escape_each_line(&output.remarks));
         Ok(ExitCode::from(output.exit_code))
     }
 }

@@ -6,7 +6,10 @@ use crate::words::{HostName, HostPattern, fold_names};
 use std::collections::BTreeSet;
 
 /// Returns the compiled hosts that `--limit` selects.
-pub(super) fn select<'s>(session: &'s Session<'_>, limit: Option<&str>) -> Result<Vec<&'s CompiledHost>, CliError> {
+pub(super) fn select_compiled_hosts<'s>(
+    session: &'s Session<'_>,
+    limit: Option<&str>,
+) -> Result<Vec<&'s CompiledHost>, CliError> {
     let selected = matching_hosts(&session.cluster, limit)?;
     let selected: BTreeSet<&HostName> = selected.into_iter().map(Host::name).collect();
     let hosts = session.compiled.hosts.iter();
@@ -20,7 +23,7 @@ pub(super) fn matching_hosts<'c>(cluster: &'c Cluster, limit: Option<&str>) -> R
         return Ok(hosts.iter().collect());
     };
     let mut patterns = Vec::new();
-    for text in split(limit) {
+    for text in split_patterns(limit) {
         let pattern = HostPattern::new(text).map_err(|error| CliError::usage(format!("invalid `--limit`: {error}")))?;
         if !hosts.iter().any(|host| pattern.matches(host.name())) {
             let unknown = error_with_host_list(cluster, &format!("`{text}` matches no host"));
@@ -56,13 +59,13 @@ pub(super) fn find_host<'s>(session: &'s Session<'_>, name: &str) -> Result<(&'s
 }
 
 /// Returns the index of a host in the definition. `name` may also be a pattern that matches exactly one host.
-pub(super) fn index_of(cluster: &Cluster, name: &str) -> Result<usize, CliError> {
+pub(super) fn resolve_host_index(cluster: &Cluster, name: &str) -> Result<usize, CliError> {
     if let Some(index) = cluster.host_index(name) {
         return Ok(index);
     }
     let hosts = matching_hosts(cluster, Some(name)).map_err(|_| unknown_host_error(cluster, name))?;
     match hosts.as_slice() {
-        [host] => index_of(cluster, host.name().as_str()),
+        [host] => resolve_host_index(cluster, host.name().as_str()),
         _ => {
             let message = format!("`{name}` matches {} hosts, but only one can be explained", hosts.len());
             let names = fold_names(hosts.into_iter().map(Host::name));
@@ -88,7 +91,7 @@ fn error_with_host_list(cluster: &Cluster, message: &str) -> CliError {
 }
 
 /// Splits a list of host patterns at the commas outside of brackets: `a[1,3],b` has two patterns.
-pub(super) fn split(text: &str) -> Vec<&str> {
+pub(super) fn split_patterns(text: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let (mut start, mut depth) = (0, 0_usize);
     for (index, c) in text.char_indices() {
@@ -112,7 +115,7 @@ mod tests {
 
     #[test]
     fn split_keeps_commas_in_brackets() {
-        assert_eq!(split("a[1,3],b-*, c"), ["a[1,3]", "b-*", "c"]);
-        assert_eq!(split("a"), ["a"]);
+        assert_eq!(split_patterns("a[1,3],b-*, c"), ["a[1,3]", "b-*", "c"]);
+        assert_eq!(split_patterns("a"), ["a"]);
     }
 }

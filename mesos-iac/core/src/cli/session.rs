@@ -9,15 +9,15 @@ use std::collections::BTreeSet;
 
 /// Output settings of a command.
 #[derive(Clone, Copy)]
-pub(super) struct Terminal<'e> {
+pub(super) struct OutputSettings<'e> {
     pub(super) format: Format,
     pub(super) verbose: bool,
     pub(super) environment: &'e Environment,
 }
 
-impl Terminal<'_> {
+impl OutputSettings<'_> {
     /// Returns the style for standard output: colored on a terminal, and plain otherwise.
-    pub(super) fn paint(&self) -> Paint {
+    pub(super) fn stdout_style(&self) -> Paint {
         self.environment.stdout_style()
     }
 }
@@ -28,7 +28,7 @@ pub(super) struct Session<'e> {
     pub(super) compiled: Compiled,
     /// Findings of the lints. Empty for commands that don't need them.
     pub(super) findings: Findings,
-    pub(super) terminal: Terminal<'e>,
+    pub(super) terminal: OutputSettings<'e>,
 }
 
 impl Session<'_> {
@@ -44,7 +44,7 @@ impl Session<'_> {
         let names: BTreeSet<&str> = self.findings.found.iter().map(|finding| finding.lint.name).collect();
         if !names.is_empty() {
             let names: Vec<&str> = names.into_iter().collect();
-            Environment::print_error(&format!(
+            Environment::print_to_stderr(&format!(
                 "warning: the definition has lint warnings ({}); run `check` for details\n",
                 names.join(", ")
             ));

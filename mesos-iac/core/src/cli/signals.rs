@@ -42,7 +42,7 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
                 () = wait_for_signal(&mut hung_up) => {}
             }
             stop.request();
-            Environment::print_error(message);
+            Environment::print_to_stderr(message);
         }
         #[expect(
             clippy::exit,

@@ -2,14 +2,14 @@
 
 use super::args::Format;
 use super::error::CliError;
-use super::session::Terminal;
+use super::session::OutputSettings;
 use crate::words::visible;
 use serde_json::{Value, json};
 use std::fmt;
 use std::io::Write as _;
 
 /// Writes the rows to standard output.
-pub(super) fn write(terminal: &Terminal<'_>, rows: &[Row]) -> Result<(), CliError> {
+pub(super) fn write(terminal: &OutputSettings<'_>, rows: &[Row]) -> Result<(), CliError> {
     let mut out = std::io::stdout().lock();
     match terminal.format {
         Format::Json => {

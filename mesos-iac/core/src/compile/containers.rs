@@ -110,7 +110,7 @@ impl<'w> Containers<'w> {
 
     /// Returns a label and a source location for error messages. The location is where the role was assigned or the
     /// stage was declared.
-    pub(super) fn location(&self, container: Container) -> (String, Location) {
+    pub(super) fn label_and_location(&self, container: Container) -> (String, Location) {
         match container {
             Container::Role(index) => (
                 format!("{} assigned", self.display_name(container)),

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// Builder for the automatic edges, which follow from what the resources read, own and provide. See `edges.md` for the
 /// rules.
-pub(super) struct AutomaticEdges<'a> {
+pub(super) struct AutomaticEdgeBuilder<'a> {
     nodes: &'a [Node],
     owners: HashMap<&'a Effect, usize>,
     providers: HashMap<&'a Effect, Vec<usize>>,
@@ -20,7 +20,7 @@ pub(super) struct AutomaticEdges<'a> {
     wires: BTreeSet<OrderEdge>,
 }
 
-impl<'a> AutomaticEdges<'a> {
+impl<'a> AutomaticEdgeBuilder<'a> {
     /// Returns the automatic edges, sorted. Omits the edges that the definition already declares.
     pub(super) fn find(nodes: &'a [Node], declared: &[OrderEdge]) -> Vec<OrderEdge> {
         let mut edges = Self {
@@ -45,7 +45,7 @@ impl<'a> AutomaticEdges<'a> {
             for effect in &node.effects.reads {
                 edges.add_read_edges(index, effect);
             }
-            edges.add_removal_edges(index);
+            edges.order_absence_check_after_removals(index);
         }
         edges.wires.into_iter().collect()
     }
@@ -101,7 +101,7 @@ impl<'a> AutomaticEdges<'a> {
     /// If the node at `index` is an `Assertion` or `WaitFor` that expects a path to be absent, orders it after the
     /// resources that remove the path or an ancestor. A resource that creates the path gets no edge, because it may
     /// need to run after the check.
-    fn add_removal_edges(&mut self, index: usize) {
+    fn order_absence_check_after_removals(&mut self, index: usize) {
         let nodes = self.nodes;
         let resource: &dyn Any = &*nodes[index].draft.parts.resource;
         let asserted = resource.downcast_ref().map(Assertion::absent_paths);
@@ -131,8 +131,8 @@ impl<'a> AutomaticEdges<'a> {
                 }
                 self.add_parent_edges(index, path);
                 // A resource that only reads the file runs after all edits of the file. A resource that also writes the
-                // file gets no such edges: the file's owner must run before the edits, and `edit_edges` orders the
-                // edits among themselves.
+                // file gets no such edges: the file's owner must run before the edits, and `edges_between_edits` orders
+                // the edits among themselves.
                 let is_written = |written: &Effect| match written {
                     Effect::Path(own) | Effect::FilePart(own, _) => own == path,
                     _ => false,

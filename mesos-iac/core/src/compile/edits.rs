@@ -28,7 +28,7 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             let Effect::Path(path) = effect else { continue };
             let edits = files.get(path).into_iter().flatten();
             for edit in edits.filter(|edit| may_both_apply(edit, owner)) {
-                if Edit::is_excluded_by(&*owner.draft.parts.resource) {
+                if Edit::is_ruled_out_by(&*owner.draft.parts.resource) {
                     let message = format!("edits {path}, but {} manages the whole file", owner.id());
                     let hint = "make the change in that resource, or declare the file without content or with `.only_if_missing()`";
                     problems.push(conflict_error(edit, owner, message, host).hint(hint));
@@ -88,7 +88,7 @@ fn find_exposed_secret<'n>(edits: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
             .filter(move |node| as_edit(node).is_some_and(test))
     };
     with(Edit::writes_secret).find_map(|secret| {
-        let public = with(Edit::creates_public_file).find(|public| may_both_apply(secret, public))?;
+        let public = with(Edit::creates_world_readable_file).find(|public| may_both_apply(secret, public))?;
         Some((secret, public))
     })
 }
@@ -119,7 +119,7 @@ fn find_contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
 
 /// Returns an edge from each edit to the next edit of the same file in `order`. All edges point forward in `order`, so
 /// they cannot form a cycle.
-pub(super) fn edit_edges(nodes: &[Node], order: &[usize]) -> Vec<OrderEdge> {
+pub(super) fn edges_between_edits(nodes: &[Node], order: &[usize]) -> Vec<OrderEdge> {
     let mut latest = HashMap::new();
     let edge = |&then: &usize| {
         Some(OrderEdge {

@@ -23,7 +23,7 @@ pub(super) fn assign_default_zone(nodes: &mut [Node], effects_of: EffectsFn) {
         for resource in alternatives.chain([&mut node.draft.parts.resource]) {
             let resource: &mut dyn Any = &mut **resource;
             if let Some(rule) = resource.downcast_mut::<FirewalldRule>() {
-                rule.use_default_zone(&zone);
+                rule.set_zone_if_missing(&zone);
                 is_rule = true;
             }
         }

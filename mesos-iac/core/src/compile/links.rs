@@ -27,12 +27,12 @@ pub(super) fn find_link_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut owners = HashMap::<AbsPath, (&AbsPath, &Node)>::new();
     let mut moved = Vec::new();
     for (node, path) in written_paths(nodes) {
-        let (actual, link) = resolve(path, &links);
+        let (actual, link) = follow_declared_links(path, &links);
         let (other_path, other) = *owners.entry(actual.clone()).or_insert((path, node));
         // Report two resources only if their paths differ but lead to the same file. If the paths are identical,
         // `find_conflicts` already reports them.
         if other.id() != node.id() && other_path != path {
-            let by = link.or_else(|| resolve(other_path, &links).1);
+            let by = link.or_else(|| follow_declared_links(other_path, &links).1);
             let message = format!(
                 "path {path} is also declared by {}: because of {}, both paths lead to {actual}",
                 other.id(),
@@ -49,7 +49,7 @@ pub(super) fn find_link_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     for exclusive in nodes {
         for effect in &exclusive.effects.reads {
             let Effect::Entries(directory) = effect else { continue };
-            let (whole, _) = resolve(directory, &links);
+            let (whole, _) = follow_declared_links(directory, &links);
             for (node, path, actual, link) in &moved {
                 if actual.is_within(&whole) && !path.is_within(directory) && node.id() != exclusive.id() {
                     let message = format!(
@@ -83,7 +83,7 @@ fn written_paths(nodes: &[Node]) -> impl Iterator<Item = (&Node, &AbsPath)> {
 
 /// Follows the declared links in a path. Returns the resolved path, and the resource that declares the last link
 /// followed, if any.
-fn resolve<'a>(path: &AbsPath, links: &Links<'a>) -> (AbsPath, Option<&'a Node>) {
+fn follow_declared_links<'a>(path: &AbsPath, links: &Links<'a>) -> (AbsPath, Option<&'a Node>) {
     let (mut path, mut last) = (path.clone(), None);
     for _ in 0..MAX_NESTED_LINKS {
         let above = path.ancestors().filter(|above| links.contains_key(above)).last();

@@ -77,7 +77,7 @@ pub(super) fn break_cycles(
     }
     let inside = |wire: &OrderEdge| knot_of[wire.first].is_some() && knot_of[wire.first] == knot_of[wire.then];
     let (mut doubtful, mut remaining): (Vec<OrderEdge>, Vec<OrderEdge>) = automatic.into_iter().partition(inside);
-    doubtful.sort_by_key(|wire| (is_guess(wire), *wire));
+    doubtful.sort_by_key(|wire| (is_guessed_edge(wire), *wire));
     let mut next = HashMap::<usize, Vec<usize>>::new();
     for wire in declared.iter().filter(|wire| inside(wire)) {
         next.entry(wire.first).or_default().push(wire.then);
@@ -96,7 +96,7 @@ pub(super) fn break_cycles(
     (remaining, dropped)
 }
 
-fn is_guess(wire: &OrderEdge) -> bool {
+fn is_guessed_edge(wire: &OrderEdge) -> bool {
     wire.reason == crate::model::Reason::Provider
 }
 

@@ -4,7 +4,7 @@ use super::graph::Graph;
 use super::node::{AnchorLabel, Node, OrderEdge};
 use crate::model::{
     Branch, Branches, Code, Dependency, Draft, Effects, Expression, Kind as _, Parts, Problem, Reason, RemoteValue,
-    Resource, ValueReader, Wait, find_placeholders, observed_references, placeholders_in_json,
+    Resource, ValueReader, Wait, find_placeholders, observed_value_references, placeholders_in_json,
 };
 use crate::words::{HostName, Location, ResourceId, ValueRef, visible};
 use std::any::Any;
@@ -87,7 +87,7 @@ pub(super) fn connect_values_and_conditions(
         wires: Vec::new(),
     };
     for user in 0..edges.graph.nodes.len() {
-        edges.reject_invalid_uses(user);
+        edges.reject_invalid_value_uses(user);
         edges.add_condition(user);
         edges.add_value_edges(user);
         let draft = &edges.graph.nodes[user].draft;
@@ -119,7 +119,7 @@ impl<'g> ValueEdgeBuilder<'g, '_> {
         (draft.role, draft.at.clone())
     }
 
-    fn reject_invalid_uses(&mut self, user: usize) {
+    fn reject_invalid_value_uses(&mut self, user: usize) {
         let node = &mut self.graph.nodes[user];
         let mut owned = node.effects.writes.iter().map(ToString::to_string);
         let has_observed_name = owned.any(|part| find_placeholders(&part).next().is_some());
@@ -127,7 +127,7 @@ impl<'g> ValueEdgeBuilder<'g, '_> {
             .draft
             .parts
             .triggers
-            .extract_if(.., |trigger| value_name(&trigger.on).is_some());
+            .extract_if(.., |trigger| observed_value_name(&trigger.on).is_some());
         if triggers.count() > 0 {
             self.report_invalid_value(
                 user,
@@ -179,7 +179,9 @@ impl<'g> ValueEdgeBuilder<'g, '_> {
     /// Adds an edge to the node `user` from each observed value that its resource refers to.
     fn add_value_edges(&mut self, user: usize) {
         let json = serde_json::to_value(&self.graph.nodes[user].draft.parts.resource).unwrap_or_default();
-        let references: Vec<String> = observed_references(&json).map(|value| value.to_string()).collect();
+        let references: Vec<String> = observed_value_references(&json)
+            .map(|value| value.to_string())
+            .collect();
         let in_strings = BTreeSet::from_iter(placeholders_in_json(&json));
         for text in references.iter().map(String::as_str).chain(in_strings.iter().copied()) {
             match self.find_value(text) {
@@ -210,7 +212,7 @@ impl<'g> ValueEdgeBuilder<'g, '_> {
 
     /// Adds a node for each observed value that one of the explicit `dependencies` refers to.
     fn add_value_nodes(&mut self, dependencies: &[Dependency], origin: &Origin) {
-        for name in dependencies.iter().filter_map(value_name) {
+        for name in dependencies.iter().filter_map(observed_value_name) {
             if let Some(value) = self.find_value(name) {
                 self.find_or_add_provider(value, origin);
             }
@@ -263,7 +265,7 @@ impl<'g> ValueEdgeBuilder<'g, '_> {
     }
 }
 
-fn value_name(dependency: &Dependency) -> Option<&str> {
+fn observed_value_name(dependency: &Dependency) -> Option<&str> {
     match dependency {
         Dependency::Id(Ok(id)) if id.is_observed_value() => Some(&id.key),
         _ => None,

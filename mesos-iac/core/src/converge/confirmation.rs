@@ -36,7 +36,7 @@ impl UndoIndex {
         objects.extend(steps.iter().map(UndoObject::from));
     }
 
-    fn contains(&self, step: &UndoStep) -> bool {
+    fn contains_object_of(&self, step: &UndoStep) -> bool {
         let object = UndoObject::from(step);
         self.0.values().any(|objects| objects.contains(&object))
     }
@@ -64,7 +64,7 @@ impl Run<'_, '_> {
             return Err(Error::message(format!("cannot read the undo log: {why}")));
         }
         let ledger = self.retain_untested_changes(catalog);
-        steps.retain(|step| self.undo_index.contains(step));
+        steps.retain(|step| self.undo_index.contains_object_of(step));
         let is_complete = steps.is_empty();
         if is_complete {
             log.confirm(&armed.token).map_err(state_error)?;

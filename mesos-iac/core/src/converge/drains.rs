@@ -9,7 +9,7 @@ use crate::model::updates::{DrainRule, DrainTarget, strongest_triggered_refresh}
 use crate::model::{
     Check, Entry, Error, ReadSystem, RefreshAction, RefreshCause, Refreshed, Result, Step, SystemError, short_role_name,
 };
-use crate::plan::{call_kind, describe_unsatisfied_wait};
+use crate::plan::{call_kind_catching_panics, describe_unsatisfied_wait};
 use crate::words::HumanDuration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -67,7 +67,7 @@ impl<'c> Run<'c, '_> {
         }
         // Record the drain before applying it: even a failed drain may be partly in place, and must be ended later.
         self.record_drain(&rule.target);
-        self.switch_state(rule, &rule.drained)
+        self.switch_drain_state(rule, &rule.drained)
     }
 
     /// Applies the normal state of a rule. Returns whether that succeeded.
@@ -75,11 +75,11 @@ impl<'c> Run<'c, '_> {
         if self.has_blocked_refresh(rule) {
             return false;
         }
-        let is_ended = self.switch_state(rule, &rule.normal);
+        let is_ended = self.switch_drain_state(rule, &rule.normal);
         // Ending a drain reloads a service. A supporting host (one that the user did not select) stores no pending
         // refreshes, so it would forget a failed reload. Restore the drained state, so that the next run tries again.
         if !is_ended && self.exchange.extras().is_supporting && !rule.subscribers.is_empty() {
-            self.apply_standalone(&rule.drained).ok();
+            self.apply_and_report_standalone(&rule.drained).ok();
         }
         is_ended
     }
@@ -102,7 +102,7 @@ impl<'c> Run<'c, '_> {
 
     /// Applies `state`, which is either `rule.drained` or `rule.normal`, and refreshes the resources that subscribe to
     /// it. Returns whether that succeeded.
-    fn switch_state(&mut self, rule: &'c DrainRule, state: &'c Entry) -> bool {
+    fn switch_drain_state(&mut self, rule: &'c DrainRule, state: &'c Entry) -> bool {
         let Err(error) = self.apply_and_refresh(rule, state) else {
             return true;
         };
@@ -130,7 +130,7 @@ impl<'c> Run<'c, '_> {
         self.store
             .promise(records)
             .map_err(|error| Error::message(error.to_string()))?;
-        if self.apply_standalone(state)? || is_stale {
+        if self.apply_and_report_standalone(state)? || is_stale {
             let mut changed = BTreeSet::from([&state.id]);
             for target in &rule.subscribers {
                 if let Some(action) = strongest_triggered_refresh(target, &changed)
@@ -151,7 +151,7 @@ impl<'c> Run<'c, '_> {
     fn refresh_drain_subscriber(&mut self, target: &'c Entry, action: RefreshAction, cause: &Entry) -> Result<bool> {
         self.reload_changed_units();
         let system = self.system;
-        let refresh = || call_kind("refresh", || target.resource.behavior().refresh(system, action));
+        let refresh = || call_kind_catching_panics("refresh", || target.resource.behavior().refresh(system, action));
         let (outcome, result) = match self.call_with_retries(target, refresh) {
             Ok(Refreshed::Done) => (RefreshOutcome::Done, Ok(true)),
             Ok(Refreshed::Needless) | Err(Error::System(SystemError::Unknowable { .. })) => return Ok(false),
@@ -169,7 +169,7 @@ impl<'c> Run<'c, '_> {
 
     /// Applies a resource that is not in the catalog, and reports the result. The resource does not become managed.
     /// Returns whether the resource changed.
-    pub(super) fn apply_standalone(&mut self, entry: &'c Entry) -> Result<bool> {
+    pub(super) fn apply_and_report_standalone(&mut self, entry: &'c Entry) -> Result<bool> {
         let started = Instant::now();
         self.set_phase(&entry.id.to_string());
         let outcome = self.converge_standalone(entry).unwrap_or_else(error_outcome);
@@ -213,7 +213,7 @@ impl<'c> Run<'c, '_> {
 pub(crate) fn is_drain_in_place(rule: &DrainRule, system: &dyn ReadSystem) -> bool {
     let matches = |entry: &Entry| {
         matches!(
-            call_kind("check", || entry.resource.behavior().check(system)),
+            call_kind_catching_panics("check", || entry.resource.behavior().check(system)),
             Ok(Check::NoChange)
         )
     };

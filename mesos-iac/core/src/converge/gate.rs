@@ -51,7 +51,7 @@ impl<'c> TurnGate<'c> {
     }
 
     /// Returns whether the resource may be changed or refreshed now.
-    pub(super) fn permits(&self, entry: &Entry) -> bool {
+    pub(super) fn may_change_now(&self, entry: &Entry) -> bool {
         self.may_change_during(entry, &self.granted)
     }
 

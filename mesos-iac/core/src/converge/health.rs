@@ -2,9 +2,9 @@
 //! the host.
 
 use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
-use crate::model::updates::{HealthTest, HostUpdates, RoleUpdate};
+use crate::model::updates::{CompiledHostCheck, HostUpdates, RoleUpdate};
 use crate::model::{CatalogPart, Check, Error, HttpQuestion, Ledger, ReadSystem, Result, SystemError, full_unit_name};
-use crate::plan::{Plan, call_kind};
+use crate::plan::{Plan, call_kind_catching_panics};
 use crate::state::UnfinishedRoles;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -63,7 +63,7 @@ impl RoleInspector<'_> {
         })
     }
 
-    /// Returns the health of the role. `is_passed` is true if [`Inspector::run_health_checks`] succeeded.
+    /// Returns the health of the role. `is_passed` is true if [`RoleInspector::run_health_checks`] succeeded.
     pub(super) fn health(&self, is_passed: bool) -> Health {
         match is_passed {
             true => Health::Healthy,
@@ -103,7 +103,7 @@ pub(crate) fn planned_status(
     for (index, update) in updates.roles.iter().enumerate() {
         let inspector = RoleInspector { update, system, ledger };
         let mut role = inspector.initial_status(unfinished);
-        let is_interrupted = role.is_open && part.affects(&update.resources);
+        let is_interrupted = role.is_open && part.may_affect_any(&update.resources);
         if !role.is_new && (is_interrupted || plan.may_change_any_of(&update.resources)) {
             role.health = inspector.health(inspector.run_health_checks().is_ok());
             role.is_leader = inspector.is_leader();
@@ -116,28 +116,30 @@ pub(crate) fn planned_status(
     status
 }
 
-fn run_health_check(system: &dyn ReadSystem, check: &HealthTest) -> Result<()> {
+fn run_health_check(system: &dyn ReadSystem, check: &CompiledHostCheck) -> Result<()> {
     match check {
-        HealthTest::Probe(probe) if system.probe(probe)? => Ok(()),
-        HealthTest::Probe(probe) => Err(Error::message(format!(
+        CompiledHostCheck::Probe(probe) if system.probe(probe)? => Ok(()),
+        CompiledHostCheck::Probe(probe) => Err(Error::message(format!(
             "`{}` exited with status 1",
             probe.invocation.command
         ))),
-        HealthTest::Unit(name) => check_unit_is_active(system, &full_unit_name(name)),
-        HealthTest::Http { address, port, path } => check_http_status(system, *address, *port, path),
-        HealthTest::Resource(entry) => match call_kind("check", || entry.resource.behavior().check(system))? {
-            Check::NoChange => Ok(()),
-            Check::Change(diff) => {
-                let changes = diff.changes.iter();
-                let changes =
-                    changes.map(|change| format!("{} is {}, expected {}", change.property, change.from, change.to));
-                Err(Error::message(format!(
-                    "{}: {}",
-                    entry.id,
-                    changes.collect::<Vec<_>>().join("; ")
-                )))
+        CompiledHostCheck::Unit(name) => check_unit_is_active(system, &full_unit_name(name)),
+        CompiledHostCheck::Http { address, port, path } => check_http_status(system, *address, *port, path),
+        CompiledHostCheck::Resource(entry) => {
+            match call_kind_catching_panics("check", || entry.resource.behavior().check(system))? {
+                Check::NoChange => Ok(()),
+                Check::Change(diff) => {
+                    let changes = diff.changes.iter();
+                    let changes =
+                        changes.map(|change| format!("{} is {}, expected {}", change.property, change.from, change.to));
+                    Err(Error::message(format!(
+                        "{}: {}",
+                        entry.id,
+                        changes.collect::<Vec<_>>().join("; ")
+                    )))
+                }
             }
-        },
+        }
     }
 }
 

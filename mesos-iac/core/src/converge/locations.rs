@@ -4,7 +4,7 @@ use super::event::Outcome;
 use super::executor::Run;
 use super::pool;
 use crate::model::{Catalog, Entry, System};
-use crate::plan::{Locations, PlannedLinksView, resolve_location};
+use crate::plan::{PlannedLinksView, RealPaths, resolve_real_path};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::HashMap;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub(super) struct RunLocations<'c> {
     /// Resources that have a path and were already processed.
     processed: Vec<&'c Entry>,
     /// Paths of the processed resources.
-    current: Locations<'c>,
+    current: RealPaths<'c>,
     /// True if the paths in `current` may be outdated, because a package may have turned directories into links.
     is_stale: bool,
 }
@@ -39,7 +39,7 @@ impl<'c> RunLocations<'c> {
             is_forecast: false,
             conflicts: HashMap::new(),
             processed: Vec::new(),
-            current: Locations::new(catalog),
+            current: RealPaths::new(catalog),
             is_stale: false,
         }
     }
@@ -47,8 +47,8 @@ impl<'c> RunLocations<'c> {
     /// Resolves the path of every resource, assuming that the symbolic links in the catalog already exist.
     pub(super) fn predict_paths(&mut self, system: &dyn System) {
         let linked = PlannedLinksView::new(self.catalog, system);
-        let locations = Locations::resolve_all(self.catalog, linked.system());
-        self.conflicts = locations.find_conflicts(linked.system());
+        let locations = RealPaths::resolve_all(self.catalog, linked.effective_system());
+        self.conflicts = locations.find_conflicts(linked.effective_system());
         self.is_forecast = !linked.all_links_are_in_place();
         self.initial = locations.paths();
     }
@@ -68,7 +68,7 @@ impl<'c> Run<'c, '_> {
             locations.is_stale = false;
             locations.current.clear();
             for entry in &locations.processed {
-                if let Some(path) = resolve_location(entry, system) {
+                if let Some(path) = resolve_real_path(entry, system) {
                     locations.current.add(&entry.id, path);
                 }
             }
@@ -76,7 +76,7 @@ impl<'c> Run<'c, '_> {
         let may_have_moved = self.has_changes || locations.is_forecast;
         let located: Vec<_> = if may_have_moved {
             pool::map(self.options.workers, ready, |(index, entry): (usize, &'c Entry)| {
-                (index, entry, resolve_location(entry, system))
+                (index, entry, resolve_real_path(entry, system))
             })
         } else {
             let locate = |(index, entry): (usize, &'c Entry)| (index, entry, locations.initial.remove(&entry.id));

@@ -5,7 +5,7 @@ use crate::kinds::{CopiedPath, File, HttpRequest, Package, is_package_maintenanc
 use crate::model::{
     Check, Diff, Entry, Error, Inverse, Kind as _, LedgerRecord, Ownership, Reason, Result, SystemError,
 };
-use crate::plan::call_kind;
+use crate::plan::call_kind_catching_panics;
 
 impl<'c> Run<'c, '_> {
     /// Returns whether the change creates the resource, or modifies one that an earlier run created.
@@ -15,7 +15,7 @@ impl<'c> Run<'c, '_> {
             None => {
                 let is_provider_created = self.was_provider_created_by_run(entry);
                 let system = &self.answers.wrap_system(self.system);
-                call_kind("check", || {
+                call_kind_catching_panics("check", || {
                     entry.resource.behavior().creates(system, diff, is_provider_created)
                 })
             }
@@ -43,7 +43,7 @@ impl<'c> Run<'c, '_> {
     /// Prevents pruning from deleting a file or copy that is declared with `.only_if_missing()`. Pruning deletes a file
     /// by applying the inverse resource stored in the ledger, so this function clears that inverse.
     pub(super) fn clear_inverse_if_only_if_missing(&mut self, place: usize, entry: &Entry) {
-        let is_kept = entry.as_kind().is_some_and(File::is_only_if_missing)
+        let is_kept = entry.as_kind().is_some_and(File::writes_only_if_missing)
             || entry.as_kind().is_some_and(CopiedPath::keeps_existing_content);
         let owned = self.store.ledger().owned.get(&entry.id);
         let Some(ownership) = owned
@@ -63,20 +63,21 @@ impl<'c> Run<'c, '_> {
         }]);
     }
 
-    /// If the change has failed, stops managing its resource under the conditions of [`Self::forget_unmade_change`].
-    pub(super) fn forget_failed_change(&mut self, change: &Change<'c>, result: &Result<()>) {
+    /// If the change has failed, stops managing its resource under the conditions of
+    /// [`Self::stop_managing_if_untouched`].
+    pub(super) fn stop_managing_if_failed_and_untouched(&mut self, change: &Change<'c>, result: &Result<()>) {
         // `Unknowable` means that the system, such as a sandbox, cannot tell whether the change would succeed. Do not
         // count that as a failure.
         let has_failed = !matches!(result, Ok(()) | Err(Error::System(SystemError::Unknowable { .. })));
         if has_failed {
-            self.forget_unmade_change(change);
+            self.stop_managing_if_untouched(change);
         }
     }
 
     /// Stops managing a resource if it was never applied successfully and has left nothing on the host. Otherwise the
     /// resource could later become an orphan, and pruning could remove an object that another program has created in
     /// the meantime.
-    pub(super) fn forget_unmade_change(&mut self, change: &Change<'c>) {
+    pub(super) fn stop_managing_if_untouched(&mut self, change: &Change<'c>) {
         if matches!(self.is_untouched(change), Ok(true)) {
             let id = change.entry.id.clone();
             self.record_in_journal(vec![LedgerRecord::Forgotten { id }]);
@@ -96,7 +97,7 @@ impl<'c> Run<'c, '_> {
         // remove that part.
         if let Some(inverse) = &owned.inverse {
             let inverse = inverse.resource().map_err(Error::message)?;
-            if call_kind("check", || inverse.behavior().check(system))? != Check::NoChange {
+            if call_kind_catching_panics("check", || inverse.behavior().check(system))? != Check::NoChange {
                 return Ok(false);
             }
         }
@@ -108,7 +109,7 @@ impl<'c> Run<'c, '_> {
         // forgotten, the next run must work that out again from the host. So return `true` only if that run would reach
         // the same answer.
         let is_provider_created = self.was_provider_created_by_run(entry);
-        let creates = call_kind("check", || {
+        let creates = call_kind_catching_panics("check", || {
             entry
                 .resource
                 .behavior()

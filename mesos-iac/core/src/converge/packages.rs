@@ -5,7 +5,7 @@ use crate::kinds::Package;
 use crate::model::{
     Check, Diff, Entry, Error, PackageFailure, PackageRequest, Result, Shown, System, SystemError, Work,
 };
-use crate::plan::call_kind;
+use crate::plan::call_kind_catching_panics;
 use crate::words::ResourceId;
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -75,7 +75,9 @@ pub(super) fn apply_single_change(
     match work_with_planned_version(entry, diff, versions) {
         Work::Install(request) => Ok(system.install_packages_with(&[request], &options)?),
         Work::Remove(name) => Ok(system.remove_packages_with(&[name], &options)?),
-        Work::Alone | Work::Beside => call_kind("apply", || entry.resource.behavior().apply(system, diff)),
+        Work::Alone | Work::Beside => {
+            call_kind_catching_panics("apply", || entry.resource.behavior().apply(system, diff))
+        }
     }
 }
 
@@ -136,7 +138,7 @@ fn run_transaction(
 
 fn is_in_desired_state(system: &dyn System, change: &Change<'_>) -> Result<bool> {
     let behavior = change.entry.resource.behavior();
-    Ok(call_kind("check", || behavior.check(system))? == Check::NoChange)
+    Ok(call_kind_catching_panics("check", || behavior.check(system))? == Check::NoChange)
 }
 
 fn still_differs_error() -> Error {

@@ -6,7 +6,7 @@ use crate::kinds::Edit;
 use crate::model::{
     Catalog, Check, Effect, Entry, Error, LedgerRecord, Orphan, Ownership, Result, System, SystemError,
 };
-use crate::plan::{Bounds, call_kind, share_key_file};
+use crate::plan::{Bounds, call_kind_catching_panics, share_authorized_keys_file};
 use crate::state::Store;
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,7 +65,7 @@ fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed
         Ok(inverse) => inverse,
         Err(reason) => return OrphanOutcome::Failed(reason),
     };
-    if let Some(successor) = Edit::find_successor(&*inverse, catalog, system) {
+    if let Some(successor) = Edit::find_edit_managing_orphaned_lines(&*inverse, catalog, system) {
         return OrphanOutcome::Released(format!("{successor} manages its lines now"));
     }
     let remove = || -> Result<OrphanOutcome> {
@@ -81,7 +81,7 @@ fn prune(system: &dyn System, catalog: &Catalog, orphan: &Orphan, may_be_removed
             },
         })
     };
-    match call_kind("remove", remove) {
+    match call_kind_catching_panics("remove", remove) {
         Ok(outcome) => outcome,
         Err(Error::System(error @ SystemError::NotEmpty { .. })) => OrphanOutcome::Failed(format!(
             "{error}; it stays managed until it is removed or you run `forget`"
@@ -100,7 +100,7 @@ struct RemainingPaths {
 }
 
 impl RemainingPaths {
-    fn add(&mut self, orphan: &Orphan, system: &dyn System) {
+    fn add_paths_of(&mut self, orphan: &Orphan, system: &dyn System) {
         for effect in objects_owned_by(orphan) {
             let Effect::Path(path) = effect else { continue };
             // `entry.owner` and `entry.group` are `None` if they are unknown, as they may be in a sandbox.
@@ -159,7 +159,8 @@ impl Run<'_, '_> {
         let intact: Vec<&Entry> = catalog
             .resources()
             .filter(|entry| {
-                owns_object && entry.id.kind == orphan.id.kind || share_key_file(&*inverse, &*entry.resource, system)
+                owns_object && entry.id.kind == orphan.id.kind
+                    || share_authorized_keys_file(&*inverse, &*entry.resource, system)
             })
             .filter_map(|entry| match entry.depends_on_observed_values() {
                 true => self.values.resolved.get(&entry.id).copied(),
@@ -175,7 +176,7 @@ impl Run<'_, '_> {
             let restored = self.check_again(entry).and_then(|check| match check {
                 Check::NoChange => Ok(false),
                 Check::Change(diff) => {
-                    call_kind("apply", || entry.resource.behavior().apply(system, &diff)).map(|()| true)
+                    call_kind_catching_panics("apply", || entry.resource.behavior().apply(system, &diff)).map(|()| true)
                 }
             });
             match restored {
@@ -198,7 +199,7 @@ impl Run<'_, '_> {
     }
 
     /// Removes the orphans if this was requested and nothing failed. Otherwise only reports them.
-    pub(super) fn handle_orphans(&mut self, catalog: &Catalog) {
+    pub(super) fn prune_or_report_orphans(&mut self, catalog: &Catalog) {
         let lacks_turn = !self.turns.postponed.is_empty() || (self.failed.is_empty() && self.prune_needs_turn(catalog));
         let mut remaining = RemainingPaths::default();
         let bounds = self.options.bounds.as_ref();
@@ -224,8 +225,8 @@ impl Run<'_, '_> {
                 ))
             } else if let Some(reason) = remaining.reason_to_keep(&orphan, self.system) {
                 OrphanOutcome::Kept(reason)
-            } else if let Some(successor) = crate::plan::find_successor(&orphan, catalog, self.system) {
-                OrphanOutcome::Released(crate::kinds::reason_to_hand_over(&orphan.id, successor))
+            } else if let Some(successor) = crate::plan::find_resource_needing_orphan(&orphan, catalog, self.system) {
+                OrphanOutcome::Released(crate::kinds::reason_to_keep_needed_orphan(&orphan.id, successor))
             } else {
                 self.set_phase(&format!("removing {}", orphan.id));
                 match self.prepare().and_then(|()| self.record_orphan_undo_steps(&orphan)) {
@@ -234,7 +235,7 @@ impl Run<'_, '_> {
                 }
             };
             if matches!(outcome, OrphanOutcome::Failed(_)) {
-                remaining.add(&orphan, self.system);
+                remaining.add_paths_of(&orphan, self.system);
             }
             if matches!(outcome, OrphanOutcome::Removed(_) | OrphanOutcome::Released(_)) {
                 self.has_changes = true;

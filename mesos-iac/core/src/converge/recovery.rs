@@ -5,7 +5,7 @@ use super::executor::Run;
 use super::refreshes::refresh_finished_event;
 use super::undo::{UndoOptions, undo_log};
 use crate::model::{Catalog, Effect};
-use crate::plan::evaluate_refreshes;
+use crate::plan::reevaluate_pending_refreshes;
 use crate::words::AbsPath;
 use std::collections::BTreeSet;
 
@@ -16,14 +16,14 @@ impl<'c> Run<'c, '_> {
         self.report_damage(catalog);
         if self.store.broke_off() {
             self.set_phase("cleaning up after an interrupted run");
-            self.clean_up(catalog);
+            self.clean_up_interrupted_run(catalog);
         }
         self.revert_unconfirmed();
         self.boot = self.system.boot().unwrap_or_default();
         if self.store.ledger().owed.is_empty() {
             return;
         }
-        let evaluated = evaluate_refreshes(catalog, self.system, self.store.ledger(), self.boot.as_deref());
+        let evaluated = reevaluate_pending_refreshes(catalog, self.system, self.store.ledger(), self.boot.as_deref());
         self.record_in_journal(evaluated.records);
         for note in evaluated.notes {
             self.emit(Event::Noted(note));
@@ -93,7 +93,7 @@ impl Run<'_, '_> {
 
     /// Cleans up after an interrupted run: waits for the run's package transaction, removes the run's temporary files,
     /// and terminates the run's other processes.
-    fn clean_up(&mut self, catalog: &Catalog) {
+    fn clean_up_interrupted_run(&mut self, catalog: &Catalog) {
         let earlier: Vec<String> = self
             .store
             .runs()

@@ -10,12 +10,12 @@ impl Redactor {
     #[must_use]
     pub fn event(&self, mut event: Event) -> Event {
         if !self.is_empty() {
-            self.redact(&mut event);
+            self.redact_event(&mut event);
         }
         event
     }
 
-    fn redact(&self, event: &mut Event) {
+    fn redact_event(&self, event: &mut Event) {
         match event {
             Event::ResourceFinished { outcome, .. } => match outcome {
                 Outcome::Changed(diff) | Outcome::OutOfBounds(diff) => self.redact_diff(diff),
@@ -38,7 +38,7 @@ impl Redactor {
             Event::Planned(plan) => *plan = self.plan(std::mem::take(plan)),
             Event::Retrying { why, .. } => self.redact_in_place(why),
             Event::Noted(text) | Event::Damaged(text) => self.redact_in_place(text),
-            Event::Earlier { events, .. } => events.iter_mut().for_each(|event| self.redact(event)),
+            Event::Earlier { events, .. } => events.iter_mut().for_each(|event| self.redact_event(event)),
             Event::TurnFinished(result) => match &mut result.outcome {
                 TurnOutcome::Failed(reason) | TurnOutcome::Stopped(reason) => self.redact_in_place(reason),
                 TurnOutcome::Healthy | TurnOutcome::Paused => {}

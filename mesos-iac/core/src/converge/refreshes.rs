@@ -6,7 +6,7 @@ use crate::model::{
     AfterFailure, Catalog, Diff, Entry, Error, LedgerRecord, OwedRefresh, RefreshAction, RefreshCause, Refreshed,
     Subscription, SystemError, Timing,
 };
-use crate::plan::call_kind;
+use crate::plan::call_kind_catching_panics;
 use crate::words::ResourceId;
 use std::collections::HashMap;
 
@@ -75,7 +75,7 @@ impl<'c> Run<'c, '_> {
 
     /// Records in the journal that the refreshes at the end of the run are about to start. Writes all records in one
     /// batch, to save disk writes.
-    pub(super) fn journal_refreshes(&mut self, catalog: &'c Catalog) {
+    pub(super) fn journal_delayed_refreshes(&mut self, catalog: &'c Catalog) {
         if self.options.control.is_stopped() {
             return;
         }
@@ -89,7 +89,7 @@ impl<'c> Run<'c, '_> {
             refresh.is_some_and(|refresh| {
                 !entry.depends_on_observed_values()
                     && self.is_refresh_selected(entry, refresh)
-                    && !self.is_refresh_excluded(entry, refresh.action_for(entry))
+                    && !self.is_refresh_excluded_by_plan(entry, refresh.action_for(entry))
                     && self.blocking_failure(entry, refresh.after_failure).is_none()
             })
         };
@@ -127,14 +127,14 @@ impl<'c> Run<'c, '_> {
         };
         let outcome = if self.options.control.is_stopped() {
             RefreshOutcome::NotReached
-        } else if self.is_refresh_excluded(entry, pending.action) {
+        } else if self.is_refresh_excluded_by_plan(entry, pending.action) {
             RefreshOutcome::OutOfBounds
         } else if let Some(root) = self.blocking_failure(entry, pending.after_failure) {
             match self.turns.postponed.contains_key(root) {
                 true => RefreshOutcome::NotReached,
                 false => RefreshOutcome::Held { because: root.clone() },
             }
-        } else if !self.turns.gate.permits(entry) {
+        } else if !self.turns.gate.may_change_now(entry) {
             RefreshOutcome::NotReached
         } else {
             let preparation = self
@@ -150,7 +150,7 @@ impl<'c> Run<'c, '_> {
             self.set_phase(&format!("{} {}", pending.action, entry.id));
             let behavior = entry.resource.behavior();
             let system = self.system;
-            let refresh = || call_kind("refresh", || behavior.refresh(system, pending.action));
+            let refresh = || call_kind_catching_panics("refresh", || behavior.refresh(system, pending.action));
             let (result, caused) = match preparation {
                 Ok(caused) => (self.call_with_retries(entry, refresh), caused),
                 Err(reason) => (Err(Error::message(reason)), Vec::new()),
@@ -219,7 +219,7 @@ impl<'c> Run<'c, '_> {
 
     /// Returns whether the saved plan forbids this refresh. A refresh that the plan does not list is still allowed if
     /// it would do nothing, because plans omit such refreshes.
-    pub(super) fn is_refresh_excluded(&self, entry: &Entry, action: RefreshAction) -> bool {
+    pub(super) fn is_refresh_excluded_by_plan(&self, entry: &Entry, action: RefreshAction) -> bool {
         let Some(bounds) = &self.options.bounds else {
             return false;
         };
@@ -231,7 +231,7 @@ impl<'c> Run<'c, '_> {
             return false;
         }
         let behavior = entry.resource.behavior();
-        let has_work = call_kind("check", || Ok(behavior.has_refresh(self.system, None, action)));
+        let has_work = call_kind_catching_panics("check", || Ok(behavior.has_refresh(self.system, None, action)));
         !matches!(has_work, Ok(Some(false)))
     }
 

@@ -5,14 +5,14 @@ use super::event::Event;
 use super::executor::{Change, Run, TimedCheck, check};
 use super::packages::{apply_package_changes, apply_single_change};
 use crate::model::{Check, Entry, Error, Result, RunContext, System, SystemError};
-use crate::plan::call_kind;
+use crate::plan::call_kind_catching_panics;
 use crate::words::ResourceId;
 use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 /// Interval between checks for a stop request while waiting to retry.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 impl<'c> Run<'c, '_> {
     /// If the check has failed, retries it as configured for the resource. Returns the last result.
@@ -39,10 +39,10 @@ impl<'c> Run<'c, '_> {
             }
             let started = Instant::now();
             let context = self.context(change.entry);
-            result = apply_remaining(self.system, change.entry, &context, &self.options.versions);
+            result = apply_remaining_changes(self.system, change.entry, &context, &self.options.versions);
             change.elapsed += started.elapsed();
         }
-        self.forget_failed_change(change, &result);
+        self.stop_managing_if_failed_and_untouched(change, &result);
         result
     }
 
@@ -69,7 +69,7 @@ impl<'c> Run<'c, '_> {
             results = self.change_packages_once(failed);
         }
         for (change, result) in &finished {
-            self.forget_failed_change(change, result);
+            self.stop_managing_if_failed_and_untouched(change, result);
         }
         finished
     }
@@ -125,7 +125,7 @@ impl<'c> Run<'c, '_> {
             if remaining.is_zero() || self.options.control.is_stopped() {
                 break;
             }
-            sleep(remaining.min(POLL_INTERVAL));
+            sleep(remaining.min(STOP_CHECK_INTERVAL));
         }
         self.set_phase(&entry.id.to_string());
         !self.options.control.is_stopped()
@@ -138,14 +138,14 @@ fn max_retries(entry: &Entry) -> u32 {
 
 /// Checks the resource again and applies only the changes that are still needed, because a failed attempt may have made
 /// some changes already.
-fn apply_remaining(
+fn apply_remaining_changes(
     system: &dyn System,
     entry: &Entry,
     context: &RunContext<'_>,
     versions: &BTreeMap<ResourceId, String>,
 ) -> Result<()> {
     let behavior = entry.resource.behavior();
-    match call_kind("check", || behavior.check_in_run(system, context))? {
+    match call_kind_catching_panics("check", || behavior.check_in_run(system, context))? {
         Check::NoChange => Ok(()),
         Check::Change(diff) => apply_single_change(system, entry, &diff, versions),
     }

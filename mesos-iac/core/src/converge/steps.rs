@@ -6,7 +6,7 @@ use super::event::{Event, Outcome};
 use super::executor::{Run, check, error_outcome};
 use crate::kinds::Reboot;
 use crate::model::{Catalog, Check, Entry, Error, Result, Step};
-use crate::plan::{call_kind, describe_unsatisfied_wait};
+use crate::plan::{call_kind_catching_panics, describe_unsatisfied_wait};
 use crate::words::HumanDuration;
 use std::time::{Duration, Instant};
 
@@ -102,7 +102,7 @@ impl<'c> Run<'c, '_> {
 
     /// Resets all waiting steps before a reboot, and reports that they no longer wait. The steps start again after the
     /// reboot.
-    pub(super) fn interrupt_waits(&mut self) {
+    pub(super) fn reset_waiting_steps(&mut self) {
         for position in 0..self.steps.len() {
             if !std::mem::take(&mut self.steps[position].next_attempt).is_zero() {
                 self.emit(Event::Resumed);
@@ -113,7 +113,7 @@ impl<'c> Run<'c, '_> {
     /// Makes one attempt at a step. Returns its outcome, or `None` if the step needs another attempt.
     fn attempt_step(&mut self, pending: &mut PendingStep<'c>) -> Option<Outcome> {
         if pending.started.is_none() && pending.step != Step::Reboot {
-            if let Some(obstacle) = self.refresh_ancestors(pending.entry) {
+            if let Some(obstacle) = self.refresh_dependencies(pending.entry) {
                 return Some(obstacle);
             }
             pending.started = Some(Instant::now());
@@ -170,6 +170,8 @@ impl<'c> Run<'c, '_> {
         };
         self.set_phase(&entry.id.to_string());
         let (system, behavior) = (self.system, entry.resource.behavior());
-        self.call_with_retries(entry, || call_kind("apply", || behavior.apply(system, &diff)))
+        self.call_with_retries(entry, || {
+            call_kind_catching_panics("apply", || behavior.apply(system, &diff))
+        })
     }
 }

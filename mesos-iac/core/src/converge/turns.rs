@@ -9,7 +9,7 @@ use super::event::{Event, Outcome};
 use super::executor::Run;
 use super::gate::{TurnGate, TurnRequest};
 use super::health::RoleInspector;
-use crate::model::turns::{Denial, RoleProgress, TurnReply, TurnStatus};
+use crate::model::turns::{DenialReason, RoleProgress, TurnReply, TurnStatus};
 use crate::model::updates::{DrainRule, HostUpdates, RoleUpdate};
 use crate::model::{AfterFailure, Catalog, Entry, Error, Ownership, Result, Timing, short_role_name};
 use crate::state::UnfinishedRoles;
@@ -144,7 +144,7 @@ impl<'c> Run<'c, '_> {
 
     /// Defers a resource if its change or its refresh needs a turn. Returns whether the resource was deferred.
     pub(super) fn defer_if_turn_needed(&mut self, index: usize, entry: &'c Entry, has_change: bool) -> bool {
-        let must_wait = !self.turns.gate.permits(entry) && (has_change || self.expects_refresh(entry));
+        let must_wait = !self.turns.gate.may_change_now(entry) && (has_change || self.expects_refresh(entry));
         if must_wait {
             self.turns.gate.deferred.insert(index, entry);
         }
@@ -157,7 +157,7 @@ impl<'c> Run<'c, '_> {
         while let Some(entry) = open.pop() {
             let pending = self.store.ledger().owed.get(&entry.id);
             let pending = pending.filter(|pending| self.is_refresh_selected(entry, pending));
-            if pending.is_some_and(|pending| !self.is_refresh_excluded(entry, pending.action_for(entry))) {
+            if pending.is_some_and(|pending| !self.is_refresh_excluded_by_plan(entry, pending.action_for(entry))) {
                 return true;
             }
             let causes = entry
@@ -191,7 +191,7 @@ impl<'c> Run<'c, '_> {
             return self.end_rolling_updates();
         }
         if let Some(reply) = self.exchange.take_turn_reply() {
-            self.handle_reply(reply, catalog);
+            self.handle_scheduler_reply(reply, catalog);
             return true;
         }
         self.run_delayed_refreshes_and_prune(catalog);
@@ -199,11 +199,11 @@ impl<'c> Run<'c, '_> {
             self.end_turn(catalog);
             return true;
         }
-        self.update_progress(catalog);
+        self.update_role_progress(catalog);
         if self.postpone_abandoned_resources() {
             return true;
         }
-        let request = self.next_request(catalog);
+        let request = self.next_turn_request(catalog);
         self.turns.status.is_partial = request.as_ref().is_some_and(|request| request.is_partial);
         self.turns.status.requested = request.into_iter().flat_map(|request| request.roles).collect();
         self.exchange.send_turn_status(self.turns.status.clone());
@@ -222,7 +222,7 @@ impl<'c> Run<'c, '_> {
         self.postpone_abandoned_resources()
     }
 
-    fn handle_reply(&mut self, reply: TurnReply, catalog: &Catalog) {
+    fn handle_scheduler_reply(&mut self, reply: TurnReply, catalog: &Catalog) {
         match reply {
             TurnReply::Sleep(role) => {
                 let pause = self.turns.updates[role].rules.pause;
@@ -247,9 +247,9 @@ impl<'c> Run<'c, '_> {
             TurnReply::Grant(batches) => self.start_turn(&batches, catalog),
             TurnReply::Deny(denial) => {
                 let outcome = match denial {
-                    Denial::NotDrained(reason) => TurnOutcome::Failed(reason),
-                    Denial::Stopped(reason) => TurnOutcome::Stopped(reason),
-                    Denial::Paused => TurnOutcome::Paused,
+                    DenialReason::NotDrained(reason) => TurnOutcome::Failed(reason),
+                    DenialReason::Stopped(reason) => TurnOutcome::Stopped(reason),
+                    DenialReason::Paused => TurnOutcome::Paused,
                 };
                 for role in std::mem::take(&mut self.turns.status.requested) {
                     self.abandon_role(role, outcome.clone());
@@ -275,7 +275,7 @@ impl<'c> Run<'c, '_> {
             .flat_map(|role| &updates[*role].rules.before_turn);
         let recorded = self.set_turn_open(&roles, true);
         if let Err(error) =
-            recorded.and_then(|()| preparations.try_for_each(|entry| self.apply_standalone(entry).map(drop)))
+            recorded.and_then(|()| preparations.try_for_each(|entry| self.apply_and_report_standalone(entry).map(drop)))
         {
             return self.fail_turn(&roles, &error);
         }
@@ -283,7 +283,7 @@ impl<'c> Run<'c, '_> {
         // Some resources were deferred until this turn. Queue them to be checked again, because the host may have
         // changed while they waited.
         for (index, entry) in self.turns.gate.deferred.clone() {
-            if self.turns.gate.permits(entry) {
+            if self.turns.gate.may_change_now(entry) {
                 self.turns.gate.deferred.remove(&index);
                 self.schedule.requeue(index);
             }
@@ -317,7 +317,7 @@ impl<'c> Run<'c, '_> {
                 .map_err(|error| Error::message(format!("the health check did not pass within {timeout}: {error}")))?;
         }
         for entry in roles.iter().flat_map(|role| &updates[*role].rules.after_turn) {
-            self.apply_standalone(entry)?;
+            self.apply_and_report_standalone(entry)?;
         }
         self.confirm_turn(catalog)?;
         self.set_turn_open(roles, false)
@@ -414,11 +414,11 @@ impl<'c> Run<'c, '_> {
         let status = self.turns.status.roles[role];
         let is_interrupted = status.is_open
             && !self.exchange.extras().is_supporting
-            && self.part.affects(&self.turns.updates[role].resources);
+            && self.part.may_affect_any(&self.turns.updates[role].resources);
         status.progress == RoleProgress::Pending && (is_interrupted || self.turns.gate.has_deferred_resources(role))
     }
 
-    fn update_progress(&mut self, catalog: &Catalog) {
+    fn update_role_progress(&mut self, catalog: &Catalog) {
         let unfinished = (0..catalog.entries.len()).filter(|index| !self.schedule.is_finished(*index));
         let unfinished: Vec<&ResourceId> = unfinished.map(|index| &catalog.entries[index].id).collect();
         for (role, update) in self.turns.updates.iter().enumerate() {
@@ -445,7 +445,7 @@ impl<'c> Run<'c, '_> {
         self.save_unfinished_roles_or_warn();
     }
 
-    fn next_request(&self, catalog: &Catalog) -> Option<TurnRequest> {
+    fn next_turn_request(&self, catalog: &Catalog) -> Option<TurnRequest> {
         let roles = (0..self.turns.updates.len()).filter(|role| self.needs_turn(*role));
         let requests = roles.map(|role| {
             self.turns

@@ -5,7 +5,7 @@ use crate::model::{
     Converge, Diff, Effect, Error, FileWrite, Ledger, PathAttributes, PathEntry, PathKind, RefreshAction, Resource,
     Result, System, SystemError, UnitAction,
 };
-use crate::plan::call_kind;
+use crate::plan::call_kind_catching_panics;
 use crate::state::{PathBefore, StateError, UndoLog, UndoStep};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -358,7 +358,7 @@ impl Rollback<'_> {
             let units = behavior.effects().writes;
             let is_stopped = |effect: &Effect| matches!(effect, Effect::Unit(name) if stopped.contains(name.as_str()));
             if !units.iter().any(is_stopped) {
-                let result = call_kind("refresh", || behavior.refresh(self.system, action));
+                let result = call_kind_catching_panics("refresh", || behavior.refresh(self.system, action));
                 let verb = match action {
                     RefreshAction::Reload => ("reloaded", "reload"),
                     RefreshAction::Rerun => ("reran", "rerun"),

@@ -52,7 +52,7 @@ impl<'c> RunValues<'c> {
 
     /// Returns `entry` with its observed values inserted, for a run that resumes after a reboot. Returns the entry
     /// unchanged if it uses no values.
-    pub(super) fn restore_entry(&mut self, index: usize, entry: &'c Entry) -> &'c Entry {
+    pub(super) fn resolve_entry_after_reboot(&mut self, index: usize, entry: &'c Entry) -> &'c Entry {
         match entry.depends_on_observed_values().then(|| self.readings.resolve(entry)) {
             Some(Resolution::Resolved(resource)) => self.store_resolved(index, entry, resource),
             Some(Resolution::ConditionFalse(_)) => {
@@ -142,9 +142,9 @@ impl<'c> Run<'c, '_> {
     /// Finishes each entry whose value has arrived from another host.
     pub(super) fn receive_values(&mut self) {
         for (index, entry, value) in std::mem::take(&mut self.values.awaited) {
-            match self.values.readings.poll(value) {
+            match self.values.readings.poll_remote_value(value) {
                 Some(result) => {
-                    let outcome = self.accept_value(entry, result);
+                    let outcome = self.verify_and_record_value(entry, result);
                     self.finish_resource(index, entry, outcome, Duration::ZERO);
                 }
                 None => self.values.awaited.push((index, entry, value)),
@@ -171,11 +171,11 @@ impl<'c> Run<'c, '_> {
             let Some(reader) = entry.as_kind::<ValueReader>() else {
                 return true;
             };
-            let obstacle = self.refresh_ancestors(entry);
+            let obstacle = self.refresh_dependencies(entry);
             let (system, started) = (self.system, Instant::now());
             let outcome = obstacle.unwrap_or_else(|| {
                 let result = self.call_with_retries(entry, || reader.read(system));
-                self.accept_value(entry, result.map_err(Unavailable::from))
+                self.verify_and_record_value(entry, result.map_err(Unavailable::from))
             });
             self.finish_resource(index, entry, outcome, started.elapsed());
             false
@@ -185,12 +185,12 @@ impl<'c> Run<'c, '_> {
 
     /// Performs the pending refreshes of all direct and indirect dependencies of the entry. Returns `None` if the entry
     /// can proceed. Otherwise, returns the outcome to report for the entry.
-    pub(super) fn refresh_ancestors(&mut self, entry: &'c Entry) -> Option<Outcome> {
+    pub(super) fn refresh_dependencies(&mut self, entry: &'c Entry) -> Option<Outcome> {
         let inactive = &self.values.inactive;
         let ancestors = self
             .values
             .catalog
-            .ancestors(entry, |earlier| !inactive.contains(&earlier.id));
+            .transitive_dependencies(entry, |earlier| !inactive.contains(&earlier.id));
         for &earlier in &ancestors {
             self.refresh_if_pending(earlier, Timing::Delayed);
             self.values.refreshed_early.insert(&earlier.id);
@@ -212,7 +212,7 @@ impl<'c> Run<'c, '_> {
         )))
     }
 
-    fn accept_value(&mut self, entry: &Entry, result: Result<SecretText, Unavailable>) -> Outcome {
+    fn verify_and_record_value(&mut self, entry: &Entry, result: Result<SecretText, Unavailable>) -> Outcome {
         let bytes = match result {
             Ok(bytes) => bytes,
             Err(reason) => return unavailable_outcome(reason),
@@ -279,8 +279,13 @@ impl<'c> Run<'c, '_> {
         let is_exported =
             |entry: &&Entry| entry.id.is_observed_value() && self.exchange.extras().exports.contains(&entry.id.key);
         let is_blocked = |entry: &Entry| blocked.iter().any(|(_, other)| other.id == entry.id);
-        let is_delayed =
-            |entry: &Entry| is_blocked(entry) || catalog.ancestors(entry, |_| true).into_iter().any(is_blocked);
+        let is_delayed = |entry: &Entry| {
+            is_blocked(entry)
+                || catalog
+                    .transitive_dependencies(entry, |_| true)
+                    .into_iter()
+                    .any(is_blocked)
+        };
         !self.values.awaited.is_empty() && !catalog.entries.iter().filter(is_exported).any(is_delayed)
     }
 }

@@ -1,6 +1,6 @@
 //! Selects the next batch of a rolling update from the states of its hosts.
 
-use super::turns::TurnOptions;
+use super::turns::RollingUpdateOptions;
 use crate::model::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
 use crate::model::updates::{DrainTarget, HostUpdates, RoleUpdate};
 use crate::model::{MaxUnavailable, short_role_name};
@@ -13,7 +13,7 @@ pub(super) struct UpdateState {
     pub(super) hosts: Vec<UpdateHost>,
     pub(super) groups: Vec<UpdateGroup>,
     pub(super) indices: BTreeMap<HostName, usize>,
-    pub(super) options: TurnOptions,
+    pub(super) options: RollingUpdateOptions,
 }
 
 #[derive(Debug, Clone)]
@@ -87,7 +87,7 @@ impl UpdateGroup {
 /// Availability of a member. Members are updated in the order of these variants. Within one batch, all members of a
 /// group have the same rank.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
+enum AvailabilityRank {
     /// The member is out of service, so updating it cannot reduce availability.
     Down,
     Unhealthy,
@@ -100,7 +100,7 @@ enum Rank {
 /// An exception to the usual update order. The scheduler makes an exception only if no host could continue otherwise.
 /// Each variant also permits the exceptions listed before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Relaxation {
+enum OrderException {
     None,
     /// The leader may be updated before its followers, because the followers may be waiting for values from the leader.
     EarlyLeader,
@@ -110,39 +110,39 @@ enum Relaxation {
 
 /// The numbers that determine how many members of a group fit into the next batch.
 #[derive(Debug)]
-struct Capacity {
+struct BatchCapacity {
     limit: usize,
     /// Number of unavailable members of each rank. An unavailable member that has no pending update counts as
     /// `Rank::Down`, so that it counts against the limit for all higher ranks.
-    unavailable: BTreeMap<Rank, usize>,
+    unavailable: BTreeMap<AvailabilityRank, usize>,
     /// Number of healthy members that can go down without breaking the quorum.
     spare: usize,
     has_pending_followers: bool,
-    taken: Vec<Rank>,
+    taken: Vec<AvailabilityRank>,
 }
 
-impl Capacity {
-    fn has_room_for(&self, rank: Rank, relaxation: Relaxation, allowed_down: usize) -> bool {
+impl BatchCapacity {
+    fn has_room_for(&self, rank: AvailabilityRank, relaxation: OrderException, allowed_down: usize) -> bool {
         // To decide whether a member of this `rank` may be updated, count only the unavailable members that are in a
         // worse state. If unhealthy members counted against each other, they could fill the limit, and none of them
         // would get the update that fixes it.
         let unavailable: usize = self.unavailable.range(..rank).map(|(_, count)| count).sum();
         let has_room = unavailable.saturating_sub(allowed_down) + self.taken.len() < self.limit;
         let keeps_quorum = self.taken.len() < self.spare;
-        let may_lead = !self.has_pending_followers || relaxation >= Relaxation::EarlyLeader;
+        let may_lead = !self.has_pending_followers || relaxation >= OrderException::EarlyLeader;
         self.taken.first().is_none_or(|first| *first == rank)
             && match rank {
-                Rank::Down => true,
-                Rank::Unhealthy => has_room,
-                Rank::Interrupted | Rank::Healthy => has_room && keeps_quorum,
-                Rank::Leader => has_room && keeps_quorum && may_lead && self.taken.is_empty(),
+                AvailabilityRank::Down => true,
+                AvailabilityRank::Unhealthy => has_room,
+                AvailabilityRank::Interrupted | AvailabilityRank::Healthy => has_room && keeps_quorum,
+                AvailabilityRank::Leader => has_room && keeps_quorum && may_lead && self.taken.is_empty(),
             }
     }
 }
 
 impl UpdateState {
     /// Creates the state, and assigns each role of each host to an update group. No host is selected or present yet.
-    pub(super) fn new(hosts: &[(&HostName, &HostUpdates)], options: TurnOptions) -> Self {
+    pub(super) fn new(hosts: &[(&HostName, &HostUpdates)], options: RollingUpdateOptions) -> Self {
         let mut state = Self {
             options,
             ..Self::default()
@@ -331,38 +331,43 @@ impl UpdateState {
         status.progress == RoleProgress::Failed || (self.role(member).had_turn && is_down)
     }
 
-    fn rank(&self, member: Member) -> Rank {
+    fn rank(&self, member: Member) -> AvailabilityRank {
         let status = self.status(member);
         let is_drained = self.is_drained_by(member, &self.role(member).exclusive_drainers);
         match (status.health, status.is_open || is_drained) {
-            _ if !self.hosts[member.host].is_present => Rank::Down,
-            (Health::Stopped, _) | (Health::Unhealthy, true) => Rank::Down,
-            (Health::Unhealthy, false) => Rank::Unhealthy,
+            _ if !self.hosts[member.host].is_present => AvailabilityRank::Down,
+            (Health::Stopped, _) | (Health::Unhealthy, true) => AvailabilityRank::Down,
+            (Health::Unhealthy, false) => AvailabilityRank::Unhealthy,
             // A drained member is out of service, so it counts as down. This does not hold in a group that needs a
             // quorum, because a drained member still counts toward the quorum.
-            _ if is_drained && !self.groups[self.role(member).group].needs_quorum() => Rank::Down,
-            (_, true) => Rank::Interrupted,
-            _ if status.is_leader => Rank::Leader,
-            _ => Rank::Healthy,
+            _ if is_drained && !self.groups[self.role(member).group].needs_quorum() => AvailabilityRank::Down,
+            (_, true) => AvailabilityRank::Interrupted,
+            _ if status.is_leader => AvailabilityRank::Leader,
+            _ => AvailabilityRank::Healthy,
         }
     }
 
-    fn capacity(&self, group: &UpdateGroup) -> Capacity {
+    fn capacity(&self, group: &UpdateGroup) -> BatchCapacity {
         let members = group.members.iter().copied();
         // A host that gets the role for the first time may stay unhealthy until the existing members are reconfigured
         // to include it. Do not count such a host as unavailable, or it could block that very update.
         let installed: Vec<Member> = members.clone().filter(|member| !self.status(*member).is_new).collect();
         let mut unavailable = BTreeMap::new();
-        for &member in installed.iter().filter(|member| self.rank(**member) < Rank::Healthy) {
+        for &member in installed
+            .iter()
+            .filter(|member| self.rank(**member) < AvailabilityRank::Healthy)
+        {
             let rank = if self.is_pending(member) {
                 self.rank(member)
             } else {
-                Rank::Down
+                AvailabilityRank::Down
             };
             *unavailable.entry(rank).or_default() += 1;
         }
-        let serving = members.filter(|member| self.rank(*member) >= Rank::Interrupted).count();
-        Capacity {
+        let serving = members
+            .filter(|member| self.rank(*member) >= AvailabilityRank::Interrupted)
+            .count();
+        BatchCapacity {
             limit: group.max_unavailable(group.successful_batches),
             unavailable,
             spare: match group.needs_quorum() && group.members.len() > 2 && installed.len() > 1 {
@@ -400,10 +405,10 @@ impl UpdateState {
             let is_leader = self
                 .requested_members(*host)
                 .any(|member| self.status(member).is_leader);
-            let urgency = ranks.fold(Rank::Healthy, Rank::min);
+            let urgency = ranks.fold(AvailabilityRank::Healthy, AvailabilityRank::min);
             // A host with `drains`, such as a load balancer, takes other hosts out of service for their updates. It
             // cannot do that while it is down, so update it first.
-            let blocks_drains = urgency == Rank::Down && !self.hosts[*host].drains.is_empty();
+            let blocks_drains = urgency == AvailabilityRank::Down && !self.hosts[*host].drains.is_empty();
             (
                 urgency,
                 !blocks_drains,
@@ -411,15 +416,19 @@ impl UpdateState {
                 is_leader,
             )
         });
-        [Relaxation::None, Relaxation::EarlyLeader, Relaxation::PartialTurn]
-            .into_iter()
-            .map(|relaxation| self.fill_batch(&candidates, relaxation))
-            .find(|batch| !batch.is_empty())
-            .unwrap_or_default()
+        [
+            OrderException::None,
+            OrderException::EarlyLeader,
+            OrderException::PartialTurn,
+        ]
+        .into_iter()
+        .map(|relaxation| self.fill_batch(&candidates, relaxation))
+        .find(|batch| !batch.is_empty())
+        .unwrap_or_default()
     }
 
-    fn fill_batch(&self, candidates: &[usize], relaxation: Relaxation) -> Vec<usize> {
-        let mut capacities: Vec<Capacity> = self.groups.iter().map(|group| self.capacity(group)).collect();
+    fn fill_batch(&self, candidates: &[usize], relaxation: OrderException) -> Vec<usize> {
+        let mut capacities: Vec<BatchCapacity> = self.groups.iter().map(|group| self.capacity(group)).collect();
         let mut batch = Vec::new();
         for &host in candidates {
             let own = self.requested_groups(host);
@@ -429,7 +438,7 @@ impl UpdateState {
                 neighbors.all(|other| capacities[*other].taken.is_empty())
                     && capacities[group].has_room_for(self.rank(member), relaxation, self.options.allowed_down)
             };
-            let is_ready = !self.hosts[host].status.is_partial || relaxation == Relaxation::PartialTurn;
+            let is_ready = !self.hosts[host].status.is_partial || relaxation == OrderException::PartialTurn;
             if is_ready && self.requested_members(host).all(fits) {
                 for member in self.requested_members(host) {
                     capacities[self.role(member).group].taken.push(self.rank(member));
@@ -475,7 +484,11 @@ impl UpdateState {
         let describe = |member: Member| {
             let group = &self.groups[self.role(member).group];
             let capacity = self.capacity(group);
-            if capacity.has_room_for(self.rank(member), Relaxation::PartialTurn, self.options.allowed_down) {
+            if capacity.has_room_for(
+                self.rank(member),
+                OrderException::PartialTurn,
+                self.options.allowed_down,
+            ) {
                 return None;
             }
             let (name, down) = (&group.name, self.describe_unavailable_hosts(group));
@@ -495,7 +508,7 @@ impl UpdateState {
         for &member in group
             .members
             .iter()
-            .filter(|member| self.rank(**member) < Rank::Healthy)
+            .filter(|member| self.rank(**member) < AvailabilityRank::Healthy)
         {
             let (host, status) = (&self.hosts[member.host], self.status(member));
             let cause = match status.health {

@@ -191,7 +191,7 @@ impl Coordinator {
     /// least one host is working or all hosts have ended.
     pub(crate) fn compute_next_actions(&mut self) -> Vec<Action> {
         let mut actions = Vec::new();
-        self.dispatch(&mut actions);
+        self.dispatch_outbox_and_assign_slots(&mut actions);
         for remedy in [
             Self::release_held_hosts,
             Self::start_needed_standby_hosts,
@@ -200,7 +200,7 @@ impl Coordinator {
         ] {
             if self.free_slots == self.slots {
                 remedy(self);
-                self.dispatch(&mut actions);
+                self.dispatch_outbox_and_assign_slots(&mut actions);
             }
         }
         let is_idle = |member: &TrackedHost| matches!(member.status, Status::Standby | Status::Ended);
@@ -253,7 +253,7 @@ impl Coordinator {
 
     /// Empties the outbox and assigns the free slots to queued hosts. Delivers messages only to hosts that have a slot,
     /// because a host resumes its work as soon as it receives a message.
-    fn dispatch(&mut self, actions: &mut Vec<Action>) {
+    fn dispatch_outbox_and_assign_slots(&mut self, actions: &mut Vec<Action>) {
         let Outbox { messages, events } = std::mem::take(&mut self.outbox);
         actions.extend(events.into_iter().map(|(host, event)| Action::Emit(host, event)));
         let mut recipients = BTreeSet::new();

@@ -73,7 +73,7 @@ pub(crate) fn run_in_process<T: Send + 'static, E: HostFailure + Send + 'static>
             outputs: outputs.clone(),
             control: control.clone(),
         };
-        let exchange = match participant.has_extras() {
+        let exchange = match participant.has_coordination_data() {
             true => Exchange::new(participant.extras.clone(), uplink),
             false => Exchange::default(),
         };
@@ -100,7 +100,7 @@ pub(crate) fn run_in_process<T: Send + 'static, E: HostFailure + Send + 'static>
                     Action::Start(host) => {
                         let name = hosts[host].participant.name();
                         report(name, Progress::Started);
-                        if hosts[host].participant.has_extras() {
+                        if hosts[host].participant.has_coordination_data() {
                             scope.spawn(move || run_on_thread(host));
                         } else {
                             let result = run(&hosts[host], &mut |event| report(name, Progress::Event(event)));

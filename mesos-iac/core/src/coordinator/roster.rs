@@ -1,7 +1,7 @@
 //! Determines the hosts that take part in a run, and the data that each of them receives.
 
 use super::only::affects_rolling_updates;
-use super::turns::{TurnOptions, TurnScheduler};
+use super::turns::{RollingUpdateOptions, TurnScheduler};
 use super::values::ValueRelay;
 use super::{Coordinator, SelectedResourcesByHost};
 use crate::agent::Mode;
@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Options that coordinate the hosts of a run, or that differ between hosts.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RunSettings {
-    pub(crate) turns: TurnOptions,
+    pub(crate) turns: RollingUpdateOptions,
     /// Resources that `--only` selects on each host. Empty without this option.
     pub(crate) only: SelectedResourcesByHost,
     /// True if `apply` creates a plan before it changes anything, because a saved plan or `--confirm` was given.
@@ -43,7 +43,7 @@ impl Participant<'_> {
 
     /// Returns whether the host receives coordination data (`extras`) in addition to its catalog. A host without that
     /// data never waits for other hosts.
-    pub(crate) fn has_extras(&self) -> bool {
+    pub(crate) fn has_coordination_data(&self) -> bool {
         self.extras != RunExtras::default()
     }
 
@@ -59,7 +59,7 @@ impl Participant<'_> {
     #[cfg(feature = "controller")]
     pub(crate) fn catalog_with_update_resources(&self) -> Cow<'_, Catalog> {
         let mut catalog = Cow::Borrowed(&*self.catalog);
-        for entry in self.extras.turns.iter().flat_map(HostUpdates::entries) {
+        for entry in self.extras.turns.iter().flat_map(HostUpdates::auxiliary_entries) {
             catalog.to_mut().entries.push(entry.clone());
         }
         catalog
@@ -86,7 +86,7 @@ impl<'c> Roster<'c> {
         }
         let mut updated = selected.to_vec();
         updated.retain(|host| affects_rolling_updates(compiled, host, &settings.only));
-        let (scheduler, mut turns) = TurnScheduler::prepare(compiled, &updated, mode, &settings.turns);
+        let (scheduler, mut turns) = TurnScheduler::for_run(compiled, &updated, mode, &settings.turns);
         roster.turns = scheduler;
         roster.add_supporting_hosts(compiled, turns.keys(), settings);
         for participant in &mut roster.participants {

@@ -10,14 +10,14 @@ use crate::agent::Mode;
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Event, PlannedTurn, TurnOutcome, TurnResult, Wait, WaitReason};
 use crate::model::exchange::CoordinatorMessage;
-use crate::model::turns::{Denial, Health, RoleProgress, RoleStatus, TurnReply, TurnStatus};
+use crate::model::turns::{DenialReason, Health, RoleProgress, RoleStatus, TurnReply, TurnStatus};
 use crate::model::updates::{DrainTarget, HostUpdates};
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Command-line options for rolling updates.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct TurnOptions {
+pub(crate) struct RollingUpdateOptions {
     /// Disables rolling updates, so that all hosts change at once.
     pub(crate) is_disabled: bool,
     /// Number of hosts per role that may fail without stopping the update.
@@ -62,11 +62,11 @@ pub(crate) struct TurnScheduler {
 impl TurnScheduler {
     /// Creates the scheduler of a run. Also returns the update settings of each host that takes part in a rolling
     /// update. Some of these hosts may be unselected; the caller must add those to the run as supporting hosts.
-    pub(super) fn prepare(
+    pub(super) fn for_run(
         compiled: &Compiled,
         selected: &[&CompiledHost],
         mode: Mode,
-        options: &TurnOptions,
+        options: &RollingUpdateOptions,
     ) -> (Self, BTreeMap<HostName, HostUpdates>) {
         if options.is_disabled || compiled.updates.is_empty() {
             return Default::default();
@@ -186,7 +186,7 @@ impl TurnScheduler {
     fn check_health(&mut self, outbox: &mut Outbox) -> Step {
         self.deny_turns_of_stopped_updates(outbox);
         if outbox.messages.is_empty() {
-            self.start_pauses(outbox);
+            self.start_pauses_between_batches(outbox);
         }
         if !outbox.messages.is_empty() {
             return Step::CheckHealth;
@@ -194,7 +194,7 @@ impl TurnScheduler {
         let drained = self.state.hosts.iter().flat_map(|host| &host.drains).copied();
         let leftovers = drained
             .filter(|member| self.state.is_drained(*member) && self.state.status(*member).health == Health::Unchecked);
-        let mut members = self.peers_of_candidates();
+        let mut members = self.peers_of_batch_candidates();
         members.extend(leftovers);
         for member in members {
             // Allow the health check to retry if the member passed its last check. Such a member may be failing only
@@ -205,7 +205,7 @@ impl TurnScheduler {
         Step::Select { has_retried: false }
     }
 
-    fn start_pauses(&mut self, outbox: &mut Outbox) {
+    fn start_pauses_between_batches(&mut self, outbox: &mut Outbox) {
         let candidates = self.state.batch_candidates().into_iter();
         for member in candidates
             .flat_map(|host| self.state.requested_members(host))
@@ -218,7 +218,7 @@ impl TurnScheduler {
         }
     }
 
-    fn peers_of_candidates(&self) -> BTreeSet<Member> {
+    fn peers_of_batch_candidates(&self) -> BTreeSet<Member> {
         let candidates = self.state.batch_candidates().into_iter();
         let groups: BTreeSet<usize> = candidates.flat_map(|host| self.state.requested_groups(host)).collect();
         groups
@@ -231,7 +231,7 @@ impl TurnScheduler {
     fn select_batch(&mut self, has_retried: bool, outbox: &mut Outbox) -> Step {
         self.deny_turns_of_stopped_updates(outbox);
         self.request_drains(outbox);
-        let mut peers = self.peers_of_candidates();
+        let mut peers = self.peers_of_batch_candidates();
         peers.retain(|member| self.state.hosts[member.host].is_present);
         // A batch can be selected only when the health of all `peers` is known, so go back to the health checks if one
         // is unchecked. This can happen when the last pending host of one role disconnects. The update then moves on to
@@ -253,14 +253,14 @@ impl TurnScheduler {
         if !self.batch.is_empty() {
             self.has_lost_host = false;
             self.request_drains(outbox);
-            self.report_waits(outbox);
+            self.report_waiting_hosts(outbox);
             return Step::Grant;
         }
         if has_retried {
             for host in candidates {
                 self.send(
                     host,
-                    TurnReply::Deny(Denial::Stopped(self.state.describe_blocked_turn(host))),
+                    TurnReply::Deny(DenialReason::Stopped(self.state.describe_blocked_turn(host))),
                     outbox,
                 );
             }
@@ -294,7 +294,7 @@ impl TurnScheduler {
                     "the drain on {} failed, so the role was not changed",
                     fold_names(failed)
                 );
-                self.send(host, TurnReply::Deny(Denial::NotDrained(reason)), outbox);
+                self.send(host, TurnReply::Deny(DenialReason::NotDrained(reason)), outbox);
                 self.batch.remove(&host);
             }
         }
@@ -368,8 +368,8 @@ impl TurnScheduler {
                 .into_iter()
                 .find_map(|group| reasons[group].clone());
             match reason.filter(|_| !is_only_paused) {
-                Some(reason) => self.send(host, TurnReply::Deny(Denial::Stopped(reason)), outbox),
-                None if is_paused => self.send(host, TurnReply::Deny(Denial::Paused), outbox),
+                Some(reason) => self.send(host, TurnReply::Deny(DenialReason::Stopped(reason)), outbox),
+                None if is_paused => self.send(host, TurnReply::Deny(DenialReason::Paused), outbox),
                 None => {}
             }
         }
@@ -409,7 +409,7 @@ impl TurnScheduler {
         has_turn || is_broken || (is_in_place && (is_open || !is_healthy))
     }
 
-    fn report_waits(&self, outbox: &mut Outbox) {
+    fn report_waiting_hosts(&self, outbox: &mut Outbox) {
         let name = |host: &usize| self.state.hosts[*host].name.clone();
         let mut updating = BTreeMap::<usize, Vec<usize>>::new();
         for member in self.batch.values().flatten() {

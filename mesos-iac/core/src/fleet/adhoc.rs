@@ -146,7 +146,7 @@ mod tests {
         );
     }
 
-    fn spawn_wrapped(words: &[&str]) -> std::process::Child {
+    fn spawn_with_kill_on_eof(words: &[&str]) -> std::process::Child {
         use std::process::Stdio;
         let script = wrap_with_kill_on_eof(&quote_command(&CommandLine::new(words.to_vec()).unwrap()));
         std::process::Command::new("sh")
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn script_returns_output_and_exit_status() {
-        let mut child = spawn_wrapped(&["sh", "-c", "cat; echo out; echo err >&2; exit 3"]);
+        let mut child = spawn_with_kill_on_eof(&["sh", "-c", "cat; echo out; echo err >&2; exit 3"]);
         let stdin = child.stdin.take();
         let output = child.wait_with_output().unwrap();
         drop(stdin);
@@ -176,7 +176,7 @@ mod tests {
         use std::io::BufRead as _;
         // The second script ignores SIGTERM.
         for script in ["sleep 60 & echo $!; wait", "trap '' TERM; sleep 60 & echo $!; wait"] {
-            let mut child = spawn_wrapped(&["sh", "-c", script]);
+            let mut child = spawn_with_kill_on_eof(&["sh", "-c", script]);
             let mut line = String::new();
             let mut stdout = std::io::BufReader::new(child.stdout.take().unwrap());
             stdout.read_line(&mut line).unwrap();

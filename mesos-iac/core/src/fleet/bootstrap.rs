@@ -74,7 +74,7 @@ fn upload_script_for_directories(directories: &str, digest: &str, unique: &str) 
 /// as root, because `ssh_config` can set the user.
 pub(super) fn root_command_line(script: &str) -> String {
     // With `-n`, `sudo` fails instead of asking for a password.
-    root_command_line_with_options("-n", script)
+    root_command_line_with_sudo_options("-n", script)
 }
 
 /// Does the same as [`root_command_line`], but `sudo` may print [`SUDO_PROMPT`] and read a password. The script prints
@@ -84,13 +84,13 @@ pub(super) fn root_command_line(script: &str) -> String {
 /// line cannot be mistaken for a marker.
 pub(super) fn root_command_line_with_password(script: &str) -> String {
     let script = format!("echo mesos-iac is \"root\" >&2; {script}");
-    root_command_line_with_options("-S -p mesos-iac%%password:", &script)
+    root_command_line_with_sudo_options("-S -p mesos-iac%%password:", &script)
 }
 
 /// Returns a command line that runs `script` as root, passing `options` to `sudo`. Uses `doas` instead if `sudo` is
 /// missing, or if `sudo` needs a password and `doas` does not. The command line must not contain `!`, because the login
 /// shell may be csh, which expands that character.
-fn root_command_line_with_options(options: &str, script: &str) -> String {
+fn root_command_line_with_sudo_options(options: &str, script: &str) -> String {
     // `[ -O / ]` is true if the user owns `/`, which normally only root does. Unlike `id -u`, this test for root starts
     // no process.
     format!(
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn start_script_prints_marker_without_agent() {
+    fn start_script_prints_marker_for_missing_agent() {
         let output = Command::new("sh")
             .args(["-c", &agent_start_script(&"0".repeat(64))])
             .output()

@@ -96,7 +96,7 @@ impl AgentReader {
     pub(super) async fn read_until_run_ends(&mut self, listener: &mut dyn Listener) -> Result<HostResult, HostError> {
         while let Some(frame) = self.read_frame().await? {
             let json = match frame {
-                Frame::Json(json) if json.starts_with(exchange::PREFIX) => {
+                Frame::Json(json) if json.starts_with(exchange::MESSAGE_PREFIX) => {
                     listener.on_host_message(exchange::decode_message(&json).map_err(HostError::Garbage)?);
                     continue;
                 }
@@ -189,7 +189,7 @@ pub(super) async fn send(channel_stdin: &mut (impl tokio::io::AsyncWrite + Unpin
 
 /// Collects the details of a failed agent start: the last lines of standard error, the exit code, and any transport
 /// error.
-pub(super) async fn capture_failure(
+pub(super) async fn capture_start_failure(
     channel: Channel,
 ) -> (String, Option<u32>, Option<crate::transport::TransportError>) {
     const TIMEOUT: Duration = Duration::from_secs(10);
@@ -221,9 +221,9 @@ fn parse_arch(machine: &str) -> Result<Arch, HostError> {
 
 /// Quotes the beginning of a host's output, with control characters escaped.
 fn quote_output(bytes: &[u8]) -> String {
-    // The output may include protocol messages, and those that start with `exchange::PREFIX` may contain secrets. Quote
-    // only the bytes before the first such message.
-    let bytes = &bytes[..find_subslice(bytes, exchange::PREFIX).unwrap_or(bytes.len())];
+    // The output may include protocol messages, and those that start with `exchange::MESSAGE_PREFIX` may contain
+    // secrets. Quote only the bytes before the first such message.
+    let bytes = &bytes[..find_subslice(bytes, exchange::MESSAGE_PREFIX).unwrap_or(bytes.len())];
     let text = String::from_utf8_lossy(bytes);
     let start: String = text.chars().filter(|c| *c != '\0').take(MAX_QUOTED_CHARS).collect();
     let ellipsis = if text.chars().count() > MAX_QUOTED_CHARS {

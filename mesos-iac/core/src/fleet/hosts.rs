@@ -1,13 +1,13 @@
 use super::access::{Access, Login};
 use super::bootstrap;
 use super::confirmation::{retry_within, test_connection};
-use super::conversation::{AgentReader, Listener, StartResponse, capture_failure, send};
+use super::conversation::{AgentReader, Listener, StartResponse, capture_start_failure, send};
 use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
 use super::mirrors::{Mirrors, send_file};
 use super::program::{AgentProgram, AgentPrograms};
 use super::reboot::HostReboot;
-use super::relay::Relay;
+use super::relay::CoordinatorRelay;
 use super::stop::Stop;
 use super::sudo::sudo_hint;
 use super::upload::upload;
@@ -106,12 +106,12 @@ pub(crate) fn run_hosts_with_access(
     events: &Sender<FleetEvent>,
 ) -> Result<(), SshThreadError> {
     let coordinator = Coordinator::new(tasks.iter().map(|task| task.host.clone()), options.parallel);
-    run_coordinated(tasks, coordinator, options, access, events)
+    run_hosts_with_coordinator(tasks, coordinator, options, access, events)
 }
 
 /// Does the same as [`run_hosts_with_access`], but for hosts that exchange messages. `tasks` must be in the same order
 /// as the coordinator's hosts.
-pub(crate) fn run_coordinated(
+pub(crate) fn run_hosts_with_coordinator(
     tasks: Vec<HostTask>,
     mut coordinator: Coordinator,
     options: &FleetOptions,
@@ -123,7 +123,7 @@ pub(crate) fn run_coordinated(
     }
     let (options, events) = (options.clone(), events.clone());
     run_on_ssh_thread(move || async move {
-        let relay = Relay::new(coordinator, tasks.len(), events.clone());
+        let relay = CoordinatorRelay::new(coordinator, tasks.len(), events.clone());
         let fleet = Rc::new(FleetContext {
             options,
             access,
@@ -143,7 +143,7 @@ struct FleetContext {
     options: FleetOptions,
     access: Access,
     events: Sender<FleetEvent>,
-    relay: Relay,
+    relay: CoordinatorRelay,
 }
 
 /// Waits until the coordinator starts a host, executes the run on that host, and reports the result.
@@ -160,10 +160,10 @@ async fn supervise_host(index: usize, task: HostTask, fleet: Rc<FleetContext>) {
     let result = result.unwrap_or_else(HostResult::Failed);
     // Record the result first, because `on_host_ended` lets the next waiting host start. With `--fail-fast`, that host
     // must not start if this one has failed.
-    fleet.options.stop.record(&host, &result);
+    fleet.options.stop.record_host_result(&host, &result);
     fleet
         .relay
-        .update(|coordinator| coordinator.on_host_ended(index, result.error()));
+        .update_coordinator(|coordinator| coordinator.on_host_ended(index, result.error()));
     let traffic = sent.traffic();
     emit(&fleet.events, FleetEvent::HostFinished { host, result, traffic });
 }
@@ -242,7 +242,7 @@ struct HostRun<'a> {
     options: &'a FleetOptions,
     access: &'a Access,
     events: &'a Sender<FleetEvent>,
-    relay: &'a Relay,
+    relay: &'a CoordinatorRelay,
     sent: &'a Rc<SentBytes>,
     /// Notified when the host, during its turn in a rolling update, asks the controller to test a new connection. A
     /// successful test confirms the changes of that turn.
@@ -277,7 +277,7 @@ impl Listener for HostRun<'_> {
         }
         if Mirrors::allows_clients_to_start(&event, &self.options.stop) {
             self.relay
-                .update(|coordinator| coordinator.mark_mirror_ready(self.index));
+                .update_coordinator(|coordinator| coordinator.mark_mirror_ready(self.index));
         }
         self.has_report |= event.is_worth_keeping();
         match event {
@@ -297,12 +297,12 @@ impl Listener for HostRun<'_> {
 
     fn on_host_message(&mut self, message: HostMessage) {
         match message {
-            HostMessage::Detach => self.relay.detach(self.index),
+            HostMessage::Detach => self.relay.detach_agent(self.index),
             HostMessage::Suspended(suspension) => self.suspension = Some(suspension),
             HostMessage::TestConnection => self.test_request.notify_one(),
             message => self
                 .relay
-                .update(|coordinator| coordinator.receive(self.index, message)),
+                .update_coordinator(|coordinator| coordinator.receive(self.index, message)),
         }
     }
 
@@ -359,7 +359,7 @@ impl<'a> HostRun<'a> {
                     // is the right agent for that architecture, upload it. Otherwise, switch to `suitable` and try it
                     // without an upload first, because the host may already have it.
                     if has_switched || suitable.digest() == program.digest() {
-                        self.upload(&login, &suitable).await?;
+                        self.upload_agent(&login, &suitable).await?;
                         is_uploaded = true;
                     }
                     (program, has_switched) = (suitable, true);
@@ -445,7 +445,7 @@ impl<'a> HostRun<'a> {
                 self.sent.messages.fetch_add(requests.len() as u64, Ordering::Relaxed);
                 drop(stderr);
                 if !self.is_confirming {
-                    self.relay.connect(self.index, mailbox);
+                    self.relay.open_mailbox(self.index, mailbox);
                 }
                 let (result, last_test) = self.follow_run_and_test_connections(&mut answers).await?;
                 if (self.has_report || self.suspension.is_some()) && last_request.send(Request::Heard).is_ok() {
@@ -520,7 +520,7 @@ impl<'a> HostRun<'a> {
         }
     }
 
-    async fn upload(&self, login: &Login<'_>, program: &Arc<AgentProgram>) -> Result<(), HostError> {
+    async fn upload_agent(&self, login: &Login<'_>, program: &Arc<AgentProgram>) -> Result<(), HostError> {
         let uncompressed = Arc::clone(program);
         let compressed = tokio::task::spawn_blocking(move || uncompressed.compressed())
             .await
@@ -604,7 +604,7 @@ impl Drop for AbortOnDrop {
 
 /// Determines why the agent did not start. The cause may be the connection, `sudo` or the dynamic linker.
 async fn diagnose_start_failure(error: HostError, channel: Channel, program: &AgentProgram) -> HostError {
-    let (output, code, transport) = capture_failure(channel).await;
+    let (output, code, transport) = capture_start_failure(channel).await;
     if let Some(transport) = transport {
         return HostError::Transport(transport);
     }

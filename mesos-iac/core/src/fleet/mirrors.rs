@@ -2,7 +2,7 @@
 //! ready.
 
 use super::stop::Stop;
-use crate::agent::uploads::{END_TAG, PART_TAG};
+use crate::agent::uploads::{FILE_END_TAG, FILE_PART_TAG};
 use crate::agent::{Frame, encode};
 use crate::converge::{Event, Outcome};
 use crate::mirror::directory::{DirectoryError, verify};
@@ -21,11 +21,11 @@ use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 pub(crate) struct Mirrors {
     /// Package files by digest.
     files: BTreeMap<String, PathBuf>,
-    hosts: BTreeMap<HostName, MirrorHost>,
+    hosts: BTreeMap<HostName, HostMirrorUsage>,
 }
 
 #[derive(Debug, Clone, Default)]
-struct MirrorHost {
+struct HostMirrorUsage {
     /// Digests of the files that the host may request.
     digests: BTreeSet<String>,
     servers: Vec<HostName>,
@@ -85,15 +85,15 @@ impl Mirrors {
 /// Sends a requested file to an agent in parts, and then sends an end marker. If the transfer failed, the marker
 /// contains the error message. Adds the number of bytes sent to `sent`.
 pub(super) async fn send_file(stdin: &mut (impl AsyncWrite + Unpin), path: &Path, stop: &Stop, sent: &AtomicU64) {
-    let error = send_parts(stdin, path, stop, sent).await.err();
+    let error = send_file_parts(stdin, path, stop, sent).await.err();
     let message = error
         .map(|error| format!("{}: {error}", path.display()))
         .unwrap_or_default();
     // Ignore write errors here. The task that reads the host's output reports why the connection broke.
-    send_blob(stdin, END_TAG, message.as_bytes()).await.ok();
+    send_blob(stdin, FILE_END_TAG, message.as_bytes()).await.ok();
 }
 
-async fn send_parts(
+async fn send_file_parts(
     stdin: &mut (impl AsyncWrite + Unpin),
     path: &Path,
     stop: &Stop,
@@ -106,7 +106,7 @@ async fn send_parts(
         if stop.is_stopping() {
             return Err(io::Error::other("the run was stopped"));
         }
-        send_blob(stdin, PART_TAG, &part[..length]).await?;
+        send_blob(stdin, FILE_PART_TAG, &part[..length]).await?;
         sent.fetch_add(length as u64, Ordering::Relaxed);
         // Yield after each part, because the tasks of all hosts share this thread.
         tokio::task::yield_now().await;

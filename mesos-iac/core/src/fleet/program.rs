@@ -93,7 +93,11 @@ impl AgentProgram {
 
     /// Reads only the header of an executable whose digest is known. The rest is read later, if the executable has to
     /// be uploaded to a host.
-    pub(crate) fn with_digest(path: &Path, file: File, digest: Sha256Digest) -> Result<Self, ProgramError> {
+    pub(crate) fn read_header_with_known_digest(
+        path: &Path,
+        file: File,
+        digest: Sha256Digest,
+    ) -> Result<Self, ProgramError> {
         let header = read_up_to(&file, HEADER_BYTES).map_err(|error| ProgramError::unreadable(path, &error))?;
         Self::new(path, digest, header, Some(file))
     }
@@ -131,7 +135,8 @@ impl AgentProgram {
         &self.elf
     }
 
-    /// Returns whether the executable contains `text`. For an agent created by `with_digest`, searches only the header.
+    /// Returns whether the executable contains `text`. For an agent created by `read_header_with_known_digest`,
+    /// searches only the header.
     pub(crate) fn contains(&self, text: &str) -> bool {
         let Some((first, others)) = text.as_bytes().split_first() else {
             return true;

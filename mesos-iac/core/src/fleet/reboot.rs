@@ -34,7 +34,7 @@ pub(super) struct HostReboot<'a, 's> {
 impl<'a> HostReboot<'a, '_> {
     /// Starts the reboot. On failure, returns the reason why the host was not rebooted.
     pub(super) async fn start(&self, login: &Login<'_>) -> Result<(), String> {
-        if self.is_own_machine() {
+        if self.is_controller_machine() {
             return Err(
                 "cannot reboot the machine that runs this program: reboot it yourself, then run `apply` again".into(),
             );
@@ -73,7 +73,7 @@ impl<'a> HostReboot<'a, '_> {
 
     /// Returns whether the host is the machine that runs this program. Comparing boot IDs detects this even if the host
     /// is reached over SSH.
-    fn is_own_machine(&self) -> bool {
+    fn is_controller_machine(&self) -> bool {
         self.access.local.as_ref() == Some(&self.task.host)
             || std::fs::read_to_string(BOOT_ID_PATH).is_ok_and(|own| own.trim() == self.suspension.boot)
     }

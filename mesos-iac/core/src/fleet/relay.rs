@@ -29,7 +29,7 @@ impl HostFailure for HostError {
     }
 }
 
-pub(super) struct Relay {
+pub(super) struct CoordinatorRelay {
     coordinator: RefCell<Coordinator>,
     starts: Vec<Notify>,
     dismissed: RefCell<BTreeSet<usize>>,
@@ -54,7 +54,7 @@ impl Mailbox {
     }
 }
 
-impl Relay {
+impl CoordinatorRelay {
     pub(super) fn new(coordinator: Coordinator, hosts: usize, events: Sender<FleetEvent>) -> Self {
         let relay = Self {
             coordinator: RefCell::new(coordinator),
@@ -63,12 +63,12 @@ impl Relay {
             mailboxes: RefCell::new((0..hosts).map(|_| Mailbox::Closed(Vec::new())).collect()),
             events,
         };
-        relay.update(|_| {});
+        relay.update_coordinator(|_| {});
         relay
     }
 
     /// Calls `input` to update the coordinator, and then executes the actions that the coordinator requests.
-    pub(super) fn update(&self, input: impl FnOnce(&mut Coordinator)) {
+    pub(super) fn update_coordinator(&self, input: impl FnOnce(&mut Coordinator)) {
         let mut coordinator = self.coordinator.borrow_mut();
         input(&mut coordinator);
         for action in coordinator.compute_next_actions() {
@@ -97,13 +97,13 @@ impl Relay {
 
     /// Sends `Detached` as the last message to the current agent before its host reboots. Later messages are buffered
     /// for the agent that starts after the reboot.
-    pub(super) fn detach(&self, host: usize) {
+    pub(super) fn detach_agent(&self, host: usize) {
         let mut previous = std::mem::replace(&mut self.mailboxes.borrow_mut()[host], Mailbox::Closed(Vec::new()));
         previous.put(vec![CoordinatorMessage::Detached]);
     }
 
     /// Opens the host's mailbox: sends the buffered messages to `agent`, and forwards all later messages too.
-    pub(super) fn connect(&self, host: usize, agent: mpsc::UnboundedSender<CoordinatorMessage>) {
+    pub(super) fn open_mailbox(&self, host: usize, agent: mpsc::UnboundedSender<CoordinatorMessage>) {
         let mailbox = &mut self.mailboxes.borrow_mut()[host];
         if let Mailbox::Closed(kept) = std::mem::replace(mailbox, Mailbox::Open(agent)) {
             mailbox.put(kept);

@@ -70,7 +70,7 @@ impl SandboxRun<'_> {
             Progress::Event(event) => FleetEvent::Host { host, event },
             Progress::Finished(result) => {
                 let (result, traffic) = (result.unwrap_or_else(HostResult::Failed), Traffic::default());
-                self.stop.record(&host, &result);
+                self.stop.record_host_result(&host, &result);
                 FleetEvent::HostFinished { host, result, traffic }
             }
         }

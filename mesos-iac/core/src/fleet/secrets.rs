@@ -74,7 +74,7 @@ pub(crate) fn resolve(
         SecretSource::Command(command) => read_command_output(command).map_err(error)?,
         SecretSource::Observed(_) => return Err(error("only a host can observe the value".into())),
     };
-    let mut value = without_newline(value);
+    let mut value = strip_trailing_newline(value);
     if value.is_empty() {
         return Err(error("the value is empty".into()));
     }
@@ -147,7 +147,7 @@ fn read_command_output(command: &CommandLine) -> Result<Vec<u8>, String> {
 }
 
 /// Removes one trailing newline, because editors and `echo` add one.
-fn without_newline(mut value: Vec<u8>) -> Vec<u8> {
+fn strip_trailing_newline(mut value: Vec<u8>) -> Vec<u8> {
     if value.last() == Some(&b'\n') {
         value.pop();
         if value.last() == Some(&b'\r') {

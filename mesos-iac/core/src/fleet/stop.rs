@@ -73,7 +73,7 @@ impl Stop {
 
     /// Records the result of a host. With `--fail-fast`, a failure stops all hosts, unless the failed host is in
     /// `supporting`.
-    pub(super) fn record(&self, host: &HostName, result: &HostResult) {
+    pub(super) fn record_host_result(&self, host: &HostName, result: &HostResult) {
         if self.is_fail_fast && result.is_failure() && !self.supporting.contains(host) {
             // Only the first failed host is reported as the reason for the stop. If another host has failed before,
             // `set` keeps that host and returns an error, which can be ignored.

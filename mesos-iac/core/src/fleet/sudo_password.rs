@@ -5,7 +5,7 @@
 //! after the script reports that it has started.
 
 use super::bootstrap::{IS_ROOT_MARKER, SUDO_PROMPT};
-use super::conversation::{capture_failure, find_subslice, last_lines, send};
+use super::conversation::{capture_start_failure, find_subslice, last_lines, send};
 use super::error::HostError;
 use super::sudo::sudo_hint;
 use crate::transport::Channel;
@@ -32,11 +32,11 @@ pub(crate) struct SudoPassword {
     text: SecretText,
     /// Result of the first attempt to use the password. One host makes that attempt, while the other hosts wait on this
     /// mutex. Otherwise, a mistyped password could fail on fifty hosts at once and lock an account that they share.
-    first_attempt: Arc<Mutex<Attempt>>,
+    first_attempt: Arc<Mutex<PasswordStatus>>,
 }
 
 #[derive(Debug)]
-enum Attempt {
+enum PasswordStatus {
     Pending,
     Accepted,
     RejectedBy(HostName),
@@ -60,7 +60,7 @@ impl SudoPassword {
         }
         Ok(Self {
             text,
-            first_attempt: Arc::new(Mutex::new(Attempt::Pending)),
+            first_attempt: Arc::new(Mutex::new(PasswordStatus::Pending)),
         })
     }
 
@@ -76,32 +76,32 @@ impl SudoPassword {
         let mut response = read_response(&mut channel, &mut output, timeout).await?;
         if matches!(response, SudoResponse::Prompt) {
             let attempt = self.first_attempt.lock().await;
-            if let Attempt::RejectedBy(other) = &*attempt {
+            if let PasswordStatus::RejectedBy(other) = &*attempt {
                 return Err(HostError::PasswordRejected(other.clone()));
             }
-            let mut first_attempt = matches!(*attempt, Attempt::Pending).then_some(attempt);
+            let mut first_attempt = matches!(*attempt, PasswordStatus::Pending).then_some(attempt);
             if let Some(attempt) = &mut first_attempt {
                 // This host is the first to try the password, and the other hosts wait for the result. Record a
                 // rejection now, and store the real result once `sudo` answers. If the attempt times out, the rejection
                 // remains, so the other hosts do not try a password that may be wrong.
-                **attempt = Attempt::RejectedBy(host.clone());
+                **attempt = PasswordStatus::RejectedBy(host.clone());
             }
             output.clear();
             send(&mut channel.stdin, &[self.text.expose(), b"\n"].concat()).await;
             response = read_response(&mut channel, &mut output, timeout).await?;
             let outcome = match response {
-                SudoResponse::IsRoot => Attempt::Accepted,
+                SudoResponse::IsRoot => PasswordStatus::Accepted,
                 _ if NON_PASSWORD_ERRORS
                     .iter()
                     .any(|cause| find_subslice(&output, cause).is_some()) =>
                 {
-                    Attempt::Pending
+                    PasswordStatus::Pending
                 }
                 // After a wrong password, `sudo` asks again, or exits if `passwd_tries=1` is set. So both a second
                 // prompt and the end of the output mean that the password was rejected.
-                SudoResponse::Prompt | SudoResponse::Ended => Attempt::RejectedBy(host.clone()),
+                SudoResponse::Prompt | SudoResponse::Ended => PasswordStatus::RejectedBy(host.clone()),
             };
-            let is_rejected = matches!(outcome, Attempt::RejectedBy(_));
+            let is_rejected = matches!(outcome, PasswordStatus::RejectedBy(_));
             if let Some(attempt) = &mut first_attempt {
                 **attempt = outcome;
             }
@@ -113,7 +113,7 @@ impl SudoPassword {
             channel.stderr = Box::pin(Cursor::new(output).chain(channel.stderr));
             return Ok(channel);
         }
-        Err(match capture_failure(channel).await {
+        Err(match capture_start_failure(channel).await {
             (_, _, Some(transport)) => transport.into(),
             _ => not_root_error("the login ended", &output),
         })
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn accepted_password_is_reused_after_a_rejection() {
+    fn accepted_password_survives_later_rejection() {
         let password = password("right").unwrap();
         let (accepts, rejects) = (
             format!("{FAKE_PROMPT_SCRIPT}; {FAKE_ROOT_SCRIPT}"),

@@ -1,6 +1,6 @@
 //! Conversion of imported values to the types of attributes.
 
-use super::source::invalid;
+use super::source::error_at;
 use super::{Data, Variable};
 use crate::model::{AttributeSpec, Code, Problem, Value};
 use crate::words::Mode;
@@ -18,10 +18,10 @@ pub(super) struct ConvertedValue {
 /// Converts a variable to the type of an attribute. Uses the first reading that fits the type: the text as written, the
 /// value that Ansible reads, or that value with its strings parsed as numbers or booleans. As a last resort, reads the
 /// numbers `1` and `0` as booleans too.
-pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<ConvertedValue, Problem> {
+pub(super) fn convert_to_attribute_type(variable: &Variable, spec: &AttributeSpec) -> Result<ConvertedValue, Problem> {
     let Variable { name, value: data, at } = variable;
     if let Some(content) = data.unsupported() {
-        return Err(invalid(
+        return Err(error_at(
             at,
             format!("variable `{name}` contains {content}: expected a plain value"),
         )
@@ -35,13 +35,13 @@ pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Conve
     // `420` may mean the octal mode 0420. But Ansible also prints the octal mode 0644 as the decimal number `420`.
     let is_decimal = |leaf: &Data| matches!(leaf, Data::Scalar { text, .. } if !text.starts_with('0')).then_some(());
     if is_mode && data.find_leaf(&is_decimal).is_some() {
-        return Err(invalid(
+        return Err(error_at(
             at,
             format!("ambiguous file mode in variable `{name}`: Ansible reads the number as decimal"),
         )
         .hint("write the mode as octal text, such as \"0644\""));
     }
-    if let Ok(value) = spec.from_json(data.map_leaves(&|leaf| leaf.text().into())) {
+    if let Ok(value) = spec.from_json(data.to_json_with(&|leaf| leaf.text().into())) {
         return Ok(ConvertedValue {
             value,
             difference: data.difference().filter(|_| !is_mode),
@@ -49,8 +49,14 @@ pub(super) fn convert(variable: &Variable, spec: &AttributeSpec) -> Result<Conve
     }
     let value = spec
         .from_json(data.to_json())
-        .or_else(|reason| spec.from_json(data.map_leaves(&parse_text_as_json)).map_err(|_| reason))
-        .or_else(|reason| spec.from_json(data.map_leaves(&coerce_to_boolean)).map_err(|_| reason))
+        .or_else(|reason| {
+            spec.from_json(data.to_json_with(&parse_text_as_json))
+                .map_err(|_| reason)
+        })
+        .or_else(|reason| {
+            spec.from_json(data.to_json_with(&coerce_to_boolean))
+                .map_err(|_| reason)
+        })
         .map_err(|reason| {
             let message = format!(
                 "invalid value of variable `{name}` for attribute `{}` of type {}: {reason}",

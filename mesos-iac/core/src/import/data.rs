@@ -1,6 +1,6 @@
 //! Untyped values from imported files, before they are converted to the types of attributes.
 
-use super::source::invalid;
+use super::source::error_at;
 use crate::model::Problem;
 use crate::words::Location;
 use serde_json::Value as Json;
@@ -31,7 +31,7 @@ impl Variable {
     pub(super) fn require_text(&self) -> Result<&str, Problem> {
         self.value.text().ok_or_else(|| {
             let content = self.value.unsupported().unwrap_or("no single value");
-            invalid(
+            error_at(
                 &self.at,
                 format!("variable `{}` contains {content}: expected plain text", self.name),
             )
@@ -94,7 +94,7 @@ impl Data {
     /// Returns the value as Ansible reads it. Templates are not evaluated, and encrypted values become `null`.
     #[must_use]
     pub fn to_json(&self) -> Json {
-        self.map_leaves(&|leaf| match leaf {
+        self.to_json_with(&|leaf| match leaf {
             Self::Scalar { value, .. } => value.clone(),
             Self::Template(text) => text.as_str().into(),
             other => other.text().into(),
@@ -126,12 +126,12 @@ impl Data {
     }
 
     /// Converts the value to JSON. Recurses into lists and maps, and calls `convert` for each leaf.
-    pub(super) fn map_leaves(&self, convert: &dyn Fn(&Self) -> Json) -> Json {
+    pub(super) fn to_json_with(&self, convert: &dyn Fn(&Self) -> Json) -> Json {
         match self {
-            Self::List(items) => items.iter().map(|item| item.value.map_leaves(convert)).collect(),
+            Self::List(items) => items.iter().map(|item| item.value.to_json_with(convert)).collect(),
             Self::Map(entries) => entries
                 .iter()
-                .map(|entry| (entry.name.clone(), entry.value.map_leaves(convert)))
+                .map(|entry| (entry.name.clone(), entry.value.to_json_with(convert)))
                 .collect(),
             leaf => convert(leaf),
         }

@@ -1,8 +1,8 @@
 //! Assigns imported variables to the attributes of a cluster.
 
 use super::Variable;
-use super::convert::{ConvertedValue, convert};
-use super::source::{invalid, report};
+use super::convert::{ConvertedValue, convert_to_attribute_type};
+use super::source::{add_problem_within_limit, error_at};
 use crate::model::{
     Assignment, AttributeSpec, AttributeValue, Cluster, Code, Hosts, ImportTarget, Key, Origin, Problem, Problems,
     Result, UnappliedImport, nearest, registry,
@@ -106,7 +106,7 @@ impl<'a> Mapping<'a> {
             let name = name.as_ref();
             match glob::Pattern::new(name) {
                 Ok(pattern) => self.ignored.push(pattern),
-                Err(error) => self.problems.push(invalid(
+                Err(error) => self.problems.push(error_at(
                     &Location::caller(),
                     format!("invalid pattern {name:?}: {}", error.msg),
                 )),
@@ -154,19 +154,19 @@ impl<'a> Mapping<'a> {
             problems: self.problems.clone(),
             warnings: self.warnings.clone(),
         };
-        import.register_keys();
+        import.register_mapped_attributes();
         import.warn_about_unknown_variables();
         for at in self.encrypted_files {
-            let problem = invalid(at, "cannot read a file that is encrypted with Ansible Vault")
+            let problem = error_at(at, "cannot read a file that is encrypted with Ansible Vault")
                 .hint("skip it with `.ignore_encrypted_files()`, and declare its values as secrets in the definition");
-            report(&mut import.problems, problem);
+            add_problem_within_limit(&mut import.problems, problem);
         }
         for section in &self.sections {
             import.mark_applied(section);
-            match import.find_owner(section) {
-                Ok(Some(owner)) => import.apply_section(section, owner),
+            match import.resolve_target(section) {
+                Ok(Some(owner)) => import.apply_variables_to_target(section, owner),
                 Ok(None) => {}
-                Err(problem) => report(&mut import.problems, problem),
+                Err(problem) => add_problem_within_limit(&mut import.problems, problem),
             }
         }
         import.cluster.import_warnings.extend(import.warnings);
@@ -216,7 +216,7 @@ struct ImportState<'a> {
 }
 
 impl<'a> ImportState<'a> {
-    fn register_keys(&mut self) {
+    fn register_mapped_attributes(&mut self) {
         for spec in self.mapping.named.values().flatten() {
             let known = self
                 .cluster
@@ -269,7 +269,7 @@ impl<'a> ImportState<'a> {
 
     /// Finds the part of the cluster to which the variables in `section` apply. Returns `None` if that target is
     /// ignored.
-    fn find_owner(&self, section: &TargetVariables<'a>) -> Result<Option<ImportTarget<'a>>, Problem> {
+    fn resolve_target(&self, section: &TargetVariables<'a>) -> Result<Option<ImportTarget<'a>>, Problem> {
         let unknown = |message: String| Problem::new(Code::UnknownName, message).at("found", section.at.clone());
         let (name, kind) = match section.target {
             Target::Global => return Ok(Some(ImportTarget::Cluster)),
@@ -307,7 +307,7 @@ impl<'a> ImportState<'a> {
         }
     }
 
-    fn apply_section(&mut self, section: &TargetVariables<'a>, owner: ImportTarget<'a>) {
+    fn apply_variables_to_target(&mut self, section: &TargetVariables<'a>, owner: ImportTarget<'a>) {
         let mut assignments = Vec::new();
         let mut names = BTreeSet::new();
         let mut setters = BTreeMap::new();
@@ -323,8 +323,8 @@ impl<'a> ImportState<'a> {
                         "variables `{}` and `{}` both set the attribute `{key}`",
                         variable.name, other.name
                     );
-                    let problem = invalid(&variable.at, message).at("found", other.at.clone());
-                    report(
+                    let problem = error_at(&variable.at, message).at("found", other.at.clone());
+                    add_problem_within_limit(
                         &mut self.problems,
                         problem.hint("map only one of them, and ignore the other"),
                     );
@@ -335,9 +335,9 @@ impl<'a> ImportState<'a> {
         assignments.reverse();
         self.cluster.import_assignments(owner, assignments, section.at);
         if let ImportTarget::Host(index) = owner
-            && let Err(problem) = self.set_address(section, index)
+            && let Err(problem) = self.set_address_if_missing(section, index)
         {
-            report(&mut self.problems, problem);
+            add_problem_within_limit(&mut self.problems, problem);
         }
     }
 
@@ -361,9 +361,9 @@ impl<'a> ImportState<'a> {
         let result = self
             .converted
             .entry((variable, key.clone()))
-            .or_insert_with(|| convert(variable, spec));
+            .or_insert_with(|| convert_to_attribute_type(variable, spec));
         if is_effective && let Err(problem) = result {
-            report(&mut self.problems, problem.clone());
+            add_problem_within_limit(&mut self.problems, problem.clone());
         }
         let converted = result.as_ref().ok()?;
         if is_effective && let Some(difference) = &converted.difference {
@@ -372,7 +372,7 @@ impl<'a> ImportState<'a> {
                 variable.name
             );
             let hint = "put the value in quotes; on a host line of an INI file, use both kinds: `name=\"'1.10'\"`";
-            report(&mut self.warnings, invalid(&variable.at, message).hint(hint));
+            add_problem_within_limit(&mut self.warnings, error_at(&variable.at, message).hint(hint));
         }
         Some(Assignment {
             key,
@@ -409,10 +409,10 @@ impl<'a> ImportState<'a> {
         };
         self.unused.insert(name);
         let problem = Problem::new(Code::UnknownAttribute, message).at("found", variable.at.clone());
-        report(&mut self.problems, problem.hint(hint.trim_start()));
+        add_problem_within_limit(&mut self.problems, problem.hint(hint.trim_start()));
     }
 
-    fn set_address(&mut self, section: &TargetVariables<'_>, index: usize) -> Result<(), Problem> {
+    fn set_address_if_missing(&mut self, section: &TargetVariables<'_>, index: usize) -> Result<(), Problem> {
         let host = &mut self.cluster.hosts[index];
         let (Some((name, _)), None) = (&self.mapping.address, host.address()) else {
             return Ok(());
@@ -422,6 +422,7 @@ impl<'a> ImportState<'a> {
             None if name == HOST_NAME_VARIABLE => (host.name().to_string(), section.at),
             None => return Ok(()),
         };
-        host.import_address(address).map_err(|message| invalid(at, message))
+        host.set_imported_address(address)
+            .map_err(|message| error_at(at, message))
     }
 }

@@ -73,7 +73,7 @@ pub(super) fn start_of(path: &Path) -> Location {
 }
 
 /// Creates an error at a location in an imported file.
-pub(super) fn invalid(at: &Location, message: impl Into<String>) -> Problem {
+pub(super) fn error_at(at: &Location, message: impl Into<String>) -> Problem {
     Problem::new(Code::InvalidValue, message).at("found", at.clone())
 }
 
@@ -83,7 +83,7 @@ pub(super) fn read_error(path: &Path, error: &io::Error) -> Problem {
 }
 
 fn too_large_error(name: &str) -> Problem {
-    invalid(
+    error_at(
         &location(name, 1),
         format!("file too large: expected at most {} MiB", MAX_BYTES >> 20),
     )
@@ -92,12 +92,12 @@ fn too_large_error(name: &str) -> Problem {
 
 fn encoding_error(name: &str, valid: &[u8]) -> Problem {
     let line = valid.split(|byte| *byte == b'\n').count();
-    invalid(&location(name, line), "invalid encoding: expected UTF-8 text").hint("save the file as UTF-8")
+    error_at(&location(name, line), "invalid encoding: expected UTF-8 text").hint("save the file as UTF-8")
 }
 
 pub(super) fn check_limit(count: usize, limit: usize, things: &str, at: &Location) -> Result<(), Problem> {
     match count > limit {
-        true => Err(invalid(at, format!("too many {things}: expected at most {limit}"))),
+        true => Err(error_at(at, format!("too many {things}: expected at most {limit}"))),
         false => Ok(()),
     }
 }
@@ -108,7 +108,7 @@ pub(super) fn check_depth(depth: usize, at: &Location) -> Result<(), Problem> {
 
 /// Adds `problem` to `problems`. Once `MAX_PROBLEMS` is reached, adds only a single notice that further problems are
 /// omitted. The limit exists because one mistake in a generated file can affect thousands of lines.
-pub(super) fn report(problems: &mut Problems, problem: Problem) {
+pub(super) fn add_problem_within_limit(problems: &mut Problems, problem: Problem) {
     problems.push(problem_or_limit_notice(problems, problem));
 }
 
@@ -128,7 +128,7 @@ fn problem_or_limit_notice(earlier: &Problems, problem: Problem) -> Problem {
 pub(super) fn declare_host(name: &str, at: &Location) -> Result<Host, Problem> {
     match HostName::new(name) {
         Ok(name) => Ok(Host::new(name, at.clone())),
-        Err(error) => Err(invalid(at, error.to_string()).hint("use a name of letters, digits, `-`, `_` and `.`")),
+        Err(error) => Err(error_at(at, error.to_string()).hint("use a name of letters, digits, `-`, `_` and `.`")),
     }
 }
 
@@ -149,7 +149,7 @@ pub(super) fn collect_hosts(results: impl IntoIterator<Item = Result<Host, Probl
                 }
                 hosts.push(host);
             }
-            Err(problem) => report(&mut problems, problem),
+            Err(problem) => add_problem_within_limit(&mut problems, problem),
         }
     }
     Hosts { hosts, problems }

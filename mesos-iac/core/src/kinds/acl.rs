@@ -1,4 +1,4 @@
-use super::builder::{group_id, validate_owner_name};
+use super::builder::{group_id, validate_owner_or_group};
 use super::tree::missing_path_error;
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathChange, PathKind, ReadSystem, Resource,
@@ -11,19 +11,19 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 /// The key of an ACL entry: the kernel's tag for its type, and the ID of its user or group.
-type Qualifier = (u16, u32);
+type EntryKey = (u16, u32);
 
 /// An access control list, as a map from each entry's key to its permissions. The map sorts the entries in the order
 /// that the kernel requires.
-type AclEntries = BTreeMap<Qualifier, u16>;
+type AclEntries = BTreeMap<EntryKey, u16>;
 
 const NO_ID: u32 = u32::MAX;
-const OWNER: Qualifier = (0x01, NO_ID);
+const OWNER: EntryKey = (0x01, NO_ID);
 const USER_TAG: u16 = 0x02;
-const OWNING_GROUP: Qualifier = (0x04, NO_ID);
+const OWNING_GROUP: EntryKey = (0x04, NO_ID);
 const GROUP_TAG: u16 = 0x08;
-const MASK: Qualifier = (0x10, NO_ID);
-const OTHERS: Qualifier = (0x20, NO_ID);
+const MASK: EntryKey = (0x10, NO_ID);
+const OTHERS: EntryKey = (0x20, NO_ID);
 const PERMISSION_LETTERS: [(char, u16); 3] = [('r', 4), ('w', 2), ('x', 1)];
 
 /// An entry of a POSIX access control list; see [`acl()`].
@@ -34,7 +34,7 @@ pub struct Acl {
     key: String,
     path: AbsPath,
     is_default: bool,
-    class: Class,
+    class: EntryType,
     /// The name of the user or group. `None` if the entry is for the owner, the owning group or all others.
     name: Option<String>,
     /// The permission bits, or `None` if the entry must not exist.
@@ -44,7 +44,7 @@ pub struct Acl {
 /// The type of an ACL entry, as in `user:`, `group:` and `other:`.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Class {
+enum EntryType {
     User,
     Group,
     Other,
@@ -112,9 +112,9 @@ impl AclBuilder {
             _ => return Err(invalid("`[default:]TYPE:NAME:PERMISSIONS`, such as `user:anna:rw`")),
         };
         let (class, word) = match class {
-            "user" | "u" => (Class::User, "user"),
-            "group" | "g" => (Class::Group, "group"),
-            "other" | "o" if name.is_empty() => (Class::Other, "other"),
+            "user" | "u" => (EntryType::User, "user"),
+            "group" | "g" => (EntryType::Group, "group"),
+            "other" | "o" if name.is_empty() => (EntryType::Other, "other"),
             _ => return Err(invalid("`user:NAME`, `group:NAME` or `other:`")),
         };
         if name.is_empty() && !(is_default && self.present) {
@@ -136,7 +136,7 @@ impl AclBuilder {
             path,
             is_default,
             class,
-            name: (!name.is_empty()).then(|| validate_owner_name(name)).transpose()?,
+            name: (!name.is_empty()).then(|| validate_owner_or_group(name)).transpose()?,
             permissions: self.present.then(|| granted.map(|(_, bit)| bit).sum()),
         })
     }
@@ -185,7 +185,7 @@ fn encode(list: &AclEntries) -> Vec<u8> {
 
 /// Sets an entry, or removes it if `permissions` is `None`. If the ACL mask would restrict the new entry, adds the
 /// missing permissions to the mask.
-fn update_entry(list: &mut AclEntries, qualifier: Qualifier, permissions: Option<u16>) {
+fn update_entry(list: &mut AclEntries, qualifier: EntryKey, permissions: Option<u16>) {
     let group = list.get(&OWNING_GROUP).copied().unwrap_or_default();
     let mask = list.get(&MASK).copied();
     if let Some(permissions) = permissions {
@@ -213,7 +213,7 @@ impl Acl {
         Mode::new(bits).ok().filter(|required| *required != mode)
     }
 
-    const fn attribute_name(&self) -> &'static str {
+    const fn extended_attribute_name(&self) -> &'static str {
         match self.is_default {
             true => "system.posix_acl_default",
             false => "system.posix_acl_access",
@@ -221,20 +221,20 @@ impl Acl {
     }
 
     /// Returns the key of this entry in the list, or `None` if the entry's user or group does not exist.
-    fn qualifier(&self, system: &dyn ReadSystem) -> Result<Option<Qualifier>> {
+    fn entry_key(&self, system: &dyn ReadSystem) -> Result<Option<EntryKey>> {
         let (tag, id, name) = match (self.class, &self.name) {
-            (Class::User, Some(name)) => (USER_TAG, system.user(name)?.map(|user| user.uid), name),
-            (Class::Group, Some(name)) => (GROUP_TAG, group_id(system, name)?, name),
-            (Class::User, None) => return Ok(Some(OWNER)),
-            (Class::Group, None) => return Ok(Some(OWNING_GROUP)),
-            (Class::Other, _) => return Ok(Some(OTHERS)),
+            (EntryType::User, Some(name)) => (USER_TAG, system.user(name)?.map(|user| user.uid), name),
+            (EntryType::Group, Some(name)) => (GROUP_TAG, group_id(system, name)?, name),
+            (EntryType::User, None) => return Ok(Some(OWNER)),
+            (EntryType::Group, None) => return Ok(Some(OWNING_GROUP)),
+            (EntryType::Other, _) => return Ok(Some(OTHERS)),
         };
         Ok(id.or_else(|| name.parse().ok()).map(|id| (tag, id)))
     }
 
     /// Returns the entries of the path's ACL, and whether that ACL exists. If the path has no ACL yet, the entries are
     /// derived from its mode.
-    fn read_list(&self, system: &dyn ReadSystem) -> Result<(AclEntries, bool)> {
+    fn read_entries(&self, system: &dyn ReadSystem) -> Result<(AclEntries, bool)> {
         let entry = system.entry(&system.resolve(&self.path)?)?;
         let entry = entry.ok_or_else(|| missing_path_error(&self.path, system))?;
         if self.is_default && entry.kind != PathKind::Directory {
@@ -243,14 +243,14 @@ impl Acl {
                 self.path, entry.kind
             )));
         }
-        if let Some(bytes) = system.extended_attribute(&self.path, self.attribute_name())? {
+        if let Some(bytes) = system.extended_attribute(&self.path, self.extended_attribute_name())? {
             return Ok((decode(&bytes), true));
         }
-        Ok((self.base_entries(system)?, false))
+        Ok((self.entries_from_mode(system)?, false))
     }
 
     /// Converts the mode of the path to three ACL entries: for the owner, for the owning group and for others.
-    fn base_entries(&self, system: &dyn ReadSystem) -> Result<AclEntries> {
+    fn entries_from_mode(&self, system: &dyn ReadSystem) -> Result<AclEntries> {
         let mode = system.entry(&system.resolve(&self.path)?)?.and_then(|entry| entry.mode);
         let bits = |shift: u32| u16::from(mode.map_or(0, |mode| mode.bits() >> shift & 7).to_le_bytes()[0]);
         // The group bits of the mode normally give the permissions of the owning group. If the path has an access ACL,
@@ -271,13 +271,13 @@ impl Converge for Acl {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (mut diff, target) = (Diff::new(), system.resolve(&self.path)?);
         let exists = system.entry(&target)?.is_some();
-        let Some(qualifier) = self.qualifier(system)?.filter(|_| exists) else {
+        let Some(qualifier) = self.entry_key(system)?.filter(|_| exists) else {
             // The path, or the user or group that the entry names, does not exist yet. An earlier resource may still
             // create it, so report a change instead of an error. If no resource creates it, the plan fails.
             diff.compare("permissions", None, format_permissions(self.permissions));
             return Ok(diff.into());
         };
-        let (current, has_list) = self.read_list(system)?;
+        let (current, has_list) = self.read_entries(system)?;
         let permissions = current.get(&qualifier).copied().filter(|_| has_list);
         if permissions != self.permissions {
             diff.push(
@@ -301,17 +301,17 @@ impl Converge for Acl {
         // parallel, so without the lock they could overwrite each other's entries.
         static UPDATE_LOCK: Mutex<()> = Mutex::new(());
         let _guard = UPDATE_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut list, _) = self.read_list(system)?;
-        let qualifier = self.qualifier(system)?.ok_or_else(|| SystemError::Missing {
-            what: if self.class == Class::User { "user" } else { "group" }.to_owned(),
+        let (mut list, _) = self.read_entries(system)?;
+        let qualifier = self.entry_key(system)?.ok_or_else(|| SystemError::Missing {
+            what: if self.class == EntryType::User { "user" } else { "group" }.to_owned(),
             name: self.name.clone().unwrap_or_default(),
         })?;
         update_entry(&mut list, qualifier, self.permissions);
         // After an entry is removed, a default ACL may be left with only the three entries that repeat the directory's
         // mode. Delete such an ACL, because even that ACL makes new files in the directory ignore the umask.
-        let is_obsolete = self.is_default && self.permissions.is_none() && list == self.base_entries(system)?;
+        let is_obsolete = self.is_default && self.permissions.is_none() && list == self.entries_from_mode(system)?;
         let value = (!is_obsolete).then(|| encode(&list));
-        Ok(system.set_extended_attribute(&self.path, self.attribute_name(), value.as_deref())?)
+        Ok(system.set_extended_attribute(&self.path, self.extended_attribute_name(), value.as_deref())?)
     }
 
     fn work(&self, _: &Diff) -> Work {
@@ -332,7 +332,7 @@ impl Converge for Acl {
 
     fn effects(&self) -> Effects {
         let account = self.name.clone().map(match self.class {
-            Class::User => Effect::User,
+            EntryType::User => Effect::User,
             _ => Effect::Group,
         });
         Effects::none()

@@ -40,11 +40,11 @@ pub struct Alternative {
     /// Additional links that switch whenever another alternative is selected (`--slave`), such as the link to a manual
     /// page. Maps each follower's name to its link path and target.
     followers: BTreeMap<String, (AbsPath, AbsPath)>,
-    state: State,
+    state: DesiredState,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-enum State {
+enum DesiredState {
     Selected,
     Auto,
     /// The path must not be the manually selected alternative. This state undoes `Selected`.
@@ -83,7 +83,7 @@ pub fn alternative(name: impl Into<String>, path: &str) -> AlternativeBuilder {
             link: None,
             priority: None,
             followers: BTreeMap::new(),
-            state: State::Selected,
+            state: DesiredState::Selected,
         },
         deferred_error,
     }
@@ -117,13 +117,13 @@ impl AlternativeBuilder {
 
     /// Selects the alternative with the highest priority instead of this path.
     pub const fn auto(mut self) -> Self {
-        self.alternative.state = State::Auto;
+        self.alternative.state = DesiredState::Auto;
         self
     }
 
     /// Ensures that the path is not registered as an alternative.
     pub const fn absent(mut self) -> Self {
-        self.alternative.state = State::Absent;
+        self.alternative.state = DesiredState::Absent;
         self
     }
 }
@@ -163,12 +163,12 @@ struct AlternativeGroup {
     is_manual: bool,
     link: String,
     /// The registered alternatives, by path.
-    choices: BTreeMap<String, Choice>,
+    choices: BTreeMap<String, RegisteredAlternative>,
 }
 
 /// A registered alternative.
 #[derive(Debug, Default, PartialEq)]
-struct Choice {
+struct RegisteredAlternative {
     priority: i32,
     /// Additional links that are set while this alternative is selected (`--slave`), such as the link to a manual page.
     /// Maps each follower's name to its link path and target.
@@ -196,7 +196,7 @@ impl AlternativeGroup {
                 let target = Some(lines.next()?).filter(|target| !target.is_empty());
                 followers.extend(target.map(|target| ((*name).to_owned(), ((*link).to_owned(), target.to_owned()))));
             }
-            choices.insert(path.to_owned(), Choice { priority, followers });
+            choices.insert(path.to_owned(), RegisteredAlternative { priority, followers });
         }
         Some(Self {
             is_manual,
@@ -234,7 +234,7 @@ impl Alternative {
     }
 
     /// Compares the registered alternative with the declared one, and adds the differences to `diff`.
-    fn compare_registration(&self, diff: &mut Diff, group: &AlternativeGroup, choice: &Choice) {
+    fn compare_registration(&self, diff: &mut Diff, group: &AlternativeGroup, choice: &RegisteredAlternative) {
         diff.compare(
             "link",
             Some(group.link.as_str()),
@@ -286,11 +286,11 @@ impl Converge for Alternative {
         );
         let mut diff = Diff::new();
         match (self.state, group.choices.get(path)) {
-            (State::Absent, Some(_)) => diff.push(REGISTERED_PROPERTY, path, Shown::Absent),
-            (State::Unselected, Some(_)) if group.is_manual && selected.as_deref() == Some(path) => {
+            (DesiredState::Absent, Some(_)) => diff.push(REGISTERED_PROPERTY, path, Shown::Absent),
+            (DesiredState::Unselected, Some(_)) if group.is_manual && selected.as_deref() == Some(path) => {
                 diff.push(MODE_PROPERTY, "manual", "auto");
             }
-            (State::Absent | State::Unselected, _) => {}
+            (DesiredState::Absent | DesiredState::Unselected, _) => {}
             (_, Some(choice)) => self.compare_registration(&mut diff, &group, choice),
             (_, None) if self.link.is_some() => diff.push(REGISTERED_PROPERTY, Shown::Absent, path),
             // On a real host, a package may register this path when it is installed. Simulated packages register
@@ -305,10 +305,10 @@ impl Converge for Alternative {
                 )));
             }
         }
-        if matches!(self.state, State::Absent | State::Unselected) {
+        if matches!(self.state, DesiredState::Absent | DesiredState::Unselected) {
             return Ok(diff.into());
         }
-        let is_selected = self.state == State::Selected;
+        let is_selected = self.state == DesiredState::Selected;
         let mode = |is_manual| if is_manual { "manual" } else { "auto" };
         diff.compare(MODE_PROPERTY, Some(mode(group.is_manual)), Some(mode(is_selected)));
         // Find the alternative that automatic mode selects: the one with the highest priority. In a tie, any of them is
@@ -340,7 +340,7 @@ impl Converge for Alternative {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if self.state == State::Absent {
+        if self.state == DesiredState::Absent {
             return run_update_alternatives(system, &["--remove", &self.name, self.path.as_str()]);
         }
         let is_registration = |property: &str| property != MODE_PROPERTY && property != SELECTED_PROPERTY;
@@ -350,7 +350,7 @@ impl Converge for Alternative {
             self.register(system, link)?;
         }
         match self.state {
-            State::Selected => run_update_alternatives(system, &["--set", &self.name, self.path.as_str()]),
+            DesiredState::Selected => run_update_alternatives(system, &["--set", &self.name, self.path.as_str()]),
             _ => run_update_alternatives(system, &["--auto", &self.name]),
         }
     }
@@ -358,7 +358,7 @@ impl Converge for Alternative {
     fn requires(&self, _: &Diff) -> Option<&AbsPath> {
         self.link
             .as_ref()
-            .filter(|_| self.state != State::Absent)
+            .filter(|_| self.state != DesiredState::Absent)
             .map(|_| &self.path)
     }
 
@@ -372,22 +372,22 @@ impl Converge for Alternative {
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
         Ok(match self.state {
-            State::Selected | State::Auto if self.link.is_some() => diff.has(REGISTERED_PROPERTY),
-            state => state == State::Selected && diff.has(MODE_PROPERTY),
+            DesiredState::Selected | DesiredState::Auto if self.link.is_some() => diff.has(REGISTERED_PROPERTY),
+            state => state == DesiredState::Selected && diff.has(MODE_PROPERTY),
         })
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let state = match (self.state, &self.link) {
-            (State::Selected | State::Auto, Some(_)) => State::Absent,
-            (State::Selected, None) => State::Unselected,
+            (DesiredState::Selected | DesiredState::Auto, Some(_)) => DesiredState::Absent,
+            (DesiredState::Selected, None) => DesiredState::Unselected,
             _ => return None,
         };
         Some(Box::new(Self { state, ..self.clone() }))
     }
 
     fn effects(&self) -> Effects {
-        let mut effects = Effects::none().removing(self.state == State::Absent);
+        let mut effects = Effects::none().removing(self.state == DesiredState::Absent);
         effects
             .writes
             .extend(AbsPath::new(format!("{LINK_DIRECTORY}/{}", self.name)).map(Effect::Path));

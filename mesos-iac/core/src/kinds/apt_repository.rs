@@ -1,9 +1,9 @@
 use super::File;
 use super::apt_sources;
 use super::builder::DeferredError;
+use super::multi_file;
 use super::openpgp_key::PublicKey;
-use super::parts;
-use super::rendered::{root_file, validate_config_file_name, validate_single_line};
+use super::rendered::{root_owned_file, validate_config_file_name, validate_single_line};
 use crate::model::{
     Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, PackageSource,
     PathAttributes, ReadSystem, Resource, Result, Shown, System,
@@ -236,7 +236,7 @@ impl AptRepositoryBuilder {
 
 /// Returns the file name prefix that apt uses for a suite's package lists in `/var/lib/apt/lists`.
 /// The prefix is the URI of the suite without scheme and credentials, with `_` instead of `/`.
-fn list_file_prefix(uri: &str, suite: &str) -> String {
+fn package_list_prefix(uri: &str, suite: &str) -> String {
     let location = match uri.split_once("://") {
         Some((_, location)) => {
             let authority = location.find('/').unwrap_or(location.len());
@@ -312,7 +312,7 @@ impl Declare for AptRepositoryBuilder {
                 let public = PublicKey::read(source, host, |reason| self.validation_error(reason))?;
                 // apt derives the format of a key from the suffix of the file.
                 let path = key(if public.is_armored { "asc" } else { "gpg" });
-                keys.push(root_file(&path).content(public.content).build(host)?);
+                keys.push(root_owned_file(&path).content(public.content).build(host)?);
                 format!("Signed-By: {path}\n")
             }
         };
@@ -320,10 +320,10 @@ impl Declare for AptRepositoryBuilder {
         let lists = self
             .uris
             .iter()
-            .flat_map(|uri| self.suites.iter().map(move |suite| list_file_prefix(uri, suite)));
+            .flat_map(|uri| self.suites.iter().map(move |suite| package_list_prefix(uri, suite)));
         Ok(AptRepository {
             present: true,
-            sources: root_file(&sources).content(text).build(host)?,
+            sources: root_owned_file(&sources).content(text).build(host)?,
             keys,
             signed_by,
             lists: lists.collect(),
@@ -379,7 +379,7 @@ impl AptRepository {
             }
         }
         for file in self.files() {
-            parts::apply(file, diff, system)?;
+            multi_file::apply(file, diff, system)?;
         }
         Ok(())
     }
@@ -389,7 +389,7 @@ impl Converge for AptRepository {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         for file in self.files() {
-            parts::compare(file, &mut diff, system)?;
+            multi_file::compare(file, &mut diff, system)?;
         }
         if self.present && (!diff.is_empty() || !system.knows_package_source(&self.package_source())?) {
             let is_known = system.entry(self.sources.path())?.is_some();
@@ -413,14 +413,14 @@ impl Converge for AptRepository {
         if !self.present {
             return self.apply_files(system, diff);
         }
-        parts::revert_on_error(self.files(), system, || {
+        multi_file::revert_on_error(self.files(), system, || {
             self.apply_files(system, diff)?;
             Ok(system.read_package_source(&self.package_source())?)
         })
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        parts::digest(self.files(), system).map(Some)
+        multi_file::digest(self.files(), system).map(Some)
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
@@ -478,7 +478,7 @@ mod tests {
     }
 
     #[test]
-    fn list_prefixes_match_those_of_apt() {
+    fn package_list_prefixes_match_apt() {
         for (uri, suite, prefix) in [
             (
                 "http://deb.debian.org/debian",
@@ -504,7 +504,7 @@ mod tests {
                 "127.0.0.1:9_deb%7eian%5fx_dists_x_",
             ),
         ] {
-            assert_eq!(list_file_prefix(uri, suite), prefix);
+            assert_eq!(package_list_prefix(uri, suite), prefix);
         }
     }
 }

@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, tree_methods};
-use super::existing::create_parents;
+use super::existing_entry::create_parents;
 use super::tree::{self, ExistingEntryPolicy, Tree, TreeOptions, is_within};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, PathAttributes, PathKind, ReadSystem,
@@ -153,7 +153,7 @@ impl ArchiveFiles {
         Ok(AbsPath::new(CACHE_DIRECTORY)?.join(&self.name)?)
     }
 
-    const fn unpack_request(&self) -> Unpack<'_> {
+    const fn unpack_parameters(&self) -> Unpack<'_> {
         Unpack {
             archive: &self.from,
             sha256: &self.sha256,
@@ -164,7 +164,7 @@ impl ArchiveFiles {
 
     fn read_unpacked_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
         let cache = self.cache_directory()?;
-        let marker = self.unpack_request().marker_in(&cache)?;
+        let marker = self.unpack_parameters().marker_in(&cache)?;
         let mut items = tree::list_source_items(&cache, &self.options, system)?;
         let is_selected = |name: &str| {
             let is_related = |path: &String| is_within(name, path) || is_within(path, name);
@@ -209,14 +209,14 @@ impl Converge for ArchiveFiles {
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let marker = system.read(&self.unpack_request().marker_in(&self.cache_directory()?)?)?;
-        let desired = self.unpack_request().marker_text();
+        let marker = system.read(&self.unpack_parameters().marker_in(&self.cache_directory()?)?)?;
+        let desired = self.unpack_parameters().marker_text();
         if marker.as_deref() == Some(desired.as_bytes()) {
             return Ok(self.read_unpacked_tree(system)?.compare(system)?.into());
         }
         let existing = system.entry(&system.resolve(&self.to)?)?;
         if let Some(other) = existing.filter(|entry| entry.kind != PathKind::Directory) {
-            return Err(super::existing::path_conflict(&self.to, &other.kind, "a directory").into());
+            return Err(super::existing_entry::path_conflict(&self.to, &other.kind, "a directory").into());
         }
         let shown = |text: &str| text.trim_end().replace('\n', ", ");
         let mut diff = Diff::new();
@@ -231,7 +231,7 @@ impl Converge for ArchiveFiles {
         }
         let cache = self.cache_directory()?;
         create_parents(&cache, &AbsPath::new(CACHE_DIRECTORY)?, system)?;
-        system.unpack(&cache, &self.unpack_request())?;
+        system.unpack(&cache, &self.unpack_parameters())?;
         let tree = self.read_unpacked_tree(system)?;
         tree.apply(&tree.compare(system)?, system)
     }

@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, file_methods};
-use super::exclusive::matches;
+use super::exclusive::matches_glob;
 use super::file::{File, FileBuilder, file};
 use super::generated::{self, converge_methods};
 use super::tree::missing_path_error;
@@ -144,7 +144,10 @@ impl Declare for AssembledFileBuilder {
 }
 
 fn is_fragment(pattern: &str, name: &str) -> bool {
-    matches(pattern, name) && !IGNORED_NAME_PATTERNS.split(' ').any(|ignored| matches(ignored, name))
+    matches_glob(pattern, name)
+        && !IGNORED_NAME_PATTERNS
+            .split(' ')
+            .any(|ignored| matches_glob(ignored, name))
 }
 
 /// The concatenated content of the fragments, with their names.
@@ -156,7 +159,7 @@ struct AssembledContent {
 }
 
 impl AssembledContent {
-    fn append(&mut self, bytes: &[u8]) {
+    fn append_with_final_newline(&mut self, bytes: &[u8]) {
         self.content.extend(bytes);
         self.content
             .extend(bytes.last().is_some_and(|byte| *byte != b'\n').then_some(b'\n'));
@@ -174,14 +177,14 @@ impl AssembledFile {
             is_private: lacks(system.entry(&directory)?.and_then(|entry| entry.mode), 0o001),
             ..AssembledContent::default()
         };
-        assembly.append(self.header.as_bytes());
+        assembly.append_with_final_newline(self.header.as_bytes());
         for name in names.into_iter().filter(|name| is_fragment(&self.pattern, name)) {
             let path = system.resolve(&directory.join(&name)?)?;
             let entry = system.entry(&path)?.ok_or_else(|| missing_path_error(&path, system))?;
             // Skip a fragment that is a link to the assembled file. Otherwise the file would include itself and grow
             // with every run.
             if entry.kind == PathKind::File && path != target {
-                assembly.append(&system.read(&path)?.unwrap_or_default());
+                assembly.append_with_final_newline(&system.read(&path)?.unwrap_or_default());
                 assembly.is_private |= lacks(entry.mode, 0o004);
                 assembly.names.push(name);
                 check_content_length(assembly.content.len() as u64)
@@ -239,7 +242,7 @@ impl Converge for AssembledFile {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if !generated::needs_content(diff) {
+        if !generated::needs_new_content(diff) {
             return generated::set_attributes(&self.file, system);
         }
         let (assembly, mut attributes) = (self.assemble(system)?, self.file.attributes().clone());

@@ -120,7 +120,7 @@ impl Declare for AssertionBuilder {
         };
         let render = |mut guard: Guard| {
             guard.probe.read_only = true;
-            guard.build(host)
+            guard.render(host)
         };
         Ok(Assertion {
             name,

@@ -1,4 +1,4 @@
-use super::authorized_keys::{AuthorizedKeys, Scope};
+use super::authorized_keys::{AuthorizedKeys, KeyRequirement};
 use super::builder::DeferredError;
 use super::ssh_key;
 use crate::model::{Declare, HostView, Resource as _, Result};
@@ -12,7 +12,7 @@ pub struct AuthorizedKeyBuilder {
     key: String,
     options: Vec<String>,
     path: Option<AbsPath>,
-    scope: Scope,
+    scope: KeyRequirement,
     deferred_error: DeferredError,
 }
 
@@ -37,7 +37,7 @@ pub fn authorized_key(user: impl Into<String>, key: impl Into<String>) -> Author
         key: key.into().trim().to_owned(),
         options: Vec::new(),
         path: None,
-        scope: Scope::Present,
+        scope: KeyRequirement::Present,
         deferred_error: DeferredError::default(),
     }
 }
@@ -57,7 +57,7 @@ impl AuthorizedKeyBuilder {
 
     /// Ensures that the user cannot log in with the key.
     pub const fn absent(mut self) -> Self {
-        self.scope = Scope::Absent;
+        self.scope = KeyRequirement::Absent;
         self
     }
 

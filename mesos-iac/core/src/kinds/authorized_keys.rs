@@ -21,12 +21,12 @@ pub struct AuthorizedKeys {
     user: String,
     path: Option<AbsPath>,
     lines: Vec<String>,
-    scope: Scope,
+    scope: KeyRequirement,
 }
 
 /// The requirement on the key file: it must contain exactly the declared keys, at least those keys, or none of them.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub(super) enum Scope {
+pub(super) enum KeyRequirement {
     Exact,
     Present,
     Absent,
@@ -73,7 +73,7 @@ pub fn authorized_keys<K: AsRef<str>>(user: &str, keys: impl IntoIterator<Item =
         lines.extend(entries.map(|line| line.trim().to_owned()));
     }
     AuthorizedKeysBuilder {
-        keys: AuthorizedKeys::new(user, None, lines, Scope::Exact),
+        keys: AuthorizedKeys::new(user, None, lines, KeyRequirement::Exact),
         deferred_error,
     }
 }
@@ -83,7 +83,7 @@ impl AuthorizedKeysBuilder {
     /// the file must exist. A new file belongs to root and has mode 0644.
     pub fn path(mut self, path: &str) -> Self {
         let path = self.deferred_error.catch(AbsPath::new(path));
-        self.keys = AuthorizedKeys::new(&self.keys.user, path, self.keys.lines, Scope::Exact);
+        self.keys = AuthorizedKeys::new(&self.keys.user, path, self.keys.lines, KeyRequirement::Exact);
         self
     }
 }
@@ -112,7 +112,7 @@ fn group_by_fingerprint<'l>(lines: impl Iterator<Item = &'l str>) -> BTreeMap<St
 
 fn format_for_diff(lines: Option<&Vec<&str>>) -> Shown {
     match lines {
-        Some(lines) if !lines.iter().all(|line| ssh_key::is_key(line)) => "a line without a valid key".into(),
+        Some(lines) if !lines.iter().all(|line| ssh_key::has_public_key(line)) => "a line without a valid key".into(),
         lines => lines.map(|lines| lines.join("\n")).into(),
     }
 }
@@ -122,7 +122,7 @@ fn key_file_id(user: &str, path: Option<&AbsPath>) -> String {
 }
 
 impl AuthorizedKeys {
-    pub(super) fn new(user: &str, path: Option<AbsPath>, lines: Vec<String>, scope: Scope) -> Self {
+    pub(super) fn new(user: &str, path: Option<AbsPath>, lines: Vec<String>, scope: KeyRequirement) -> Self {
         Self {
             name: key_file_id(user, path.as_ref()),
             user: user.to_owned(),
@@ -144,7 +144,7 @@ impl AuthorizedKeys {
         Ok(self)
     }
 
-    fn key_effect(&self, fingerprint: &str) -> Effect {
+    fn effect_for_key(&self, fingerprint: &str) -> Effect {
         let file = key_file_id(&self.user, self.path.as_ref());
         Effect::Object("SSH key".to_owned(), format!("{file} {fingerprint}"))
     }
@@ -195,19 +195,19 @@ impl AuthorizedKeys {
         // every line, the run would take quadratic time.
         let words = self.lines.iter().flat_map(|line| line.split_whitespace());
         let encoded = words.filter(|word| word.starts_with("AAAA")).collect::<Vec<_>>();
-        let is_exact = self.scope == Scope::Exact;
+        let is_exact = self.scope == KeyRequirement::Exact;
         let is_candidate = |line: &&str| is_exact || encoded.iter().any(|key| line.contains(key));
         let current = group_by_fingerprint(text.lines().filter(is_candidate));
         let fingerprints: BTreeSet<_> = desired.keys().chain(current.keys().filter(|_| is_exact)).collect();
         let mut diff = Diff::new();
         for key in fingerprints {
-            let lines = desired.get(key).filter(|_| self.scope != Scope::Absent);
-            if current.get(key) != lines && !(is_exact && has_own_resource(&self.key_effect(key))) {
+            let lines = desired.get(key).filter(|_| self.scope != KeyRequirement::Absent);
+            if current.get(key) != lines && !(is_exact && has_own_resource(&self.effect_for_key(key))) {
                 diff.push(key, format_for_diff(current.get(key)), format_for_diff(lines));
             }
         }
         let Some(file) = file else { return Ok(diff.into()) };
-        if self.scope != Scope::Absent {
+        if self.scope != KeyRequirement::Absent {
             let mode = system.entry(&file)?.and_then(|entry| entry.mode);
             diff.compare("mode", mode, mode.map(remove_write_access_of_others).transpose()?);
         }
@@ -238,7 +238,7 @@ impl AuthorizedKeys {
             && system.entry(&directory)?.is_none()
         {
             let created = system.create_directory(&directory, &owned(Mode::new(0o700)?));
-            if created.is_err() && super::home::is_missing(system, &account.home)? {
+            if created.is_err() && super::home::is_missing_or_incomplete(system, &account.home)? {
                 return Err(Error::message(format!(
                     "cannot write {file}: the home directory {} does not exist; add `.create_home()` to `user({:?})`",
                     account.home, self.user
@@ -275,7 +275,7 @@ impl Converge for AuthorizedKeys {
             .ok_or_else(|| missing_account_error(system, &self.user))?;
         let attributes = self.prepare_key_file(system, &file)?;
         let mut missing = self.desired_keys();
-        missing.retain(|key, _| diff.has(key) && self.scope != Scope::Absent);
+        missing.retain(|key, _| diff.has(key) && self.scope != KeyRequirement::Absent);
         let mut content = Vec::new();
         let mut append = |line: &[u8]| content.extend(line.iter().chain(b"\n"));
         // Copy the unchanged lines as bytes, because they may not be valid UTF-8.
@@ -311,23 +311,23 @@ impl Converge for AuthorizedKeys {
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let absent = Self {
-            scope: Scope::Absent,
+            scope: KeyRequirement::Absent,
             ..self.clone()
         };
-        (self.scope == Scope::Present).then(|| Box::new(absent) as _)
+        (self.scope == KeyRequirement::Present).then(|| Box::new(absent) as _)
     }
 
     fn effects(&self) -> Effects {
         let mut effects = Effects::none()
             .read(Effect::User(self.user.clone()))
             .read_if(self.path.clone().map(Effect::Path))
-            .removing(self.scope == Scope::Absent);
+            .removing(self.scope == KeyRequirement::Absent);
         // Depend on the key file's path, so that any managed directories above the file are created first. Dependencies
         // are computed before the user's home directory can be looked up, so assume `/home/USER`.
         let usual = AbsPath::new(format!("/home/{}/.ssh/authorized_keys", self.user));
         effects = effects.read_if(usual.ok().filter(|_| self.path.is_none()).map(Effect::Path));
-        let keys = self.lines.iter().map(|line| self.key_effect(&fingerprint(line)));
-        if self.scope == Scope::Exact {
+        let keys = self.lines.iter().map(|line| self.effect_for_key(&fingerprint(line)));
+        if self.scope == KeyRequirement::Exact {
             effects.provides.extend(keys);
             return effects.write(Effect::Object("SSH keys of".to_owned(), self.name.clone()));
         }

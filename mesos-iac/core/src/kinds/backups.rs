@@ -1,6 +1,6 @@
 //! Keeps numbered backups of the files that a run replaces or removes.
 
-use super::existing::create_parents;
+use super::existing_entry::create_parents;
 use crate::model::{PathAttributes, PathKind, Result, System};
 use crate::words::{AbsPath, Mode};
 

@@ -142,7 +142,7 @@ impl Block {
         }
     }
 
-    pub(super) fn set(&self, lines: &mut Lines<'_>, text: &[u8]) -> Result<()> {
+    pub(super) fn insert_or_replace(&self, lines: &mut Lines<'_>, text: &[u8]) -> Result<()> {
         let content = Lines::parse(text);
         if !matches!(self.find_markers(&content), Ok(None)) {
             return Err(Error::message(

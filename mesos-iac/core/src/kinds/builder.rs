@@ -65,7 +65,7 @@ pub(super) fn missing_account_error(system: &dyn ReadSystem, user: &str) -> Syst
 }
 
 /// Validates the owner or group of a path: a name or a numeric ID.
-pub(super) fn validate_owner_name(name: &str) -> Result<String> {
+pub(super) fn validate_owner_or_group(name: &str) -> Result<String> {
     if parse_numeric_id(name).is_some() {
         return Ok(name.to_owned());
     }
@@ -73,12 +73,12 @@ pub(super) fn validate_owner_name(name: &str) -> Result<String> {
 }
 
 /// Validates the owner and the group of a path.
-pub(super) fn validate_owners(attributes: &PathAttributes) -> Result<()> {
+pub(super) fn validate_ownership(attributes: &PathAttributes) -> Result<()> {
     attributes
         .owner
         .iter()
         .chain(&attributes.group)
-        .try_for_each(|name| validate_owner_name(name).map(drop))
+        .try_for_each(|name| validate_owner_or_group(name).map(drop))
 }
 
 /// Returns a user or group ID. `declared` is a literal ID from the definition, and takes precedence. `observed` is the
@@ -177,7 +177,7 @@ macro_rules! attribute_methods {
         pub fn owner(mut self, user: &str) -> Self {
             self.attributes.owner = self
                 .deferred_error
-                .catch(super::builder::validate_owner_name(user));
+                .catch(super::builder::validate_owner_or_group(user));
             self
         }
 
@@ -185,7 +185,7 @@ macro_rules! attribute_methods {
         pub fn group(mut self, group: &str) -> Self {
             self.attributes.group = self
                 .deferred_error
-                .catch(super::builder::validate_owner_name(group));
+                .catch(super::builder::validate_owner_or_group(group));
             self
         }
     };
@@ -315,7 +315,7 @@ macro_rules! tree_methods {
         pub fn owner(mut self, user: &str) -> Self {
             self.options.owner = self
                 .deferred_error
-                .catch(super::builder::validate_owner_name(user));
+                .catch(super::builder::validate_owner_or_group(user));
             self
         }
 
@@ -323,7 +323,7 @@ macro_rules! tree_methods {
         pub fn group(mut self, group: &str) -> Self {
             self.options.group = self
                 .deferred_error
-                .catch(super::builder::validate_owner_name(group));
+                .catch(super::builder::validate_owner_or_group(group));
             self
         }
 

@@ -1,6 +1,6 @@
-use super::rendered::{root_file, validate_config_file_name};
+use super::rendered::{root_owned_file, validate_config_file_name};
 use super::settings::{create_parents, exists, is_real_host, read_text, run};
-use super::{File, parts};
+use super::{File, multi_file};
 use crate::model::{
     Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, IntoContent,
     ReadSystem, Resource, Result, System, find_placeholders,
@@ -38,7 +38,7 @@ impl TrustStore {
         }
     }
 
-    const fn update_program(self) -> &'static str {
+    const fn update_program_name(self) -> &'static str {
         match self {
             Self::Debian | Self::Suse => "update-ca-certificates",
             Self::RedHat => "update-ca-trust",
@@ -126,7 +126,7 @@ impl Declare for CaCertificateBuilder {
         let path = format!("{}/{name}.crt", store.directory());
         let file = match self.content {
             _ if !self.present => File::absent_at(AbsPath::new(path)?),
-            Some(content) => root_file(&path).content(content.resolve(host)?).build(host)?,
+            Some(content) => root_owned_file(&path).content(content.resolve(host)?).build(host)?,
             None => return Err(invalid("`.content(…)` is required")),
         };
         let certificate = CaCertificate { name, store, file };
@@ -182,7 +182,7 @@ impl Converge for CaCertificate {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        parts::compare(&self.file, &mut diff, system)?;
+        multi_file::compare(&self.file, &mut diff, system)?;
         if self.file.is_present() && is_real_host(system)? {
             diff.compare(TRUSTED_PROPERTY, Some(self.is_trusted(system)?), Some(true));
         }
@@ -190,15 +190,15 @@ impl Converge for CaCertificate {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        let mut update = vec![self.store.update_program()];
+        let mut update = vec![self.store.update_program_name()];
         // If the certificate file already exists, this method is about to replace or remove it. Debian's
         // `update-ca-certificates` keeps its links to the old certificate unless it runs with `--fresh`.
         if self.store == TrustStore::Debian && exists(system, self.file.path().as_str())? {
             update.push("--fresh");
         }
         create_parents(system, self.file.path())?;
-        parts::revert_on_error(std::iter::once(&self.file), system, || {
-            parts::apply(&self.file, diff, system)?;
+        multi_file::revert_on_error(std::iter::once(&self.file), system, || {
+            multi_file::apply(&self.file, diff, system)?;
             if !is_real_host(system)? {
                 return Ok(());
             }
@@ -207,7 +207,7 @@ impl Converge for CaCertificate {
                 return Err(Error::message(format!(
                     "cannot trust {}: `{}` did not add it to {}; expected the certificate of an authority",
                     self.name,
-                    self.store.update_program(),
+                    self.store.update_program_name(),
                     self.store.bundle_path()
                 )));
             }
@@ -230,7 +230,7 @@ impl Converge for CaCertificate {
     }
 
     fn programs(&self) -> Vec<&str> {
-        vec![self.store.update_program()]
+        vec![self.store.update_program_name()]
     }
 
     fn effects(&self) -> Effects {

@@ -96,13 +96,13 @@ fn check_date(date: &str) -> std::result::Result<(), String> {
     let parts: Vec<&str> = date.split(['-', '~']).collect();
     match *parts {
         [year, month, day] => {
-            check_part("year", year, 0..=9999)?;
-            check_part("month", month, 1..=12)?;
-            check_part("day", day, 1..=31)
+            check_date_or_time_component("year", year, 0..=9999)?;
+            check_date_or_time_component("month", month, 1..=12)?;
+            check_date_or_time_component("day", day, 1..=31)
         }
         [month, day] => {
-            check_part("month", month, 1..=12)?;
-            check_part("day", day, 1..=31)
+            check_date_or_time_component("month", month, 1..=12)?;
+            check_date_or_time_component("day", day, 1..=31)
         }
         _ => Err(format!("invalid date {date:?}, expected `YEAR-MONTH-DAY`")),
     }
@@ -115,13 +115,13 @@ fn check_time(time: &str) -> std::result::Result<(), String> {
         [hour, minute, second] => (hour, minute, second),
         _ => return Err(format!("invalid time {time:?}, expected `HOUR:MINUTE:SECOND`")),
     };
-    check_part("hour", hour, 0..=23)?;
-    check_part("minute", minute, 0..=59)?;
-    check_part("second", second, 0..=59)
+    check_date_or_time_component("hour", hour, 0..=23)?;
+    check_date_or_time_component("minute", minute, 0..=59)?;
+    check_date_or_time_component("second", second, 0..=59)
 }
 
 /// Checks one component of a date or time: `*`, or a list of numbers and ranges, each with an optional `/STEP`.
-fn check_part(name: &str, part: &str, range: RangeInclusive<u32>) -> std::result::Result<(), String> {
+fn check_date_or_time_component(name: &str, part: &str, range: RangeInclusive<u32>) -> std::result::Result<(), String> {
     let expected = || format!("invalid {name} {part:?}, expected {}-{}", range.start(), range.end());
     if part == "*" {
         return Ok(());
@@ -130,14 +130,14 @@ fn check_part(name: &str, part: &str, range: RangeInclusive<u32>) -> std::result
         let (values, repetition) = item
             .split_once('/')
             .map_or((item, None), |(values, n)| (values, Some(n)));
-        let is_repetition = |n: &str| parse_whole_number(n).is_some_and(|n| n > 0) || n.contains('.');
+        let is_repetition = |n: &str| parse_integer_part(n).is_some_and(|n| n > 0) || n.contains('.');
         if !repetition.is_none_or(is_repetition) {
             return Err(expected());
         }
         let (from, to) = values.split_once("..").unwrap_or((values, values));
         if ![from, to]
             .into_iter()
-            .all(|value| parse_whole_number(value).is_some_and(|value| range.contains(&value)))
+            .all(|value| parse_integer_part(value).is_some_and(|value| range.contains(&value)))
         {
             return Err(expected());
         }
@@ -146,7 +146,7 @@ fn check_part(name: &str, part: &str, range: RangeInclusive<u32>) -> std::result
 }
 
 /// Parses a number and drops any decimal fraction, which systemd allows in the seconds of a time.
-fn parse_whole_number(text: &str) -> Option<u32> {
+fn parse_integer_part(text: &str) -> Option<u32> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let is_number = whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
     is_number.then(|| whole.parse().ok()).flatten()

@@ -180,7 +180,7 @@ impl Certificate {
     fn desired_description(&self, system: &dyn ReadSystem) -> Result<Description> {
         if !self.is_requested {
             let text = openssl::read_key(system, &self.source, &["-pubout"])?;
-            return Ok(self.profile.describe(openssl::extract_public_key(&text)));
+            return Ok(self.profile.desired_description(openssl::extract_public_key(&text)));
         }
         let request = Description::read(system, "req", &self.source)?.ok_or_else(|| {
             Error::message(format!(
@@ -188,7 +188,7 @@ impl Certificate {
                 self.source
             ))
         })?;
-        let mut desired = self.profile.describe(request.public_key);
+        let mut desired = self.profile.desired_description(request.public_key);
         desired.subject = request.subject;
         Ok(desired)
     }
@@ -198,7 +198,7 @@ impl Certificate {
             Some(_) => "subjectKeyIdentifier = hash\nauthorityKeyIdentifier = keyid\n",
             None => "subjectKeyIdentifier = hash\n",
         };
-        let mut data = self.profile.configuration(identifiers);
+        let mut data = self.profile.openssl_config(identifiers);
         data.input = Some(match self.is_requested {
             true => system
                 .read(&self.source)?
@@ -215,7 +215,7 @@ impl Certificate {
             Some((certificate, key)) => arguments.extend(["-CA", certificate.as_str(), "-CAkey", key.as_str()]),
             None => arguments.extend(["-signkey", self.source.as_str()]),
         }
-        openssl::generate(system, &arguments, &data)
+        openssl::run_and_capture(system, &arguments, &data)
     }
 }
 
@@ -272,7 +272,7 @@ impl Converge for Certificate {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if !generated::needs_content(diff) {
+        if !generated::needs_new_content(diff) {
             return generated::set_attributes(&self.file, system);
         }
         let content = self.sign(system)?;
@@ -283,7 +283,7 @@ impl Converge for Certificate {
             file: self.issuer.is_none().then(|| content.clone()),
             ..PrivateData::default()
         };
-        openssl::generate(system, &self.verification_arguments("{}"), &data)?;
+        openssl::run_and_capture(system, &self.verification_arguments("{}"), &data)?;
         Ok(system.write_file(&self.path, &generated::write_request(&self.file, &content))?)
     }
 

@@ -106,13 +106,13 @@ impl Converge for CertificateRequest {
                 return Err(missing_path_error(&self.key, system));
             }
             let public_key = openssl::extract_public_key(&openssl::read_key(system, &self.key, &["-pubout"])?);
-            current.compare(&self.profile.describe(public_key), &mut diff);
+            current.compare(&self.profile.desired_description(public_key), &mut diff);
         }
         generated::add_attribute_differences(&self.file, diff, system)
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if !generated::needs_content(diff) {
+        if !generated::needs_new_content(diff) {
             return generated::set_attributes(&self.file, system);
         }
         let request = self.profile.create_signing_request(system, &self.key)?;

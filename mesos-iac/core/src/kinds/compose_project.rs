@@ -1,6 +1,6 @@
 use super::builder::{DeferredError, engine_methods, validate_time_limit};
 use super::container_engine::{Engine, id_without_prefix, json_text, short_id};
-use super::tool::{Tool, ToolCall, VariableSources, is_word, read_text, render_variables, require_valid};
+use super::tool::{ToolCall, ToolEnvironment, VariableSources, is_word, read_text, render_variables, require_valid};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, FileWrite, HostView, IntoContent, PathAttributes,
     ReadSystem, RefreshAction, Refreshed, Resource, Restart, Result, Shown, System, hex,
@@ -13,8 +13,8 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Directory that holds one [`Record`] per project. Only root can read it, because each record contains a digest of
-/// data that may include secrets.
+/// Directory that holds one [`ProjectRecord`] per project. Only root can read it, because each record contains a digest
+/// of data that may include secrets.
 const RECORD_DIRECTORY: &str = "/var/lib/mesos-iac-compose";
 
 /// A Docker Compose project; see [`compose_project()`].
@@ -27,7 +27,7 @@ pub struct ComposeProject {
     engine: Engine,
     present: bool,
     inputs: ProjectInputs,
-    tool: Tool,
+    tool: ToolEnvironment,
 }
 
 /// The Compose files of a project, its enabled profiles, and the services that are allowed to exit.
@@ -41,7 +41,7 @@ struct ProjectInputs {
 
 /// The state of a project after the last `compose up`, as stored on the host.
 #[derive(Default, Serialize, Deserialize)]
-struct Record {
+struct ProjectRecord {
     /// Digest of the resolved configuration.
     digest: String,
     /// The service name of each container, by container ID.
@@ -56,7 +56,7 @@ pub struct ComposeProjectBuilder {
     engine: Engine,
     present: bool,
     inputs: ProjectInputs,
-    tool: Tool,
+    tool: ToolEnvironment,
     variables: VariableSources,
     deferred_error: DeferredError,
 }
@@ -82,7 +82,7 @@ pub fn compose_project(name: impl Into<String>) -> ComposeProjectBuilder {
         engine: Engine::default(),
         present: true,
         inputs: ProjectInputs::default(),
-        tool: Tool::default(),
+        tool: ToolEnvironment::default(),
         variables: VariableSources::new(),
         deferred_error: DeferredError::default(),
     }
@@ -176,7 +176,7 @@ impl ComposeProject {
         Ok(containers)
     }
 
-    fn compose_command(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<ToolCall> {
+    fn prepare_compose_call(&self, system: &dyn ReadSystem, arguments: &[&str]) -> Result<ToolCall> {
         let has_plugin = || {
             let version = self
                 .tool
@@ -201,8 +201,8 @@ impl ComposeProject {
     }
 
     /// Returns a digest of the project's configuration, including its variables and environment files.
-    fn compute_digest(&self, system: &dyn ReadSystem) -> Result<String> {
-        let call = self.compose_command(system, &["config"])?;
+    fn compute_configuration_digest(&self, system: &dyn ReadSystem) -> Result<String> {
+        let call = self.prepare_compose_call(system, &["config"])?;
         let mut digest = Sha256::new_with_prefix(call.query(system)?);
         // If the output of `compose config` is long, only its end is captured, so a change near its start would go
         // unnoticed. Hash the Compose files and the variables too.
@@ -227,8 +227,8 @@ impl ComposeProject {
 
     fn compare_with_record(&self, system: &dyn ReadSystem, containers: &[Value], diff: &mut Diff) -> Result<()> {
         let record = read_text(system, &self.record_path()?)?.unwrap_or_default();
-        let mut record: Record = serde_json::from_str(&record).unwrap_or_default();
-        if record.digest != self.compute_digest(system)? {
+        let mut record: ProjectRecord = serde_json::from_str(&record).unwrap_or_default();
+        if record.digest != self.compute_configuration_digest(system)? {
             diff.push("configuration", "outdated", "up to date");
         }
         for container in containers {
@@ -260,7 +260,7 @@ impl ComposeProject {
     }
 
     fn compose_up(&self, system: &dyn System) -> Result<()> {
-        let digest = self.compute_digest(system)?;
+        let digest = self.compute_configuration_digest(system)?;
         for paused in self
             .list_service_containers(system)?
             .iter()
@@ -272,7 +272,7 @@ impl ComposeProject {
                 None,
             )?;
         }
-        self.compose_command(system, &["up", "--detach", "--remove-orphans"])?
+        self.prepare_compose_call(system, &["up", "--detach", "--remove-orphans"])?
             .run(system)?;
         let containers = self.list_service_containers(system)?;
         let entry = |container: &Value| {
@@ -281,7 +281,7 @@ impl ComposeProject {
                 service_name(container).to_owned(),
             )
         };
-        let record = Record {
+        let record = ProjectRecord {
             digest,
             containers: containers.iter().map(entry).collect(),
         };
@@ -342,7 +342,7 @@ impl Converge for ComposeProject {
         } else if containers.is_empty() {
             // Discard the digest. Computing it runs `compose config`, which makes the plan fail if a Compose file is
             // invalid.
-            self.compute_digest(system)?;
+            self.compute_configuration_digest(system)?;
             diff.push("exists", Shown::Absent, true);
         } else {
             self.compare_with_record(system, &containers, &mut diff)?;
@@ -367,7 +367,7 @@ impl Converge for ComposeProject {
         if !self.present {
             return Ok(Refreshed::Needless);
         }
-        self.compose_command(system, &["restart"])?
+        self.prepare_compose_call(system, &["restart"])?
             .run(system)
             .map(|()| Refreshed::Done)
     }
@@ -387,7 +387,7 @@ impl Converge for ComposeProject {
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         let absent = Self {
             present: false,
-            tool: Tool::default(),
+            tool: ToolEnvironment::default(),
             ..self.clone()
         };
         self.present.then(|| Box::new(absent) as _)

@@ -1,6 +1,6 @@
 use super::builder::{DeferredError, engine_methods, validate_time_limit};
 use super::container_engine::{
-    Engine, check_name, id_without_prefix, json_items, json_text, short_id, with_default_tag,
+    Engine, id_without_prefix, json_items, json_text, short_id, validate_object_name, with_default_tag,
 };
 use super::container_settings::{Settings, is_network_mode};
 use super::container_sidecars::{compare_parents, has_outdated_namespace, restart_sidecars};
@@ -176,7 +176,7 @@ impl ContainerBuilder {
 
     /// Sets a label on the container.
     pub fn label(self, name: &str, value: &str) -> Self {
-        self.set_entry("labels", name, value)
+        self.set_option_entry("labels", name, value)
     }
 
     /// Adds a capability, such as `NET_ADMIN`.
@@ -221,7 +221,7 @@ impl ContainerBuilder {
 
     /// Sets a kernel parameter in the namespaces of the container.
     pub fn sysctl(self, name: &str, value: &str) -> Self {
-        self.set_entry("sysctls", name, value)
+        self.set_option_entry("sysctls", name, value)
     }
 
     /// Makes the root file system of the container read-only.
@@ -246,7 +246,7 @@ impl ContainerBuilder {
 
     /// Sets a resource limit, such as `nofile`. The value -1 means unlimited.
     pub fn ulimit(self, name: &str, soft: i64, hard: i64) -> Self {
-        self.set_entry("ulimits", name, &format!("{soft}:{hard}"))
+        self.set_option_entry("ulimits", name, &format!("{soft}:{hard}"))
     }
 
     /// Overrides the image's health check with a command that runs in the container. No shell interprets the command.
@@ -257,17 +257,17 @@ impl ContainerBuilder {
 
     /// Sets the time before the first health check, and between two checks. Defaults to 30 seconds.
     pub fn health_interval(self, interval: Duration) -> Self {
-        self.set_seconds("health interval", interval)
+        self.set_duration_option("health interval", interval)
     }
 
     /// Sets the time limit of each health check. Defaults to 30 seconds.
     pub fn health_timeout(self, timeout: Duration) -> Self {
-        self.set_seconds("health timeout", timeout)
+        self.set_duration_option("health timeout", timeout)
     }
 
     /// Sets how long failed health checks are ignored after the container starts.
     pub fn health_start_period(self, period: Duration) -> Self {
-        self.set_seconds("health start period", period)
+        self.set_duration_option("health start period", period)
     }
 
     /// Sets how many health checks in a row must fail before the container is unhealthy. Defaults to 3.
@@ -305,7 +305,7 @@ impl ContainerBuilder {
     /// Sets a field of `HostConfig` in the Docker API. Use this for fields that have no builder method. The value is
     /// JSON, as in `.host_config("PidsLimit", "100")`.
     pub fn host_config(self, field: &str, json: &str) -> Self {
-        self.set_entry("host config", field, json)
+        self.set_option_entry("host config", field, json)
     }
 
     /// Ensures that the container exists and is stopped.
@@ -326,13 +326,13 @@ impl ContainerBuilder {
         self
     }
 
-    fn set_seconds(mut self, option: &str, time: Duration) -> Self {
+    fn set_duration_option(mut self, option: &str, time: Duration) -> Self {
         self.deferred_error.catch(validate_time_limit(option, time));
         self.set_option(option, [time.as_secs_f64().to_string()])
     }
 
     /// Adds the entry `NAME=VALUE` to an option, replacing any earlier entry with the same name.
-    fn set_entry(mut self, option: &str, name: &str, value: &str) -> Self {
+    fn set_option_entry(mut self, option: &str, name: &str, value: &str) -> Self {
         let prefix = format!("{name}=");
         let entries = self.settings.0.entry(option.to_owned()).or_default();
         entries.retain(|entry| !entry.starts_with(&prefix));
@@ -531,7 +531,7 @@ impl Container {
         if self.settings.first_value("memory").is_none() {
             return Ok(());
         }
-        if self.engine.inspect(system, &self.name)?.unwrap_or_default()["HostConfig"]["Memory"] != 0 {
+        if self.engine.inspect_container(system, &self.name)?.unwrap_or_default()["HostConfig"]["Memory"] != 0 {
             return Ok(());
         }
         self.remove_if_exists(system, &self.name)?;
@@ -582,7 +582,7 @@ impl Container {
     /// under a backup name. If the new container works, removes the old one. Otherwise, removes the new one, renames
     /// the old one back, and returns `true`.
     fn recover_interrupted_replacement(&self, system: &dyn System) -> Result<bool> {
-        let is_replaced = match self.engine.inspect(system, &self.name)? {
+        let is_replaced = match self.engine.inspect_container(system, &self.name)? {
             _ if self.state == DesiredState::Absent => true,
             Some(new) => {
                 is_paused(&new)
@@ -618,7 +618,7 @@ impl Container {
         // Normally, the old container is kept under another name, so that it can be restored if the new one fails. A
         // one-shot container runs no service that is worth restoring, so remove the old one right away.
         if self.is_one_shot() {
-            old.map_or(Ok(()), |old| self.wait_for_earlier_run(system, old))?;
+            old.map_or(Ok(()), |old| self.wait_for_old_one_shot_to_exit(system, old))?;
             self.remove_if_exists(system, &self.name)?;
         }
         let old = old.filter(|_| !self.is_one_shot());
@@ -656,7 +656,7 @@ impl Container {
 
     /// Waits until `old` has exited, if it is a one-shot container that is still running. Removing `old` earlier could
     /// interrupt its job, such as a database migration.
-    fn wait_for_earlier_run(&self, system: &dyn ReadSystem, old: &Value) -> Result<()> {
+    fn wait_for_old_one_shot_to_exit(&self, system: &dyn ReadSystem, old: &Value) -> Result<()> {
         let is_one_shot =
             Settings::from_container_label(old).is_some_and(|settings| settings.first_value("one-shot").is_some());
         if !(is_one_shot && (is_running(old) || is_paused(old))) {
@@ -665,14 +665,14 @@ impl Container {
         // `wait_for_goal` also fails if the old container exits with an error. That failure does not matter, because
         // the new container repeats the work. Report the error only if the old container is still running.
         let result = self.wait_for_goal(system);
-        match self.engine.inspect(system, &self.name)? {
+        match self.engine.inspect_container(system, &self.name)? {
             Some(old) if is_running(&old) => result,
             _ => Ok(()),
         }
     }
 
     fn remove_if_exists(&self, system: &dyn System, name: &str) -> Result<()> {
-        match self.engine.inspect(system, name)? {
+        match self.engine.inspect_container(system, name)? {
             Some(_) => self.engine.remove_container(system, name),
             None => Ok(()),
         }
@@ -681,7 +681,7 @@ impl Container {
 
 impl Converge for Container {
     fn validate(&self) -> Result<()> {
-        check_name("container", &self.name)?;
+        validate_object_name("container", &self.name)?;
         let has_image = self.settings.first_value("image").is_some() || self.state == DesiredState::Absent;
         require_valid(has_image, "container", &self.name, "an `.image(…)`")?;
         self.settings.validate()?;
@@ -702,8 +702,8 @@ impl Converge for Container {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let has_leftover = self.engine.inspect(system, &self.backup_name())?.is_some();
-        match (self.engine.inspect(system, &self.name)?, self.state) {
+        let has_leftover = self.engine.inspect_container(system, &self.backup_name())?.is_some();
+        match (self.engine.inspect_container(system, &self.name)?, self.state) {
             (None, DesiredState::Absent) => {}
             (Some(_), DesiredState::Absent) => diff.push("exists", true, Shown::Absent),
             (None, state) => {
@@ -759,7 +759,7 @@ impl Converge for Container {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let is_interrupted = diff.has("leftover") && self.recover_interrupted_replacement(system)?;
-        let current = self.engine.inspect(system, &self.name)?;
+        let current = self.engine.inspect_container(system, &self.name)?;
         if current.as_ref().is_some_and(is_paused) {
             self.engine.send_container_action(system, &self.name, "unpause")?;
         }

@@ -126,7 +126,7 @@ impl Engine {
     }
 
     /// Sends a request that makes a change. Fails if the engine reports an error.
-    pub(super) fn send(&self, system: &dyn System, request: &Request<'_>) -> Result<()> {
+    pub(super) fn send_change(&self, system: &dyn System, request: &Request<'_>) -> Result<()> {
         let (status, body) = self.send_and_receive(system, request, CHANGE_TIMEOUT)?;
         // The status alone does not prove success. A failed image download returns status 200 and reports its error in
         // the last line of the body.
@@ -143,15 +143,15 @@ impl Engine {
             body,
             ..Request::new(format!("POST {target}"))
         };
-        self.send(system, &request)
+        self.send_change(system, &request)
     }
 
     pub(super) fn delete(&self, system: &dyn System, target: &str) -> Result<()> {
-        self.send(system, &Request::new(format!("DELETE {target}")))
+        self.send_change(system, &Request::new(format!("DELETE {target}")))
     }
 
     /// Returns the details of the container with this name, or `None` if it does not exist.
-    pub(super) fn inspect(&self, system: &dyn ReadSystem, name: &str) -> Result<Option<Value>> {
+    pub(super) fn inspect_container(&self, system: &dyn ReadSystem, name: &str) -> Result<Option<Value>> {
         // The API also accepts the start of a container ID, so the name `db` could find a container whose ID starts
         // with `db`. Check the name of the result.
         let container = self.get(system, &format!("/containers/{name}/json"))?;
@@ -170,7 +170,7 @@ impl Engine {
             login,
             ..Request::new(format!("POST /images/create?fromImage={image}"))
         };
-        self.send(system, &request)
+        self.send_change(system, &request)
     }
 
     /// Sends an action such as `start` to a container.
@@ -290,12 +290,12 @@ pub(super) fn short_id(id: &str) -> &str {
 }
 
 /// Validates the name of a container, network or volume.
-pub(super) fn check_name(noun: &str, name: &str) -> Result<()> {
+pub(super) fn validate_object_name(noun: &str, name: &str) -> Result<()> {
     let expected = "two or more letters, digits, `_`, `.` and `-`, starting with a letter or digit";
     require_valid(name.len() > 1 && is_word(name, "_.-"), noun, name, expected)
 }
 
-pub(super) fn check_image_name(image: &str) -> Result<()> {
+pub(super) fn validate_image_name(image: &str) -> Result<()> {
     let is_valid = is_word(image, "_.-/:@") && !image.contains("//") && !image.contains("..") && !image.ends_with(':');
     require_valid(
         is_valid,

@@ -1,8 +1,8 @@
 use super::builder::{DeferredError, engine_methods};
 use super::container_engine::{
-    CHANGE_TIMEOUT, Engine, check_image_name, id_without_prefix, json_items, json_text, short_id, with_default_tag,
+    CHANGE_TIMEOUT, Engine, id_without_prefix, json_items, json_text, short_id, validate_image_name, with_default_tag,
 };
-use super::tool::Tool;
+use super::tool::ToolEnvironment;
 use crate::model::{
     Check, Content, Converge, Declare, Diff, Effect, Effects, Error, HostView, ReadSystem, Resource, Result, Shown,
     System,
@@ -109,7 +109,7 @@ impl Declare for ContainerImageBuilder {
 
     fn build(self, _: &HostView<'_>) -> Result<ContainerImage> {
         self.deferred_error.check()?;
-        check_image_name(&self.name)?;
+        validate_image_name(&self.name)?;
         let invalid = |problem: &str| Err(Error::message(format!("invalid image {}: {problem}", self.name)));
         if self.archive.is_some() && (self.follows_tag || self.login.is_some()) {
             return invalid("`.archive(…)` contradicts `.follow_tag()` and `.login(…)`");
@@ -145,10 +145,10 @@ impl ContainerImage {
         Ok(Some(URL_SAFE.encode(login.to_string())))
     }
 
-    fn tool_with_long_timeout() -> Tool {
-        Tool {
+    fn tool_with_long_timeout() -> ToolEnvironment {
+        ToolEnvironment {
             timeout: HumanDuration(CHANGE_TIMEOUT),
-            ..Tool::default()
+            ..ToolEnvironment::default()
         }
     }
 

@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, engine_methods};
-use super::container_engine::{Engine, check_name, json_items, json_text};
+use super::container_engine::{Engine, json_items, json_text, validate_object_name};
 use super::tool::require_valid;
 use crate::model::{
     Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Resource, Result, Shown, System,
@@ -195,7 +195,7 @@ impl ContainerNetwork {
 
 impl Converge for ContainerNetwork {
     fn validate(&self) -> Result<()> {
-        check_name("network", &self.name)?;
+        validate_object_name("network", &self.name)?;
         let Settings { subnets, gateways, .. } = &self.settings;
         for subnet in subnets {
             let expected = "the first address and a prefix length, such as `172.30.0.0/24`";

@@ -1,6 +1,6 @@
 //! Validates the declared options of a container and translates them to Docker API fields.
 
-use super::container_engine::{check_image_name, json_items, json_text};
+use super::container_engine::{json_items, json_text, validate_image_name};
 use super::tool::{is_word, require_valid};
 use crate::model::Result;
 use crate::words::AbsPath;
@@ -46,7 +46,7 @@ impl Settings {
         self.all_values(option).first().map(String::as_str)
     }
 
-    fn number(&self, option: &str) -> Option<u64> {
+    fn first_value_as_number(&self, option: &str) -> Option<u64> {
         self.first_value(option)?.parse().ok()
     }
 
@@ -92,25 +92,31 @@ impl Settings {
     }
 
     /// Fails if `is_valid` rejects any value of `option`.
-    fn require_each(&self, option: &str, noun: &str, expected: &str, is_valid: impl Fn(&str) -> bool) -> Result<()> {
+    fn validate_each_value(
+        &self,
+        option: &str,
+        noun: &str,
+        expected: &str,
+        is_valid: impl Fn(&str) -> bool,
+    ) -> Result<()> {
         let mut values = self.all_values(option).iter();
         values.try_for_each(|value| require_valid(is_valid(value), noun, value, expected))
     }
 
     pub(super) fn validate(&self) -> Result<()> {
-        self.first_value("image").map_or(Ok(()), check_image_name)?;
+        self.first_value("image").map_or(Ok(()), validate_image_name)?;
         self.validate_network()?;
         self.validate_mounts()?;
         self.validate_process_options()?;
         let expected = "`no`, `always`, `unless-stopped` or `on-failure`";
-        self.require_each("restart policy", "restart policy", expected, |policy| {
+        self.validate_each_value("restart policy", "restart policy", expected, |policy| {
             matches!(policy, "no" | "always" | "unless-stopped" | "on-failure")
         })?;
-        self.require_each("restart retries", "number of restarts", "at least 1", |count| {
+        self.validate_each_value("restart retries", "number of restarts", "at least 1", |count| {
             count != "0"
         })?;
         let expected = "`.restart_policy(\"on-failure\")`";
-        self.require_each("restart retries", "number of restarts", expected, |_| {
+        self.validate_each_value("restart retries", "number of restarts", expected, |_| {
             self.first_value("restart policy") == Some("on-failure")
         })?;
         // Some fields can be set in two ways: for example, `Memory` by `.memory(…)` or by `.host_config(…)`. Reject the
@@ -121,7 +127,7 @@ impl Settings {
             ("memory", "Memory"),
             ("restart policy", "RestartPolicy"),
         ] {
-            self.require_each(
+            self.validate_each_value(
                 "host config",
                 "host config",
                 "a field that no other option sets",
@@ -133,11 +139,11 @@ impl Settings {
         }
         let has_command = self.0.get("health check").is_none_or(|words| !words.is_empty());
         require_valid(has_command, "health check", "", "a program and its arguments")?;
-        self.require_each("health retries", "number of retries", "at least 1", |count| {
+        self.validate_each_value("health retries", "number of retries", "at least 1", |count| {
             count != "0"
         })?;
         let expected = "the name of a field and a JSON value";
-        self.require_each("host config", "host config", expected, |field| {
+        self.validate_each_value("host config", "host config", expected, |field| {
             parse_host_config_entry(field).is_some()
         })
     }
@@ -145,7 +151,7 @@ impl Settings {
     /// Rejects settings that older versions of Podman silently change or ignore.
     pub(super) fn validate_for_podman(&self) -> Result<()> {
         let expected = "a word without spaces, because older versions of Podman split it; use a script";
-        self.require_each("health check", "word of the health check", expected, |word| {
+        self.validate_each_value("health check", "word of the health check", expected, |word| {
             !word.is_empty() && !word.contains(char::is_whitespace)
         })?;
         let expected = "a `.health_check(…)`, because older versions of Podman cannot adjust the check of an image";
@@ -154,35 +160,35 @@ impl Settings {
             .into_iter()
             .chain(["health retries"])
         {
-            self.require_each(option, option, expected, |_| self.first_value("health check").is_some())?;
+            self.validate_each_value(option, option, expected, |_| self.first_value("health check").is_some())?;
         }
         let expected = "no `.cgroupns_mode(…)`, because older versions of Podman ignore it";
-        self.require_each("cgroup namespace", "cgroup namespace", expected, |_| false)
+        self.validate_each_value("cgroup namespace", "cgroup namespace", expected, |_| false)
     }
 
     fn validate_network(&self) -> Result<()> {
         let expected = "`[ADDRESS:]HOST_PORT:PORT[/udp]`, such as `8080:80`";
-        self.require_each("ports", "port", expected, |port| parse_port(port).is_some())?;
+        self.validate_each_value("ports", "port", expected, |port| parse_port(port).is_some())?;
         let expected = "names of networks, or only one of `host`, `none` and `container:NAME`";
-        self.require_each("networks", "network", expected, |name| {
+        self.validate_each_value("networks", "network", expected, |name| {
             is_word(name, "_.-:") && (!is_network_mode(name) || self.all_values("networks").len() == 1)
         })?;
         let expected = "no published ports in the networks `host`, `none` and `container:NAME`";
-        self.require_each("ports", "port", expected, |_| {
+        self.validate_each_value("ports", "port", expected, |_| {
             !self.first_value("networks").is_some_and(is_network_mode)
         })
     }
 
     fn validate_mounts(&self) -> Result<()> {
         let expected = "`SOURCE:PATH[:OPTIONS]` with a name or an absolute path as the source";
-        self.require_each("volumes", "volume", expected, |volume| {
+        self.validate_each_value("volumes", "volume", expected, |volume| {
             parse_volume_source(volume).is_some()
         })?;
-        self.require_each("tmpfs", "tmpfs", "`PATH[:OPTIONS]` with an absolute path", |mount| {
+        self.validate_each_value("tmpfs", "tmpfs", "`PATH[:OPTIONS]` with an absolute path", |mount| {
             mount.split(':').next().is_some_and(|path| AbsPath::new(path).is_ok())
         })?;
         let expected = "the name of a container, optionally with `:ro` or `:rw`";
-        self.require_each("volumes from", "source of volumes", expected, |source| {
+        self.validate_each_value("volumes from", "source of volumes", expected, |source| {
             let (name, access) = source.split_once(':').unwrap_or((source, "rw"));
             is_word(name, "_.-") && matches!(access, "ro" | "rw")
         })
@@ -190,42 +196,42 @@ impl Settings {
 
     fn validate_process_options(&self) -> Result<()> {
         let is_container = |mode: &str| mode.strip_prefix("container:").is_some_and(|name| is_word(name, "_.-"));
-        self.require_each("directory", "directory", "an absolute path", |path| {
+        self.validate_each_value("directory", "directory", "an absolute path", |path| {
             AbsPath::new(path).is_ok()
         })?;
-        self.require_each("PID mode", "PID mode", "`host` or `container:NAME`", |mode| {
+        self.validate_each_value("PID mode", "PID mode", "`host` or `container:NAME`", |mode| {
             mode == "host" || is_container(mode)
         })?;
         let expected = "`none`, `private`, `shareable`, `host` or `container:NAME`";
-        self.require_each("IPC mode", "IPC mode", expected, |mode| {
+        self.validate_each_value("IPC mode", "IPC mode", expected, |mode| {
             matches!(mode, "none" | "private" | "shareable" | "host") || is_container(mode)
         })?;
-        self.require_each("cgroup namespace", "cgroup namespace", "`host` or `private`", |mode| {
+        self.validate_each_value("cgroup namespace", "cgroup namespace", "`host` or `private`", |mode| {
             matches!(mode, "host" | "private")
         })?;
-        self.require_each("memory", "memory limit", "at least 6 MiB, in bytes", |bytes| {
+        self.validate_each_value("memory", "memory limit", "at least 6 MiB, in bytes", |bytes| {
             bytes.parse().is_ok_and(|bytes: u64| bytes >= 6 << 20)
         })?;
-        self.require_each("hostname", "host name", "letters, digits, `_`, `.` and `-`", |name| {
+        self.validate_each_value("hostname", "host name", "letters, digits, `_`, `.` and `-`", |name| {
             is_word(name, "_.-")
         })?;
-        self.require_each(
+        self.validate_each_value(
             "labels",
             "label",
             "a name that does not start with `mesos-iac.`",
             |label| !label.starts_with('=') && !label.starts_with("mesos-iac."),
         )?;
-        self.require_each("CPUs", "number of CPUs", "0.01 to 4096", |count| {
+        self.validate_each_value("CPUs", "number of CPUs", "0.01 to 4096", |count| {
             count.parse().is_ok_and(|count: f64| (0.01..=4096.0).contains(&count))
         })?;
         let expected = "the name of a limit, such as `nofile`, and a soft value that is at most the hard value";
-        self.require_each("ulimits", "ulimit", expected, |limit| parse_ulimit(limit).is_some())?;
+        self.validate_each_value("ulimits", "ulimit", expected, |limit| parse_ulimit(limit).is_some())?;
         let expected = "a name such as `net.core.somaxconn`";
-        self.require_each("sysctls", "sysctl", expected, |setting| {
+        self.validate_each_value("sysctls", "sysctl", expected, |setting| {
             setting.split_once('=').is_some_and(|(name, _)| is_word(name, "_.-/"))
         })?;
         let expected = "a text such as `no-new-privileges` or `apparmor=unconfined`";
-        self.require_each("security options", "security option", expected, |option| {
+        self.validate_each_value("security options", "security option", expected, |option| {
             option.starts_with(|c: char| c.is_ascii_lowercase())
         })
     }
@@ -240,10 +246,10 @@ impl Settings {
             "User": self.first_value("user"),
             "WorkingDir": self.first_value("directory"),
             "Hostname": self.first_value("hostname"),
-            "StopTimeout": self.number("stop timeout"),
+            "StopTimeout": self.first_value_as_number("stop timeout"),
             "Labels": self.split_into_pairs("labels", '='),
-            "Healthcheck": self.health_check(),
-            "HostConfig": self.host_config(),
+            "Healthcheck": self.health_check_json(),
+            "HostConfig": self.host_config_json(),
         });
         body["Labels"][DECLARATION_LABEL] = json!(self).to_string().into();
         for port in self.ports() {
@@ -263,7 +269,7 @@ impl Settings {
         body
     }
 
-    fn host_config(&self) -> Value {
+    fn host_config_json(&self) -> Value {
         let ulimits = self
             .all_values("ulimits")
             .iter()
@@ -278,7 +284,7 @@ impl Settings {
             "CgroupnsMode": self.first_value("cgroup namespace"),
             "RestartPolicy": {
                 "Name": self.first_value("restart policy").unwrap_or("no"),
-                "MaximumRetryCount": self.number("restart retries"),
+                "MaximumRetryCount": self.first_value_as_number("restart retries"),
             },
             "CapAdd": self.all_values("added capabilities"),
             "CapDrop": self.all_values("dropped capabilities"),
@@ -286,21 +292,21 @@ impl Settings {
             "Privileged": self.first_value("privileged").is_some(),
             "ReadonlyRootfs": self.first_value("read-only").is_some(),
             "Init": self.first_value("init").map(|_| true),
-            "Memory": self.number("memory"),
+            "Memory": self.first_value_as_number("memory"),
             "NanoCpus": self.nano_cpus(),
-            "ShmSize": self.number("shared memory"),
+            "ShmSize": self.first_value_as_number("shared memory"),
             "Ulimits": ulimits.collect::<Value>(),
             "Sysctls": self.split_into_pairs("sysctls", '='),
         })
     }
 
     /// Returns the declared parts of the health check. The engine takes the other parts from the image.
-    fn health_check(&self) -> Value {
+    fn health_check_json(&self) -> Value {
         let mut check = Value::Null;
         if let Some(words) = self.0.get("health check") {
             check["Test"] = std::iter::once("CMD").chain(words.iter().map(String::as_str)).collect();
         }
-        if let Some(retries) = self.number("health retries") {
+        if let Some(retries) = self.first_value_as_number("health retries") {
             check["Retries"] = retries.into();
         }
         for (option, field) in HEALTH_TIMING_OPTIONS {

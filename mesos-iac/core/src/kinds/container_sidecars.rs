@@ -26,7 +26,7 @@ pub(super) fn compare_parents(
 ) -> Result<()> {
     for (name, field) in settings.joined_containers() {
         if let Some(bound) = parent_reference(sidecar, field).filter(|bound| *bound != name)
-            && let Some(parent) = engine.inspect(system, name)?
+            && let Some(parent) = engine.inspect_container(system, name)?
         {
             let id = short_id(json_text(&parent["Id"]));
             diff.compare(&format!("ID of {name}"), Some(short_id(bound)), Some(id));
@@ -47,7 +47,7 @@ pub(super) fn has_outdated_namespace(
         return Ok(false);
     }
     for (name, _) in settings.joined_containers() {
-        let parent = engine.inspect(system, name)?.unwrap_or_default();
+        let parent = engine.inspect_container(system, name)?.unwrap_or_default();
         if is_running(&parent) && json_text(&parent["State"]["StartedAt"]) > json_text(&sidecar["State"]["StartedAt"]) {
             return Ok(true);
         }
@@ -57,10 +57,10 @@ pub(super) fn has_outdated_namespace(
 
 /// Restarts the running sidecars of a parent that has just started. Ignores containers that other programs created.
 pub(super) fn restart_sidecars(system: &dyn System, engine: &Engine, parent: &str) -> Result<()> {
-    let id = engine.inspect(system, parent)?.unwrap_or_default()["Id"].take();
+    let id = engine.inspect_container(system, parent)?.unwrap_or_default()["Id"].take();
     for listed in engine.list(system, "/containers/json", "label", DECLARATION_LABEL)? {
         let name = json_text(&listed["Names"][0]).trim_start_matches('/');
-        let sidecar = engine.inspect(system, name)?.unwrap_or_default();
+        let sidecar = engine.inspect_container(system, name)?.unwrap_or_default();
         let settings = Settings::from_container_label(&sidecar).unwrap_or_default();
         let mut fields = settings.joined_containers().map(|(_, field)| field);
         let is_bound =

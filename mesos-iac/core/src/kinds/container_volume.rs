@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, engine_methods};
-use super::container_engine::{Engine, check_name, json_text};
+use super::container_engine::{Engine, json_text, validate_object_name};
 use crate::model::{Check, Converge, Declare, Diff, Effects, Error, HostView, ReadSystem, Result, Shown, System};
 use crate::words::ResourceId;
 use mesos_iac_macros::Resource;
@@ -89,7 +89,7 @@ impl Declare for ContainerVolumeBuilder {
 
     fn build(self, _: &HostView<'_>) -> Result<ContainerVolume> {
         self.deferred_error.check()?;
-        check_name("volume", &self.name)?;
+        validate_object_name("volume", &self.name)?;
         Ok(ContainerVolume {
             key: self.engine.resource_key(&self.name),
             name: self.name,

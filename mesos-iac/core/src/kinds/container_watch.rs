@@ -43,7 +43,7 @@ pub(super) fn health_status(container: &Value) -> Option<&str> {
 }
 
 /// Describes the most recent health check: its exit status and its last line of output.
-fn describe_last_check(container: &Value) -> String {
+fn describe_last_health_check(container: &Value) -> String {
     let Some(check) = json_items(&container["State"]["Health"]["Log"]).last() else {
         return "no health check has finished yet".to_owned();
     };
@@ -57,11 +57,11 @@ fn describe_last_check(container: &Value) -> String {
 impl Goal {
     /// Polls a started container until it has either reached or missed this goal.
     pub(super) fn wait_for_verdict(self, system: &dyn ReadSystem, engine: &Engine, name: &str) -> Result<Verdict> {
-        let inspect = || Ok::<_, Error>(engine.inspect(system, name)?.unwrap_or_default());
+        let inspect = || Ok::<_, Error>(engine.inspect_container(system, name)?.unwrap_or_default());
         let (first, started) = (inspect()?, Instant::now());
         loop {
             let (elapsed, current) = (started.elapsed(), inspect()?);
-            if let Some(verdict) = self.judge(&first, &current, elapsed) {
+            if let Some(verdict) = self.decide_verdict(&first, &current, elapsed) {
                 return Ok(verdict.map_err(|problem| system.redacted(problem)));
             }
             std::thread::sleep(match self {
@@ -73,7 +73,7 @@ impl Goal {
 
     /// Decides whether the container has reached or missed this goal. Returns `None` if it is too early to tell.
     /// `first` is the state of the container when the wait began.
-    fn judge(self, first: &Value, current: &Value, elapsed: Duration) -> Option<Verdict> {
+    fn decide_verdict(self, first: &Value, current: &Value, elapsed: Duration) -> Option<Verdict> {
         let status = &current["State"]["ExitCode"];
         let keeps_running = is_running(current) && current["State"]["StartedAt"] == first["State"]["StartedAt"];
         let problem = match self {
@@ -98,9 +98,9 @@ impl Goal {
             Self::BecomeHealthy(limit) => match health_status(current) {
                 None => "has no health check to wait for: add `.health_check(…)`".to_owned(),
                 Some("healthy") => return Some(Ok(())),
-                Some("unhealthy") => format!("is unhealthy: {}", describe_last_check(current)),
+                Some("unhealthy") => format!("is unhealthy: {}", describe_last_health_check(current)),
                 Some(_) if elapsed < limit.0 => return None,
-                Some(_) => format!("is not healthy after {limit}: {}", describe_last_check(current)),
+                Some(_) => format!("is not healthy after {limit}: {}", describe_last_health_check(current)),
             },
         };
         Some(Err(problem))
@@ -114,9 +114,9 @@ mod tests {
 
     const TIME_LIMIT: HumanDuration = HumanDuration(Duration::from_secs(5));
 
-    fn judge_state(goal: Goal, state: Value, seconds: u64) -> Option<Verdict> {
+    fn verdict_for_state(goal: Goal, state: Value, seconds: u64) -> Option<Verdict> {
         let container = json!({ "State": state });
-        goal.judge(&container, &container, Duration::from_secs(seconds))
+        goal.decide_verdict(&container, &container, Duration::from_secs(seconds))
     }
 
     #[test]
@@ -129,8 +129,8 @@ mod tests {
                 "not healthy after 5s: no health check has",
             ),
         ] {
-            assert_eq!(judge_state(goal, starting.clone(), 4), None);
-            let error = judge_state(goal, starting.clone(), 5).unwrap().unwrap_err();
+            assert_eq!(verdict_for_state(goal, starting.clone(), 4), None);
+            let error = verdict_for_state(goal, starting.clone(), 5).unwrap().unwrap_err();
             assert!(error.contains(problem), "{error}");
         }
     }
@@ -138,13 +138,14 @@ mod tests {
     #[test]
     fn restarted_container_does_not_count_as_healthy() {
         let started_at = |time| json!({ "State": { "Status": "running", "StartedAt": time, "ExitCode": 0 } });
-        let verdict = Goal::BecomeHealthy(TIME_LIMIT).judge(&started_at("1"), &started_at("2"), Duration::ZERO);
+        let verdict =
+            Goal::BecomeHealthy(TIME_LIMIT).decide_verdict(&started_at("1"), &started_at("2"), Duration::ZERO);
         assert!(verdict.unwrap().unwrap_err().contains("expected it to keep running"));
     }
 
     #[test]
     fn missing_health_check_is_reported_at_once() {
-        let verdict = judge_state(Goal::BecomeHealthy(TIME_LIMIT), json!({ "Status": "running" }), 0);
+        let verdict = verdict_for_state(Goal::BecomeHealthy(TIME_LIMIT), json!({ "Status": "running" }), 0);
         assert!(verdict.unwrap().unwrap_err().contains("add `.health_check(…)`"));
     }
 }

@@ -154,7 +154,7 @@ impl CopiedPath {
         })
     }
 
-    fn read_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
+    fn read_source_tree(&self, system: &dyn ReadSystem) -> Result<Tree<'_>> {
         Ok(Tree {
             path: &self.path,
             items: tree::list_source_items(&self.from, &self.options, system)?,
@@ -165,10 +165,10 @@ impl CopiedPath {
 
     fn check_absent(&self, system: &dyn ReadSystem) -> Result<Diff> {
         let items = match system.entry(&self.path)?.map(|entry| entry.kind) {
-            Some(PathKind::Directory) => self.read_tree(system)?.items,
+            Some(PathKind::Directory) => self.read_source_tree(system)?.items,
             _ => Vec::new(),
         };
-        tree::compare_removal(
+        tree::diff_for_removal(
             &self.path,
             &items.iter().map(|item| item.name.as_str()).collect(),
             system,
@@ -195,12 +195,12 @@ impl Converge for CopiedPath {
         if let Some(real) = resolve_location(system, &self.path, source_kind == Some(PathKind::Directory))? {
             reject_overlap(&real, &source)?;
         }
-        Ok(self.read_tree(system)?.compare(system)?.into())
+        Ok(self.read_source_tree(system)?.compare(system)?.into())
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         match self.present {
-            true => self.read_tree(system)?.apply(diff, system),
+            true => self.read_source_tree(system)?.apply(diff, system),
             false => tree::remove(&self.path, diff, system),
         }
     }
@@ -210,11 +210,11 @@ impl Converge for CopiedPath {
     }
 
     fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
-        tree::creates_top(diff).then_some(&self.path)
+        tree::creates_tree_root(diff).then_some(&self.path)
     }
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(tree::creates_top(diff))
+        Ok(tree::creates_tree_root(diff))
     }
 
     fn inspects(&self) -> Option<&AbsPath> {
@@ -247,7 +247,7 @@ impl Converge for CopiedPath {
     }
 
     fn effects(&self) -> Effects {
-        tree::owner_effects(&self.path, &self.options, self.existing)
+        tree::managed_tree_effects(&self.path, &self.options, self.existing)
             .read(Effect::Path(self.from.clone()))
             .read(Effect::Tree(self.from.clone()))
             .removing(!self.present)

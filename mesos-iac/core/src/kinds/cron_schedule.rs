@@ -61,14 +61,14 @@ impl Field {
     fn parse(&self, text: &str) -> std::result::Result<Vec<u8>, String> {
         let mut numbers = Vec::new();
         for part in text.split(',') {
-            let matched = self.parse_part(part);
+            let matched = self.parse_list_item(part);
             numbers.extend(matched.map_err(|reason| format!("invalid {} {text:?}: {reason}", self.name))?);
         }
         Ok(numbers)
     }
 
     /// Parses one item of a comma-separated list, such as `5`, `1-9`, `1-9/2`, `*` or `*/2`.
-    fn parse_part(&self, part: &str) -> std::result::Result<Vec<u8>, String> {
+    fn parse_list_item(&self, part: &str) -> std::result::Result<Vec<u8>, String> {
         let (range, step) = match part.split_once('/') {
             Some((range, step)) => match step.parse::<u8>() {
                 Ok(step) if step > 0 => (range, Some(step)),

@@ -174,7 +174,7 @@ impl Request {
 
     /// Sends a read-only request and compares the response with the expected one.
     pub(super) fn send_read_only(&self, system: &dyn ReadSystem) -> Result<RequestOutcome> {
-        require_network(&self.url, system)?;
+        reject_simulated_host(&self.url, system)?;
         match self
             .to_builtin_client_request()
             .and_then(|local| system.http_get_once(&local))
@@ -240,13 +240,13 @@ impl Request {
                 .flat_map(|host| ["--noproxy", host]),
         );
         let (invocation, mut data) = build_curl_command(&self.url, &options, self.timeout.0, system)?;
-        data.input = Some(self.render_configuration(system)?);
+        data.input = Some(self.render_curl_config(system)?);
         data.file = self.body.as_ref().map(|body| body.reveal(system)).transpose()?;
         Ok((invocation, data))
     }
 
     /// Returns the options that `curl` reads from its standard input.
-    fn render_configuration(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
+    fn render_curl_config(&self, system: &dyn ReadSystem) -> Result<Vec<u8>> {
         let mut options = Vec::new();
         for (name, value) in &self.headers {
             let value = value.reveal(system)?;
@@ -385,7 +385,7 @@ pub(super) fn build_curl_command(
     timeout: Duration,
     system: &dyn ReadSystem,
 ) -> Result<(Invocation, PrivateData)> {
-    require_network(url, system)?;
+    reject_simulated_host(url, system)?;
     let seconds = format!("{:.3}", timeout.as_secs_f64());
     // `--disable` makes curl ignore `.curlrc`. It must be the first option.
     let mut words = vec!["curl", "--disable", "--silent", "--show-error", "--globoff"];
@@ -402,7 +402,7 @@ pub(super) fn build_curl_command(
 }
 
 /// Fails if the host is simulated and therefore cannot run `curl`. The error marks the result as unknown.
-pub(super) fn require_network(url: &str, system: &dyn ReadSystem) -> Result<()> {
+pub(super) fn reject_simulated_host(url: &str, system: &dyn ReadSystem) -> Result<()> {
     if system.runs_commands() {
         return Ok(());
     }

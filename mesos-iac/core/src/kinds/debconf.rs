@@ -127,7 +127,7 @@ impl Declare for DebconfBuilder {
 }
 
 /// Rejects a value that debconf would alter when storing it. The error omits the value, which may be a secret.
-fn check_value(question: &str, value: &str) -> Result<()> {
+fn validate_answer(question: &str, value: &str) -> Result<()> {
     match value.contains(['\n', '\r', '\0']) || value.contains("\\n") || value.ends_with('\\') {
         false => Ok(()),
         true => Err(Error::message(format!(
@@ -164,7 +164,7 @@ impl Database {
 fn reveal_password(system: &dyn ReadSystem, question: &str, password: &Secret) -> Result<String> {
     let value = String::from_utf8(system.reveal(password.source())?.expose().to_vec());
     let value = value.map_err(|_| Error::message(format!("invalid answer to {question}: expected UTF-8")))?;
-    check_value(question, &value)?;
+    validate_answer(question, &value)?;
     Ok(value)
 }
 
@@ -172,7 +172,7 @@ impl Converge for Debconf {
     fn validate(&self) -> Result<()> {
         self.answers
             .iter()
-            .try_for_each(|answer| check_value(&answer.question, &answer.value))
+            .try_for_each(|answer| validate_answer(&answer.question, &answer.value))
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {

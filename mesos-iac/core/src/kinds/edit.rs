@@ -4,7 +4,7 @@ use super::block::Block;
 use super::builder::DeferredError;
 use super::copy::CopiedPath;
 use super::edit_text::{Lines, Pattern};
-use super::existing::require_lasting_target;
+use super::existing_entry::require_lasting_target;
 use super::file::{File, path_digest};
 use super::hosts_entry::HostNames;
 use super::ini_setting::Setting;
@@ -164,7 +164,7 @@ impl Edit {
     }
 
     /// Returns whether the edit would create a missing file with read access for all users.
-    pub(crate) const fn creates_public_file(&self) -> bool {
+    pub(crate) const fn creates_world_readable_file(&self) -> bool {
         self.create && !self.writes_secret()
     }
 
@@ -200,7 +200,7 @@ impl Edit {
         match (&self.rule, self.absent) {
             (Rule::Line(line), false) => line.set(lines, whole)?,
             (Rule::Line(line), true) => line.remove(lines, text)?,
-            (Rule::Block(block), false) => block.set(lines, whole)?,
+            (Rule::Block(block), false) => block.insert_or_replace(lines, whole)?,
             (Rule::Block(block), true) => block.remove(lines)?,
             (Rule::Setting(setting), false) => setting.set(lines, text)?,
             (Rule::Setting(setting), true) => setting.remove(lines)?,
@@ -211,7 +211,7 @@ impl Edit {
         Ok(lines.revision != revision)
     }
 
-    fn error(&self, why: impl ToString) -> Error {
+    fn cannot_edit_error(&self, why: impl ToString) -> Error {
         Error::System(SystemError::Path {
             action: "edit".to_owned(),
             path: self.path().clone(),
@@ -231,15 +231,17 @@ impl Edit {
         }
         let bytes = current.unwrap_or_default();
         if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
-            return Err(self.error("it is UTF-16; expected an encoding that extends ASCII, such as UTF-8"));
+            return Err(self.cannot_edit_error("it is UTF-16; expected an encoding that extends ASCII, such as UTF-8"));
         }
         if !bytes.contains(&b'\n') && bytes.contains(&b'\r') {
-            return Err(self.error("its lines end with CR only; expected LF or CRLF; convert the line endings"));
+            return Err(
+                self.cannot_edit_error("its lines end with CR only; expected LF or CRLF; convert the line endings")
+            );
         }
         let text = self.reveal_content(system)?;
         let modify = |lines: &mut Lines<'_>| {
             self.apply_rule(lines, text.as_deref())
-                .map_err(|error| self.error(error))
+                .map_err(|error| self.cannot_edit_error(error))
         };
         let mut lines = Lines::parse(bytes);
         if !modify(&mut lines)? {
@@ -247,10 +249,11 @@ impl Edit {
         }
         let content = lines.to_bytes();
         if modify(&mut Lines::parse(&content))? {
-            return Err(self.error(NEVER_CONVERGES_MESSAGE));
+            return Err(self.cannot_edit_error(NEVER_CONVERGES_MESSAGE));
         }
         if let (Rule::Line(line), Some(text), true) = (&self.rule, &text, self.secret) {
-            line.require_match(text).map_err(|error| self.error(error))?;
+            line.require_pattern_matches_secret_line(text)
+                .map_err(|error| self.cannot_edit_error(error))?;
         }
         let mut diff = Lines::parse(bytes).diff(&lines, self.secret);
         if current.is_none() {
@@ -269,7 +272,7 @@ impl Edit {
         if let Ok(Some(entry)) = system.entry(self.path())
             && let PathKind::Symlink(target) = entry.kind
         {
-            return self.error(format!(
+            return self.cannot_edit_error(format!(
                 "it is a dangling symbolic link to {target:?}; create the target first, or correct the link"
             ));
         }
@@ -278,7 +281,7 @@ impl Edit {
         } else {
             ", or add `.create()`"
         };
-        self.error(format!(
+        self.cannot_edit_error(format!(
             "no such file; name the package that contains it in `.after(…)`{way_out}"
         ))
     }
@@ -326,7 +329,7 @@ impl Edit {
 
     /// Returns whether a file must not be edited, given the resource `owner` that manages the file. Edits are ruled out
     /// if `owner` removes the file or sets its whole content.
-    pub(crate) fn is_excluded_by(owner: &dyn Resource) -> bool {
+    pub(crate) fn is_ruled_out_by(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
         let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
             || any.downcast_ref().is_some_and(CopiedPath::keeps_existing_content);
@@ -335,7 +338,7 @@ impl Edit {
 
     /// Finds an edit in `catalog` that now manages the lines of an orphaned edit (one that was removed from the
     /// definition). `inverse` is the resource with which `--prune` would remove these lines.
-    pub(crate) fn find_successor<'c>(
+    pub(crate) fn find_edit_managing_orphaned_lines<'c>(
         inverse: &dyn Resource,
         catalog: &'c Catalog,
         system: &dyn ReadSystem,

@@ -196,12 +196,12 @@ impl Matcher {
         let mut parser = regex_syntax::ParserBuilder::new();
         parser.unicode(false).utf8(false).multi_line(true).crlf(true);
         let syntax = parser.build().parse(text).map_err(|error| match &error {
-            regex_syntax::Error::Parse(error) => invalid_pattern(text, error.kind()),
-            regex_syntax::Error::Translate(error) => invalid_pattern(text, error.kind()),
-            error => invalid_pattern(text, error),
+            regex_syntax::Error::Parse(error) => invalid_pattern_error(text, error.kind()),
+            regex_syntax::Error::Translate(error) => invalid_pattern_error(text, error.kind()),
+            error => invalid_pattern_error(text, error),
         })?;
         if text.is_empty() {
-            return Err(invalid_pattern(text, &"expected at least one character"));
+            return Err(invalid_pattern_error(text, &"expected at least one character"));
         }
         let matcher = Self {
             text: text.to_owned(),
@@ -223,7 +223,7 @@ impl Matcher {
             builder.unicode(false).multi_line(true).crlf(true).build()
         };
         let regex = self.regex.get_or_init(compile).as_ref();
-        regex.map_err(|error| invalid_pattern(&self.text, error))
+        regex.map_err(|error| invalid_pattern_error(&self.text, error))
     }
 
     /// Returns whether a line contains the literal that every match requires.
@@ -236,10 +236,10 @@ impl Matcher {
     }
 
     /// Returns whether `text` has back references. Fails if one of them refers to a group that is not in the pattern.
-    pub(super) fn has_references(&self, text: &[u8]) -> Result<bool> {
-        let groups = parse_pieces(text).filter_map(|piece| match piece {
-            Piece::Group(group) => Some(group),
-            Piece::Byte(_) => None,
+    pub(super) fn has_back_references(&self, text: &[u8]) -> Result<bool> {
+        let groups = parse_replacement(text).filter_map(|piece| match piece {
+            ReplacementPiece::Group(group) => Some(group),
+            ReplacementPiece::Byte(_) => None,
         });
         match groups.max() {
             Some(group) if group > self.groups => Err(Error::message(format!(
@@ -251,7 +251,7 @@ impl Matcher {
     }
 }
 
-fn invalid_pattern(text: &str, reason: &dyn std::fmt::Display) -> Error {
+fn invalid_pattern_error(text: &str, reason: &dyn std::fmt::Display) -> Error {
     Error::message(format!("invalid pattern `{text}`: {reason}"))
 }
 
@@ -276,18 +276,18 @@ pub(super) const fn is_line_break(byte: &u8) -> bool {
 }
 
 /// An element of a replacement text: a literal byte, or a back reference to a group.
-enum Piece {
+enum ReplacementPiece {
     Byte(u8),
     Group(usize),
 }
 
 /// Splits a replacement text into pieces. `\0` to `\9` refer to groups, and `\\` is a backslash.
-fn parse_pieces(mut text: &[u8]) -> impl Iterator<Item = Piece> {
+fn parse_replacement(mut text: &[u8]) -> impl Iterator<Item = ReplacementPiece> {
     std::iter::from_fn(move || {
         let (piece, rest) = match text {
-            [b'\\', digit @ b'0'..=b'9', rest @ ..] => (Piece::Group(usize::from(digit - b'0')), rest),
-            [b'\\', b'\\', rest @ ..] => (Piece::Byte(b'\\'), rest),
-            [byte, rest @ ..] => (Piece::Byte(*byte), rest),
+            [b'\\', digit @ b'0'..=b'9', rest @ ..] => (ReplacementPiece::Group(usize::from(digit - b'0')), rest),
+            [b'\\', b'\\', rest @ ..] => (ReplacementPiece::Byte(b'\\'), rest),
+            [byte, rest @ ..] => (ReplacementPiece::Byte(*byte), rest),
             [] => return None,
         };
         text = rest;
@@ -298,11 +298,13 @@ fn parse_pieces(mut text: &[u8]) -> impl Iterator<Item = Piece> {
 /// Returns `text` with its back references replaced by the captured groups and its line endings replaced by `newline`.
 pub(super) fn expand_replacement(text: &[u8], captures: &Captures<'_>, newline: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
-    for piece in parse_pieces(text) {
+    for piece in parse_replacement(text) {
         match piece {
-            Piece::Byte(b'\n') if !bytes.ends_with(b"\r") => bytes.extend_from_slice(newline),
-            Piece::Byte(byte) => bytes.push(byte),
-            Piece::Group(group) => bytes.extend(captures.get(group).map_or(&[][..], |found| found.as_bytes())),
+            ReplacementPiece::Byte(b'\n') if !bytes.ends_with(b"\r") => bytes.extend_from_slice(newline),
+            ReplacementPiece::Byte(byte) => bytes.push(byte),
+            ReplacementPiece::Group(group) => {
+                bytes.extend(captures.get(group).map_or(&[][..], |found| found.as_bytes()))
+            }
         }
     }
     bytes

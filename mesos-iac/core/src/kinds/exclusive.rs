@@ -1,6 +1,6 @@
 //! Removal of unmanaged entries from exclusive directories, with safeguards for system directories.
 
-use super::existing::describe_entry;
+use super::existing_entry::describe_entry;
 use crate::model::{Diff, Error, OwnedPaths, PathKind, ReadSystem, Result, Shown, System};
 use crate::words::AbsPath;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ const MAX_REMOVALS: usize = 10_000;
 
 /// Prefix of the diff properties that list removed entries. The entry's relative path follows the prefix, as in
 /// `entry sub/x`.
-const PROPERTY_PREFIX: &str = "entry ";
+const REMOVED_ENTRY_PREFIX: &str = "entry ";
 
 /// Directories that, together with all their subdirectories, belong to packages or the kernel.
 const SYSTEM_DIRECTORIES: [&str; 10] = [
@@ -76,17 +76,17 @@ const SHARED_DIRECTORIES: [&str; 51] = [
 /// The rules that select which entries an exclusive directory keeps. All other entries are removed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Exclusive {
+pub(super) struct KeepRules {
     /// Name patterns of the unmanaged entries to keep.
     keeping: Vec<String>,
     /// Names of managed entries. Known only after the catalog is compiled.
     owned: Vec<String>,
 }
 
-impl Exclusive {
+impl KeepRules {
     /// Creates the rules for an exclusive directory that keeps its managed entries and all entries that match one of
     /// `patterns`.
-    pub(super) fn keeping(patterns: Vec<String>) -> Result<Self> {
+    pub(super) fn from_patterns(patterns: Vec<String>) -> Result<Self> {
         for pattern in &patterns {
             if pattern.is_empty() || pattern.contains('/') || pattern.chars().any(char::is_control) {
                 return Err(Error::message(format!(
@@ -101,7 +101,7 @@ impl Exclusive {
     }
 
     /// Returns a copy of these rules that also keeps the managed entries of `directory`.
-    pub(super) fn with_owned(&self, directory: &AbsPath, paths: &OwnedPaths) -> Self {
+    pub(super) fn with_managed_entries(&self, directory: &AbsPath, paths: &OwnedPaths) -> Self {
         Self {
             keeping: self.keeping.clone(),
             owned: paths.names_in(directory),
@@ -110,7 +110,7 @@ impl Exclusive {
 
     /// Returns whether an entry with this name is kept.
     pub(super) fn keeps(&self, name: &str) -> bool {
-        self.owned.iter().any(|owned| owned == name) || self.keeping.iter().any(|pattern| matches(pattern, name))
+        self.owned.iter().any(|owned| owned == name) || self.keeping.iter().any(|pattern| matches_glob(pattern, name))
     }
 
     /// Adds every entry that must be removed to `diff`. The contents of subdirectories are included, so that a plan
@@ -141,7 +141,11 @@ impl Exclusive {
 
 /// Adds the removal of an entry to a diff. A directory must be added before its content.
 pub(super) fn push_removal(diff: &mut Diff, name: &str, kind: &PathKind) {
-    diff.push(&format!("{PROPERTY_PREFIX}{name}"), describe_entry(kind), Shown::Absent);
+    diff.push(
+        &format!("{REMOVED_ENTRY_PREFIX}{name}"),
+        describe_entry(kind),
+        Shown::Absent,
+    );
 }
 
 /// Returns the paths that a diff removes. The contents of a directory are listed before the directory itself.
@@ -150,7 +154,7 @@ pub(super) fn removed_paths(directory: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
         .changes
         .iter()
         .rev()
-        .filter_map(|change| change.property.strip_prefix(PROPERTY_PREFIX));
+        .filter_map(|change| change.property.strip_prefix(REMOVED_ENTRY_PREFIX));
     names.filter_map(|name| directory.join(name).ok()).collect()
 }
 
@@ -198,7 +202,7 @@ pub(super) fn reject_protected_removal(path: &AbsPath) -> Result<()> {
 
 /// Rejects a recursive change of permissions in a system directory or a shared directory. Accepts home directories,
 /// directories that belong to one program, and non-standard top-level directories such as `/data`.
-pub(super) fn reject_system_tree(path: &AbsPath) -> Result<()> {
+pub(super) fn reject_protected_permission_change(path: &AbsPath) -> Result<()> {
     const STANDARD_TOP_DIRECTORIES: [&str; 12] = [
         "/", "/etc", "/home", "/lib32", "/libx32", "/media", "/mnt", "/opt", "/root", "/srv", "/tmp", "/var",
     ];
@@ -246,7 +250,7 @@ fn shared_directory_reason(path: &AbsPath) -> Option<&'static str> {
 }
 
 /// Returns whether a name matches a pattern. `*` matches any text, and `?` matches any character.
-pub(super) fn matches(pattern: &str, name: &str) -> bool {
+pub(super) fn matches_glob(pattern: &str, name: &str) -> bool {
     let (pattern, name): (Vec<char>, Vec<char>) = (pattern.chars().collect(), name.chars().collect());
     // `matched[n]` is true if the pattern symbols processed so far match the first `n` characters of the name.
     let mut matched = vec![false; name.len() + 1];
@@ -280,10 +284,12 @@ mod tests {
             ("a*b*c", "aXc", false),
             ("README", "readme", false),
         ] {
-            assert_eq!(matches(pattern, name), is_match, "{pattern} {name}");
+            assert_eq!(matches_glob(pattern, name), is_match, "{pattern} {name}");
         }
         for invalid in ["", "a/b", "a\n"] {
-            let error = Exclusive::keeping(vec![invalid.to_owned()]).unwrap_err().to_string();
+            let error = KeepRules::from_patterns(vec![invalid.to_owned()])
+                .unwrap_err()
+                .to_string();
             assert!(error.contains("expected the name of a directory entry"), "{error}");
         }
     }

@@ -1,7 +1,7 @@
 use super::firewall::{resolve_all, run};
 use super::firewalld_zone::{
-    BUILT_IN_ZONES_DIRECTORY, CONFIG_PATH, default_zone, is_running, permanent_command, prerequisites, read_zone,
-    reload_resource, rules_effect, validate_zone_name, zone_effect,
+    BUILT_IN_ZONES_DIRECTORY, CONFIG_PATH, default_zone, is_running, permanent_config_command, prerequisites,
+    read_zone, reload_resource, rules_effect, validate_zone_name, zone_effect,
 };
 use super::settings::{exists, missing_error};
 use crate::model::{Check, Converge, Declare, Diff, Effects, HostView, ReadSystem, Resource, Result, Revert, System};
@@ -74,7 +74,7 @@ impl Converge for FirewalldDefaultZone {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        let program = permanent_command(is_running(system)?)[0];
+        let program = permanent_config_command(is_running(system)?)[0];
         run(system, &[program, "--set-default-zone", &self.name])
     }
 

@@ -3,7 +3,7 @@ use super::firewall::{
     validate_plain_name,
 };
 use super::firewalld_zone::{
-    BUILT_IN_ZONES_DIRECTORY, attribute_value, default_zone, find_elements, is_running, permanent_command,
+    BUILT_IN_ZONES_DIRECTORY, attribute_value, default_zone, find_elements, is_running, permanent_config_command,
     prerequisites, read_zone, reload_resource, rules_effect, validate_zone_name, zone_effect, zone_path,
 };
 use super::rendered::validate_single_line;
@@ -222,7 +222,7 @@ impl ZoneItem {
         Ok(self.find_overlaps(ports.split_whitespace().filter_map(|port| port.split_once('/'))))
     }
 
-    fn is_permanent(&self, system: &dyn ReadSystem, zone: &str, xml: &str) -> Result<bool> {
+    fn is_in_permanent_config(&self, system: &dyn ReadSystem, zone: &str, xml: &str) -> Result<bool> {
         let has = |element, name, value: &str| {
             let mut all = find_elements(xml, element).into_iter();
             all.any(|attributes| attribute_value(attributes, name) == Some(value))
@@ -239,7 +239,7 @@ impl ZoneItem {
             Self::Masquerade => !find_elements(xml, "masquerade").is_empty(),
             // Ask firewalld instead of searching the XML, because the same rich rule can be written in several ways.
             Self::RichRule(rule) => {
-                let mut words = permanent_command(is_running(system)?);
+                let mut words = permanent_config_command(is_running(system)?);
                 words.extend(["--zone", zone, "--query-rich-rule", rule]);
                 query(system, &words, |ended, _| ended == Ended::Exit(1))?.is_some()
             }
@@ -247,7 +247,7 @@ impl ZoneItem {
     }
 
     /// Returns whether the running daemon has this entry. Uses `busctl`, which starts much faster than `firewall-cmd`.
-    fn is_active(&self, system: &dyn ReadSystem, zone: &str) -> Result<bool> {
+    fn is_in_runtime_config(&self, system: &dyn ReadSystem, zone: &str) -> Result<bool> {
         let ports;
         let call: &[&str] = match self {
             Self::Port(range, protocol) => {
@@ -259,7 +259,7 @@ impl ZoneItem {
             Self::RichRule(rule) => &["queryRichRule", "ss", zone, rule],
             Self::Masquerade => &["queryMasquerade", "s", zone],
         };
-        if self.is_listed(system, zone)? {
+        if self.is_listed_by_daemon(system, zone)? {
             return Ok(true);
         }
         Ok(call_daemon(system, call)?.trim() == "b true")
@@ -268,7 +268,7 @@ impl ZoneItem {
     /// Returns whether the daemon lists exactly this port, service or source for `zone`. `false` does not mean that the
     /// entry is inactive: a port may be open as part of a listed range. Each list is fetched once and shared by all
     /// checks of the zone.
-    fn is_listed(&self, system: &dyn ReadSystem, zone: &str) -> Result<bool> {
+    fn is_listed_by_daemon(&self, system: &dyn ReadSystem, zone: &str) -> Result<bool> {
         let (method, entry) = match self {
             Self::Port(range, protocol) => ("getPorts", format!(r#""{}" "{protocol}""#, format_range(*range, '-'))),
             Self::Service(name) => ("getServices", format!(r#""{name}""#)),
@@ -314,7 +314,7 @@ impl FirewalldRule {
     }
 
     /// Assigns the rule to `zone`, unless the rule already has a zone.
-    pub(crate) fn use_default_zone(&mut self, zone: &str) {
+    pub(crate) fn set_zone_if_missing(&mut self, zone: &str) {
         self.zone.get_or_insert_with(|| zone.to_owned());
     }
 
@@ -334,7 +334,10 @@ impl FirewalldRule {
             })
         };
         let xml = read_zone(system, zone)?.unwrap_or_default();
-        close(&permanent_command(is_running), self.item.permanently_open_ranges(&xml))?;
+        close(
+            &permanent_config_command(is_running),
+            self.item.permanently_open_ranges(&xml),
+        )?;
         if is_running {
             close(&["firewall-cmd"], self.item.currently_open_ranges(system, zone)?)?;
         }
@@ -384,7 +387,9 @@ impl Converge for FirewalldRule {
         let open = self.item.permanently_open_ranges(xml.as_deref().unwrap_or_default());
         let is_permanent = match xml {
             Some(_) if self.closes_range() => !open.is_empty() && system.has_program("firewall-cmd")?,
-            Some(xml) if system.has_program("firewall-cmd")? => self.item.is_permanent(system, &zone, &xml)?,
+            Some(xml) if system.has_program("firewall-cmd")? => {
+                self.item.is_in_permanent_config(system, &zone, &xml)?
+            }
             _ => false,
         };
         let mut diff = Diff::new();
@@ -395,7 +400,7 @@ impl Converge for FirewalldRule {
         if diff.is_empty() && is_running(system)? {
             let is_active = match self.closes_range() {
                 true => !self.item.currently_open_ranges(system, &zone)?.is_empty(),
-                false => self.item.is_active(system, &zone)?,
+                false => self.item.is_in_runtime_config(system, &zone)?,
             };
             diff.compare("now", Some(is_active), Some(self.present));
         }
@@ -428,9 +433,9 @@ impl Converge for FirewalldRule {
             }
         }
         if diff.has(PERMANENT_PROPERTY) {
-            change(&permanent_command(is_running))?;
+            change(&permanent_config_command(is_running))?;
         }
-        if is_running && self.item.is_active(system, &zone)? != self.present {
+        if is_running && self.item.is_in_runtime_config(system, &zone)? != self.present {
             change(&["firewall-cmd"])?;
         }
         Ok(())

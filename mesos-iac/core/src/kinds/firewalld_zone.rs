@@ -149,7 +149,7 @@ pub(super) fn is_running(system: &dyn ReadSystem) -> Result<bool> {
 }
 
 /// Returns the command that reads and changes the permanent configuration.
-pub(super) fn permanent_command(is_running: bool) -> Vec<&'static str> {
+pub(super) fn permanent_config_command(is_running: bool) -> Vec<&'static str> {
     match is_running {
         true => vec!["firewall-cmd", "--permanent"],
         false => vec!["firewall-offline-cmd"],
@@ -244,7 +244,7 @@ impl Converge for FirewalldZone {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let is_running = is_running(system)?;
-        let change = |options: &[&str]| run(system, &[&permanent_command(is_running), options].concat());
+        let change = |options: &[&str]| run(system, &[&permanent_config_command(is_running), options].concat());
         if diff.has("exists") {
             change(&[if self.present { "--new-zone" } else { "--delete-zone" }, &self.name])?;
         }

@@ -112,7 +112,7 @@ pub(super) fn compare(
 
 /// Replaces all entries that `is_own` accepts with `entry`. If the old entries have trailing comments, the new entry
 /// keeps the last one.
-pub(super) fn write(system: &dyn System, is_own: Filter<'_>, entry: Option<&FstabEntry>) -> Result<()> {
+pub(super) fn replace_entries(system: &dyn System, is_own: Filter<'_>, entry: Option<&FstabEntry>) -> Result<()> {
     let text = read_text(system, FSTAB)?;
     let replaced = text.lines().filter(|line| FstabEntry::parse(line, is_own).is_some());
     let comment = replaced

@@ -2,7 +2,7 @@
 //! owner, group and mode of such a file.
 
 use super::File;
-use super::existing::require_lasting_target;
+use super::existing_entry::require_lasting_target;
 use super::file::resolve_location;
 use crate::model::{Check, Converge as _, Diff, FileWrite, PathChange, ReadSystem, Result, System};
 
@@ -16,7 +16,7 @@ pub(super) fn add_attribute_differences(file: &File, mut diff: Diff, system: &dy
         diff.changes
             .extend(own.changes.into_iter().filter(|change| change.property != "content"));
     }
-    if needs_content(&diff) {
+    if needs_new_content(&diff) {
         let target = system.resolve(file.path())?;
         if resolve_location(system, file.path(), false)?.as_ref() != Some(&target) {
             require_lasting_target(file.path(), &target, "")?;
@@ -26,7 +26,7 @@ pub(super) fn add_attribute_differences(file: &File, mut diff: Diff, system: &dy
     Ok(diff.into())
 }
 
-pub(super) fn needs_content(diff: &Diff) -> bool {
+pub(super) fn needs_new_content(diff: &Diff) -> bool {
     diff.changes
         .iter()
         .any(|change| !ATTRIBUTE_PROPERTIES.contains(&change.property.as_str()))
@@ -54,7 +54,7 @@ macro_rules! converge_methods {
         }
 
         fn makes(&self, diff: &crate::model::Diff) -> Option<&crate::words::AbsPath> {
-            super::generated::needs_content(diff).then(|| self.file.path())
+            super::generated::needs_new_content(diff).then(|| self.file.path())
         }
 
         fn image(&self, system: &dyn crate::model::ReadSystem) -> crate::model::Result<Option<String>> {

@@ -1,5 +1,7 @@
 use super::git_files::{Head, is_commit_id, read_head, read_origin};
-use super::tool::{Tool, ToolCall, ToolOptions, check_location, require_valid, tool_methods, unknowable_error};
+use super::tool::{
+    ToolCall, ToolEnvironment, ToolOptions, check_url_or_path, require_valid, tool_methods, unknowable_error,
+};
 use crate::model::{
     Check, Content, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Result, Shown, System,
 };
@@ -36,7 +38,7 @@ pub struct GitCheckout {
     url: String,
     revision: Revision,
     options: Options,
-    tool: Tool,
+    tool: ToolEnvironment,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -381,7 +383,7 @@ impl GitCheckout {
     }
 
     /// Fails if an update would lose modified files or local commits.
-    fn require_clean(&self, system: &dyn ReadSystem, target: &Target) -> Result<()> {
+    fn reject_local_changes(&self, system: &dyn ReadSystem, target: &Target) -> Result<()> {
         let reject = |problem: String| {
             Err(Error::message(format!(
                 "cannot update {}: {problem}; save and undo the changes, or add `.discard_local_changes()`",
@@ -478,7 +480,7 @@ impl GitCheckout {
 
 impl Converge for GitCheckout {
     fn validate(&self) -> Result<()> {
-        check_location("repository", &self.url, "`.token(…)`")?;
+        check_url_or_path("repository", &self.url, "`.token(…)`")?;
         let is_absolute = self.url.starts_with('/') || self.url.contains(':');
         require_valid(is_absolute, "repository", &self.url, "a URL or an absolute path")?;
         let can_log_in = !self.has_token() || self.http_server().is_some();
@@ -545,7 +547,7 @@ impl Converge for GitCheckout {
                 diff.push("local changes", modified, Shown::Absent);
             }
         } else if !diff.is_empty() {
-            self.require_clean(system, &target)?;
+            self.reject_local_changes(system, &target)?;
         }
         match self.origin_url(system)? {
             // Hide the current URL if it contains `@`, because a URL that was set by hand may contain a token.

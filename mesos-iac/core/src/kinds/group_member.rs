@@ -76,7 +76,7 @@ pub(super) fn membership_effect(group: &str, user: &str) -> Effect {
 
 /// Returns the effect that only `group_member(…).absent()` lists as written. The `user` resource looks for this effect
 /// to detect a conflict with `.groups(…)`.
-pub(super) fn exclusion_effect(group: &str, user: &str) -> Effect {
+pub(super) fn absent_membership_effect(group: &str, user: &str) -> Effect {
     Effect::Object("absent group member".to_owned(), format!("{group}:{user}"))
 }
 
@@ -140,7 +140,9 @@ impl Converge for GroupMember {
             .read(Effect::Group(self.group.clone()));
         match self.present {
             true => effects,
-            false => effects.write(exclusion_effect(&self.group, &self.user)).removing(true),
+            false => effects
+                .write(absent_membership_effect(&self.group, &self.user))
+                .removing(true),
         }
     }
 }

@@ -56,9 +56,9 @@ impl<G: IntoGuard, E: Into<Error>> IntoGuard for std::result::Result<G, E> {
 
 impl Guard {
     /// Renders the templates in the guard's inputs for `host`.
-    pub(super) fn build(self, host: &HostView<'_>) -> Result<RenderedGuard> {
+    pub(super) fn render(self, host: &HostView<'_>) -> Result<RenderedGuard> {
         Ok(RenderedGuard {
-            private: self.private.build(&self.probe.invocation.command, host)?,
+            private: self.private.render(&self.probe.invocation.command, host)?,
             probe: self.probe,
         })
     }
@@ -115,7 +115,7 @@ impl CommandInputSources {
         format_command_line(command, arguments)
     }
 
-    pub(super) fn build(self, command: &CommandLine, host: &HostView<'_>) -> Result<CommandInputs> {
+    pub(super) fn render(self, command: &CommandLine, host: &HostView<'_>) -> Result<CommandInputs> {
         let invalid = |problem: &str| Error::message(format!("invalid command `{command}`: {problem}"));
         if self.file.is_some() && !command.arguments().iter().any(|word| word.contains("{}")) {
             return Err(invalid(

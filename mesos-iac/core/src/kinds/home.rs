@@ -10,14 +10,14 @@ const SKELETON: &str = "/etc/skel";
 ///
 /// # Errors
 /// The path is invalid or cannot be read.
-pub(super) fn is_missing(system: &dyn ReadSystem, home: &str) -> Result<bool> {
+pub(super) fn is_missing_or_incomplete(system: &dyn ReadSystem, home: &str) -> Result<bool> {
     let home = AbsPath::new(home)?;
-    Ok(system.entry(&system.resolve(&home)?)?.is_none() || system.entry(&marker_path(&home)?)?.is_some())
+    Ok(system.entry(&system.resolve(&home)?)?.is_none() || system.entry(&incomplete_marker_path(&home)?)?.is_some())
 }
 
 /// Returns the path of the file that marks a home directory as incomplete. The marker is next to the directory, so that
 /// the marker can be created before the directory exists.
-fn marker_path(home: &AbsPath) -> Result<AbsPath> {
+fn incomplete_marker_path(home: &AbsPath) -> Result<AbsPath> {
     Ok(AbsPath::new(format!("{home}.mesos-iac-incomplete"))?)
 }
 
@@ -30,7 +30,7 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
     let Some(account) = system.user(user)? else {
         return Ok(());
     };
-    if !is_missing(system, &account.home)? {
+    if !is_missing_or_incomplete(system, &account.home)? {
         return Ok(());
     }
     let home = AbsPath::new(&account.home)?;
@@ -46,7 +46,7 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
         owner: Some(user.to_owned()),
         group: Some(account.group.clone()),
     };
-    let marker = marker_path(&home)?;
+    let marker = incomplete_marker_path(&home)?;
     system.write_file(&marker, &FileWrite::new(b""))?;
     system.sync()?;
     ensure_directory(system, &home, &owned(Some(read_home_mode(system)?)))?;

@@ -1,6 +1,6 @@
-use super::rendered::root_file;
+use super::rendered::root_owned_file;
 use super::settings::{invalid_error, is_real_host, read_text, run};
-use super::{File, parts};
+use super::{File, multi_file};
 use crate::model::{Check, Converge, Declare, Diff, Effect, Effects, HostView, ReadSystem, Result, System};
 use crate::words::ResourceId;
 use mesos_iac_macros::Resource;
@@ -58,7 +58,9 @@ impl Declare for HostnameBuilder {
             let expected = "at most 64 characters: labels of letters, digits and inner `-`, separated by dots";
             return Err(invalid_error("host name", &name, expected));
         }
-        let file = root_file("/etc/hostname").content(format!("{name}\n")).build(host)?;
+        let file = root_owned_file("/etc/hostname")
+            .content(format!("{name}\n"))
+            .build(host)?;
         Ok(Hostname { name, file })
     }
 }
@@ -66,7 +68,7 @@ impl Declare for HostnameBuilder {
 impl Converge for Hostname {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        parts::compare(&self.file, &mut diff, system)?;
+        multi_file::compare(&self.file, &mut diff, system)?;
         if is_real_host(system)? {
             let current = read_text(system, "/proc/sys/kernel/hostname")?;
             diff.compare(RUNNING_NAME_PROPERTY, Some(current.trim()), Some(&self.name));
@@ -75,7 +77,7 @@ impl Converge for Hostname {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        parts::apply(&self.file, diff, system)?;
+        multi_file::apply(&self.file, diff, system)?;
         match diff.has(RUNNING_NAME_PROPERTY) {
             false => Ok(()),
             // Prefer `hostname`, because `hostnamectl` needs D-Bus. Minimal rpm systems lack `hostname`, so
@@ -86,7 +88,7 @@ impl Converge for Hostname {
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        parts::digest([&self.file], system).map(Some)
+        multi_file::digest([&self.file], system).map(Some)
     }
 
     fn creates(&self, _: &dyn ReadSystem, _: &Diff, _: bool) -> Result<bool> {

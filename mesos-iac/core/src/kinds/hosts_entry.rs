@@ -117,7 +117,7 @@ impl HostNames {
     }
 
     /// Returns the index and the address of each line that contains the host name or one of its aliases.
-    fn find(&self, lines: &Lines<'_>) -> Vec<(usize, IpAddr)> {
+    fn find_matching_lines(&self, lines: &Lines<'_>) -> Vec<(usize, IpAddr)> {
         let own = |(index, line): (usize, &[u8])| {
             let mut words = split_fields(line);
             let address = words.next()?;
@@ -129,7 +129,7 @@ impl HostNames {
 
     pub(super) fn set(&self, lines: &mut Lines<'_>, text: &[u8]) -> Result<()> {
         let address = parse_address(text)?;
-        let mut others = self.find(lines);
+        let mut others = self.find_matching_lines(lines);
         others.retain(|(_, other)| other.is_ipv4() == address.is_ipv4());
         let mut own = others.iter().find(|(_, other)| *other == address).map(|found| found.0);
         others.retain(|(_, other)| *other != address);
@@ -166,7 +166,7 @@ impl HostNames {
     /// are changed.
     pub(super) fn remove(&self, lines: &mut Lines<'_>, text: Option<&[u8]>) -> Result<()> {
         let address = text.map(parse_address).transpose()?;
-        let mut found = self.find(lines);
+        let mut found = self.find_matching_lines(lines);
         found.retain(|(_, other)| address.is_none_or(|address| address == *other));
         self.remove_from_lines(lines, &found);
         Ok(())

@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, validate_time_limit};
-use super::curl::{Request, RequestOutcome, require_network};
+use super::curl::{Request, RequestOutcome, reject_simulated_host};
 use crate::model::{
     Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, HostView, IntoContent, ReadSystem,
     RefreshAction, Refreshed, Rerun, Resource, Result, Shown, Step, System,
@@ -14,7 +14,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Name of a diff property. A diff has this property if an object already existed at the guard's URL before the change.
 /// Pruning must not delete that object.
-const OBJECT_PROPERTY: &str = "object";
+const EXISTING_OBJECT_PROPERTY: &str = "object";
 
 /// An HTTP request that checks or changes a server; see [`http_request()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
@@ -352,13 +352,13 @@ impl HttpRequest {
     }
 
     /// Sends the guard request, if there is one, and returns whether the change is needed.
-    fn is_due(&self, system: &dyn ReadSystem) -> Result<bool> {
-        Ok(self.ask_guard(system)?.is_due)
+    fn is_change_needed(&self, system: &dyn ReadSystem) -> Result<bool> {
+        Ok(self.send_guard_request(system)?.is_due)
     }
 
     /// Sends the guard request. An error response, such as status 500, fails the resource and does not count as a need
     /// for the change.
-    fn ask_guard(&self, system: &dyn ReadSystem) -> Result<GuardResult> {
+    fn send_guard_request(&self, system: &dyn ReadSystem) -> Result<GuardResult> {
         let result = |is_due, exists| Ok(GuardResult { is_due, exists });
         let Some(RequestGuard { request, is_only_if }) = &self.guard else {
             return result(true, false);
@@ -388,7 +388,7 @@ impl HttpRequest {
         let started = Instant::now();
         loop {
             let is_last = system.is_simulated() || self.until.is_none_or(|limit| started.elapsed() >= limit.0);
-            match self.is_due(system) {
+            match self.is_change_needed(system) {
                 Ok(false) => return Ok(()),
                 Ok(true) if is_last => {
                     return Err(Error::message(format!(
@@ -423,12 +423,12 @@ impl Converge for HttpRequest {
                 }
             },
             Purpose::Change | Purpose::EveryApply => {
-                require_network(&self.request.url, system)?;
-                let guard = self.ask_guard(system)?;
+                reject_simulated_host(&self.request.url, system)?;
+                let guard = self.send_guard_request(system)?;
                 if guard.is_due {
                     diff.push("sends", Shown::Absent, self.request.to_string());
                     if guard.exists && self.undo_deletes_guarded_object() {
-                        diff.push(OBJECT_PROPERTY, "exists", "changed");
+                        diff.push(EXISTING_OBJECT_PROPERTY, "exists", "changed");
                     }
                     if let Some(body) = &self.request.body {
                         diff.push("body", Shown::Absent, Shown::content(body.to_string().as_bytes()));
@@ -462,7 +462,7 @@ impl Converge for HttpRequest {
         if action != RefreshAction::Rerun {
             return Err(Error::message(format!("cannot {action} a request: use `.rerun_on(…)`")));
         }
-        if self.purpose == Purpose::Check || !self.is_due(system)? {
+        if self.purpose == Purpose::Check || !self.is_change_needed(system)? {
             return Ok(Refreshed::Needless);
         }
         self.request.send_change(system)?;
@@ -482,7 +482,7 @@ impl Converge for HttpRequest {
     }
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(!diff.has(OBJECT_PROPERTY))
+        Ok(!diff.has(EXISTING_OBJECT_PROPERTY))
     }
 
     fn programs(&self) -> Vec<&str> {

@@ -135,7 +135,7 @@ impl Setting {
 
     /// Returns the indices of the lines that set the key. If the section exists, also returns the index at which to
     /// insert a new key.
-    fn find(&self, lines: &Lines<'_>) -> Result<(Vec<usize>, Option<usize>)> {
+    fn find_key_lines_and_insertion_index(&self, lines: &Lines<'_>) -> Result<(Vec<usize>, Option<usize>)> {
         let mut is_inside = self.section.is_empty();
         let (mut indices, mut after_default, mut end) = (Vec::new(), None, is_inside.then_some(0));
         for (index, line) in lines.iter().map(<[u8]>::trim_ascii_start).enumerate() {
@@ -185,7 +185,7 @@ impl Setting {
             Some(value) => [key, separator, value].concat().trim_ascii_end().to_vec(),
             None => key.to_vec(),
         };
-        let (indices, place) = self.find(lines)?;
+        let (indices, place) = self.find_key_lines_and_insertion_index(lines)?;
         let Some((&first, repetitions)) = indices.split_first() else {
             let place = place.unwrap_or_else(|| self.add_section(lines));
             reject_backslash_before(lines, place)?;
@@ -203,10 +203,10 @@ impl Setting {
                 Some((current, value)) => [&line[..line.len() - current.len()], value].concat(),
                 None => assignment(&line[..line.len() - rest.len()]),
             };
-            reject_continued_lines(lines, &[first])?;
+            reject_multiline_settings(lines, &[first])?;
             lines.set(first, &new);
         }
-        reject_continued_lines(lines, repetitions)?;
+        reject_multiline_settings(lines, repetitions)?;
         lines.remove(repetitions);
         Ok(())
     }
@@ -221,8 +221,8 @@ impl Setting {
     }
 
     pub(super) fn remove(&self, lines: &mut Lines<'_>) -> Result<()> {
-        let (indices, _) = self.find(lines)?;
-        reject_continued_lines(lines, &indices)?;
+        let (indices, _) = self.find_key_lines_and_insertion_index(lines)?;
+        reject_multiline_settings(lines, &indices)?;
         lines.remove(&indices);
         Ok(())
     }
@@ -304,7 +304,7 @@ fn reject_continuation_line(lines: &Lines<'_>, index: usize) -> Result<()> {
 
 /// Fails if a setting at one of the indices continues on the next line, or is itself the continuation of another
 /// setting. Changing or removing only one line of a value would damage that value.
-fn reject_continued_lines(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
+fn reject_multiline_settings(lines: &Lines<'_>, indices: &[usize]) -> Result<()> {
     for &index in indices {
         reject_continuation_line(lines, index)?;
         let line = lines.get(index);

@@ -1,5 +1,5 @@
 use super::builder::compare_attributes;
-use super::existing::path_conflict;
+use super::existing_entry::path_conflict;
 use super::file::{File, path_digest, resolve_location};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, FileDraft, FileWrite, HostView, PathAttributes, PathKind,

@@ -1,9 +1,9 @@
 use super::builder::DeferredError;
-use super::rendered::root_file;
+use super::rendered::root_owned_file;
 use super::settings::{
     check_word, create_parents, exists, invalid_error, is_real_host, missing_error, read_text, run, run_read_only,
 };
-use super::{File, parts};
+use super::{File, multi_file};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Ended, Error, HostView, ReadSystem, Resource, Result, Shown,
     System,
@@ -139,7 +139,7 @@ impl Declare for KernelModuleBuilder {
         let file = |directory: &str, content: Option<String>| {
             let path = format!("/etc/{directory}/60-{name}.conf");
             match content {
-                Some(content) => root_file(&path).content(content).build(host),
+                Some(content) => root_owned_file(&path).content(content).build(host),
                 None => Ok(File::absent_at(AbsPath::new(path)?)),
             }
         };
@@ -196,7 +196,7 @@ impl Converge for KernelModule {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
         for file in &self.files {
-            parts::compare(file, &mut diff, system)?;
+            multi_file::compare(file, &mut diff, system)?;
         }
         if let Some(desired) = self.loaded
             && is_real_host(system)?
@@ -207,12 +207,12 @@ impl Converge for KernelModule {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        parts::revert_on_error(self.files.iter(), system, || {
+        multi_file::revert_on_error(self.files.iter(), system, || {
             for file in &self.files {
                 if file.is_present() {
                     create_parents(system, file.path())?;
                 }
-                parts::apply(file, diff, system)?;
+                multi_file::apply(file, diff, system)?;
             }
             match self.loaded.filter(|_| diff.has(LOADED_PROPERTY)) {
                 Some(true) => run(system, &["modprobe", &self.name]),

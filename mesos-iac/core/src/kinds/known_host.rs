@@ -1,8 +1,8 @@
 use super::builder::DeferredError;
 use super::edit::constant_bytes;
 use super::edit_text::Lines;
-use super::existing::require_lasting_target;
-use super::ssh_key::{fingerprint, is_entry, is_key};
+use super::existing_entry::require_lasting_target;
+use super::ssh_key::{fingerprint, has_public_key, is_entry};
 use super::tool::is_word;
 use crate::model::{
     Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, IntoContent,
@@ -174,7 +174,7 @@ impl KnownHost {
         let text = String::from_utf8_lossy(text);
         let key = |line: &str| {
             let words: Vec<&str> = line.split_whitespace().take(3).collect();
-            let pair = words.windows(2).find(|pair| is_key(&pair.join(" ")))?;
+            let pair = words.windows(2).find(|pair| has_public_key(&pair.join(" ")))?;
             Some((pair[0].to_owned(), pair.join(" ")))
         };
         let found: Option<Vec<_>> = text.lines().filter(|line| is_entry(line)).map(key).collect();

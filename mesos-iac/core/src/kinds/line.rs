@@ -144,7 +144,7 @@ impl Line {
         let text = require_single_line(text)?;
         let matcher = self.pattern.as_ref().map(Pattern::matcher).transpose()?;
         if let Some(matcher) = matcher.as_ref().filter(|_| self.backrefs) {
-            matcher.has_references(text)?;
+            matcher.has_back_references(text)?;
             if let Some(index) = find_line(lines, self.first_match, |line| matcher.is_match(line))?
                 && let Some(captures) = matcher.regex()?.captures(lines.get(index))
             {
@@ -184,7 +184,7 @@ impl Line {
 
     /// Fails if the pattern does not match `text`, a line that contains a secret. When the secret changes later, the
     /// line in the file no longer equals the declared content, so only the pattern can find it.
-    pub(super) fn require_match(&self, text: &[u8]) -> Result<()> {
+    pub(super) fn require_pattern_matches_secret_line(&self, text: &[u8]) -> Result<()> {
         match &self.pattern {
             Some(pattern) if !self.backrefs && !pattern.matcher()?.is_match(strip_line_ending(text))? => {
                 Err(Error::message(

@@ -125,12 +125,12 @@ impl LogrotateBuilder {
 
     /// Sets a shell script that runs before the rotation.
     pub fn prerotate(self, script: &str) -> Self {
-        self.with_script("prerotate", script)
+        self.add_script("prerotate", script)
     }
 
     /// Sets a shell script that runs after the rotation.
     pub fn postrotate(self, script: &str) -> Self {
-        self.with_script("postrotate", script)
+        self.add_script("postrotate", script)
     }
 
     /// Adds any other single-line directive, such as `dateext` or `maxage 30`.
@@ -162,7 +162,7 @@ impl LogrotateBuilder {
         self.directive(&format!("{directive} {user} {group}"))
     }
 
-    fn with_script(mut self, directive: &str, script: &str) -> Self {
+    fn add_script(mut self, directive: &str, script: &str) -> Self {
         // Do not indent the lines of the script, because indentation would change its here-documents.
         self.directives
             .push(format!("{directive}\n{}\n    endscript", script.trim_end()));

@@ -213,7 +213,7 @@ fn contains_option(options: &str, option: &str) -> bool {
 
 /// Returns the options that a remount can change. Leaves out options such as `nofail`, which only control when and how
 /// the file system is mounted.
-fn kernel_options(options: &str) -> impl Iterator<Item = &str> {
+fn remountable_options(options: &str) -> impl Iterator<Item = &str> {
     let others = [
         "defaults", "auto", "noauto", "nofail", "_netdev", "bind", "rbind", "loop",
     ];
@@ -237,7 +237,7 @@ impl Mount {
 
     /// Returns the desired entry of `/etc/fstab`. The fields `dump` and `pass` are copied from the existing entry
     /// (`old`) unless they are declared.
-    fn desired_entry(&self, old: Option<&FstabEntry>) -> Option<FstabEntry> {
+    fn desired_fstab_entry(&self, old: Option<&FstabEntry>) -> Option<FstabEntry> {
         (self.listed == Some(true)).then(|| FstabEntry {
             source: self.source.clone(),
             target: self.path.as_str().to_owned(),
@@ -249,7 +249,7 @@ impl Mount {
     }
 
     /// Returns the entries for this mount point in `/etc/fstab`, if the resource manages them.
-    fn current_entries(&self, system: &dyn ReadSystem) -> Result<Vec<FstabEntry>> {
+    fn current_fstab_entries(&self, system: &dyn ReadSystem) -> Result<Vec<FstabEntry>> {
         match self.listed {
             Some(_) => fstab::find(system, &|_, target, _| target == self.path.as_str()),
             None => Ok(Vec::new()),
@@ -331,7 +331,8 @@ impl Mount {
         let old = old.map_or("", |old| &old.options);
         let is_added = |option| !contains_option(old, option) && !current.has_option(option);
         let is_dropped = |option: &str| !option.is_empty() && !contains_option(&self.options, option);
-        let entry_differs = kernel_options(&self.options).any(is_added) || kernel_options(old).any(is_dropped);
+        let entry_differs =
+            remountable_options(&self.options).any(is_added) || remountable_options(old).any(is_dropped);
         flag_differs || size_differs || self.listed.is_some() && entry_differs
     }
 
@@ -382,8 +383,8 @@ impl Mount {
     /// Verifies a changed source or type before it is written to `/etc/fstab`. Normally, mounting reveals a wrong
     /// value, but a path that is already mounted is not mounted again. Without this check, the mistake would show only
     /// at the next boot.
-    fn verify_entry(&self, system: &dyn ReadSystem) -> Result<()> {
-        let old = self.current_entries(system)?.pop();
+    fn verify_changed_source_or_type(&self, system: &dyn ReadSystem) -> Result<()> {
+        let old = self.current_fstab_entries(system)?.pop();
         let is_kept = old.is_some_and(|old| old.source == self.source && old.fstype == self.fstype);
         let Some(current) = self.current_mount(system)?.filter(|_| !is_kept && !self.is_bind()) else {
             return Ok(());
@@ -426,7 +427,7 @@ impl Mount {
         reject(format!("the file system is {actual}, not {}", self.fstype))
     }
 
-    fn mount_with(&self, options: &str, system: &dyn System) -> Result<()> {
+    fn run_mount_command(&self, options: &str, system: &dyn System) -> Result<()> {
         let (source, path) = (self.source.as_str(), self.path.as_str());
         run(
             system,
@@ -459,11 +460,11 @@ impl Mount {
         }
         // Omit `nofail`, because it makes `mount` report success for a missing device.
         let options: Vec<&str> = self.options.split(',').filter(|option| *option != "nofail").collect();
-        self.mount_with(&[&["defaults"], &options[..]].concat().join(","), system)
+        self.run_mount_command(&[&["defaults"], &options[..]].concat().join(","), system)
     }
 
     fn remount(&self, system: &dyn System) -> Result<()> {
-        let (old, current) = (self.current_entries(system)?.pop(), self.current_mount(system)?);
+        let (old, current) = (self.current_fstab_entries(system)?.pop(), self.current_mount(system)?);
         let mut options = vec!["remount"];
         options.extend(self.is_bind().then_some("bind"));
         // Decide on the flags that the declaration does not mention. Clear those that the old `/etc/fstab` entry set,
@@ -481,8 +482,8 @@ impl Mount {
                 options.push(set);
             }
         }
-        options.extend(kernel_options(&self.options));
-        self.mount_with(&options.join(","), system)
+        options.extend(remountable_options(&self.options));
+        self.run_mount_command(&options.join(","), system)
     }
 }
 
@@ -525,8 +526,13 @@ impl Converge for Mount {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        let entries = self.current_entries(system)?;
-        fstab::compare(&entries, self.desired_entry(entries.last()).as_ref(), &mut diff, system)?;
+        let entries = self.current_fstab_entries(system)?;
+        fstab::compare(
+            &entries,
+            self.desired_fstab_entry(entries.last()).as_ref(),
+            &mut diff,
+            system,
+        )?;
         if self.mounted.is_some() && is_real_host(system)? {
             self.compare_mounted(entries.last(), &mut diff, system)?;
         }
@@ -535,7 +541,7 @@ impl Converge for Mount {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if diff.has(FSTAB) && !diff.has(MOUNTED_PROPERTY) && self.mounted == Some(true) && is_real_host(system)? {
-            self.verify_entry(system)?;
+            self.verify_changed_source_or_type(system)?;
         }
         if let Some(change) = diff.change(MOUNTED_PROPERTY) {
             let was_mounted = change.from != Shown::Absent;
@@ -565,10 +571,11 @@ impl Converge for Mount {
         // Write `/etc/fstab` last, so that a failed mount leaves the file unchanged. An entry that cannot be mounted
         // would stop the next boot.
         if diff.has(FSTAB) {
-            fstab::write(
+            fstab::replace_entries(
                 system,
                 &|_, target, _| target == self.path.as_str(),
-                self.desired_entry(self.current_entries(system)?.last()).as_ref(),
+                self.desired_fstab_entry(self.current_fstab_entries(system)?.last())
+                    .as_ref(),
             )?;
         }
         Ok(())
@@ -637,7 +644,7 @@ mod tests {
             ("nosuid", "defaults", true),
             ("defaults", "nr_inodes=5k", true),
         ] {
-            let entry = mount("/a b").options(old).mount.desired_entry(None);
+            let entry = mount("/a b").options(old).mount.desired_fstab_entry(None);
             let desired = mount("/a b").options(new).mount;
             assert_eq!(
                 desired.needs_remount(&current, entry.as_ref()),

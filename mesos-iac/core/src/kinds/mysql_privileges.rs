@@ -98,7 +98,7 @@ impl MysqlPrivileges {
 
     /// Returns the privileges that can be granted on the selected table or database, in at least one server version.
     /// Returns `None` if the whole server is selected, because any privilege can be granted there.
-    fn possible_privileges(&self) -> Option<&'static [&'static str]> {
+    fn grantable_privileges(&self) -> Option<&'static [&'static str]> {
         match self.table {
             Some(_) => Some(&PRIVILEGES[..TABLE_PRIVILEGE_COUNT]),
             None => (self.database != "*").then_some(&PRIVILEGES),
@@ -115,7 +115,7 @@ impl MysqlPrivileges {
                 false => Err(unknown_object_error("account", &format!("{}@{}", self.user, self.host))),
             };
         }
-        let is_possible = |name: &String| match self.possible_privileges() {
+        let is_possible = |name: &String| match self.grantable_privileges() {
             Some(possible) => possible.contains(&name.as_str()),
             None => ![GRANT_OPTION, "PROXY", "USAGE"].contains(&name.as_str()),
         };
@@ -167,7 +167,7 @@ impl Converge for MysqlPrivileges {
                 ));
             }
         }
-        self.privileges.validate(self.possible_privileges())
+        self.privileges.validate(self.grantable_privileges())
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
@@ -192,7 +192,9 @@ impl Converge for MysqlPrivileges {
             return Ok(());
         };
         let account = Mysql::quote_account(&self.user, &self.host);
-        let statements = self.privileges.statements(&held, &level, &account, GRANT_OPTION)?;
+        let statements = self
+            .privileges
+            .grant_and_revoke_statements(&held, &level, &account, GRANT_OPTION)?;
         self.server.client(system)?.execute(system, &statements)?;
         require_converged(self, system, "inspect the account with `SHOW GRANTS`")
     }

@@ -154,7 +154,7 @@ impl Converge for MysqlUser {
                 let password = Password::reveal(system, secret)?;
                 match user.map(|[_, stored, _]| stored) {
                     None | Some("") => diff.push("password", Shown::Absent, Shown::Secret),
-                    Some(stored) if from_hex(stored).is_some_and(|stored| password.matches_mysql(&stored)) => {}
+                    Some(stored) if decode_hex(stored).is_some_and(|stored| password.matches_mysql_hash(&stored)) => {}
                     Some(_) => diff.push("password", Shown::Secret, Shown::Secret),
                 }
             }
@@ -241,7 +241,7 @@ fn is_mariadb(rows: &Rows) -> bool {
         .is_some_and(|[version]| version.contains("MariaDB"))
 }
 
-fn from_hex(digits: &str) -> Option<Vec<u8>> {
+fn decode_hex(digits: &str) -> Option<Vec<u8>> {
     let byte = |start: usize| u8::from_str_radix(digits.get(start..start + 2)?, 16).ok();
     (0..digits.len()).step_by(2).map(byte).collect()
 }

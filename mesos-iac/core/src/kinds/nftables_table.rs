@@ -1,6 +1,6 @@
 use super::firewall::{FirewallReload, query, read, run, validate_one_of, validate_plain_name};
-use super::rendered::root_file;
-use super::{File, parts};
+use super::rendered::root_owned_file;
+use super::{File, multi_file};
 use crate::model::{
     Check, Content, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, IntoContent,
     PathAttributes, ReadSystem, Resource, Result, Revert, Shown, System,
@@ -125,13 +125,13 @@ impl Declare for NftablesTableBuilder {
             return invalid("expected chains and sets with balanced braces, without `table` or `flush ruleset`");
         }
         let start = Content::text(format!("{}table {table} {{\n", resource.deletion_commands()));
-        let rules = root_file(&resource.path_with_extension("nft"))
+        let rules = root_owned_file(&resource.path_with_extension("nft"))
             .content(start.and(rules).and(Content::text("\n}\n")))
             .verify(["nft", "-c", "-f", "{}"]);
-        let unit = root_file(&resource.unit_path()).content(resource.unit_text());
+        let unit = root_owned_file(&resource.unit_path()).content(resource.unit_text());
         let load = format!("-/usr/sbin/nft -f {}", resource.path_with_extension("nft"));
         let drop_in = format!("[Service]\nExecStartPost={load}\nExecReload={load}\n");
-        let drop_in = root_file(&resource.drop_in_path()).content(drop_in);
+        let drop_in = root_owned_file(&resource.drop_in_path()).content(drop_in);
         resource.files = vec![rules.build(host)?, unit.build(host)?, drop_in.build(host)?];
         Ok(resource)
     }
@@ -282,11 +282,11 @@ WantedBy=sysinit.target
 }
 
 /// Creates the missing parent directories of `path`.
-fn create_parent(system: &dyn System, path: &AbsPath) -> Result<()> {
+fn create_parents(system: &dyn System, path: &AbsPath) -> Result<()> {
     if let Some(directory) = path.parent()
         && system.entry(&directory)?.is_none()
     {
-        create_parent(system, &directory)?;
+        create_parents(system, &directory)?;
         system.create_directory(&directory, &PathAttributes::default())?;
     }
     Ok(())
@@ -299,7 +299,7 @@ impl Converge for NftablesTable {
         }
         let mut diff = Diff::new();
         for file in &self.files {
-            parts::compare(file, &mut diff, system)?;
+            multi_file::compare(file, &mut diff, system)?;
         }
         let is_enabled = system.entry(&self.enabling_link()?)?.is_some();
         diff.compare(AT_BOOT_PROPERTY, Some(is_enabled), Some(true));
@@ -321,10 +321,10 @@ impl Converge for NftablesTable {
             return self.remove(system, diff);
         }
         let rules = self.path_with_extension("nft");
-        parts::revert_on_error(self.files.iter(), system, || {
+        multi_file::revert_on_error(self.files.iter(), system, || {
             for file in &self.files {
-                create_parent(system, file.path())?;
-                parts::apply(file, diff, system)?;
+                create_parents(system, file.path())?;
+                multi_file::apply(file, diff, system)?;
             }
             if system.is_simulated() || !diff.has(RUNNING_TABLE_PROPERTY) && !diff.has(&format!("{rules} content")) {
                 return Ok(());
@@ -336,7 +336,7 @@ impl Converge for NftablesTable {
             Ok(system.write_file(&path, &FileWrite::new(record.as_bytes()))?)
         })?;
         if diff.has(AT_BOOT_PROPERTY) {
-            create_parent(system, &self.enabling_link()?)?;
+            create_parents(system, &self.enabling_link()?)?;
             system.write_symlink(&self.enabling_link()?, &self.unit_path())?;
         }
         let mut properties = diff.changes.iter().map(|change| &change.property);

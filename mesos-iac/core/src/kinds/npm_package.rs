@@ -1,5 +1,5 @@
 use super::tool::{
-    Tool, ToolCall, ToolOptions, check_location, is_word, require_valid, tool_methods, unknowable_error,
+    ToolCall, ToolEnvironment, ToolOptions, check_url_or_path, is_word, require_valid, tool_methods, unknowable_error,
     version_methods,
 };
 use crate::model::{
@@ -30,7 +30,7 @@ pub struct NpmPackage {
     source: Option<String>,
     registry: Option<String>,
     ignore_scripts: bool,
-    tool: Tool,
+    tool: ToolEnvironment,
 }
 
 /// Builder for an [`NpmPackage`]; see [`npm_package()`].
@@ -69,7 +69,7 @@ pub fn npm_package(name: impl Into<String>) -> NpmPackageBuilder {
             source: None,
             registry: None,
             ignore_scripts: false,
-            tool: Tool::default(),
+            tool: ToolEnvironment::default(),
         },
         tool: ToolOptions::default(),
     }
@@ -210,7 +210,7 @@ impl Converge for NpmPackage {
             )));
         }
         for location in self.source.iter().chain(&self.registry) {
-            check_location("package source", location, "`.variable(…)`")?;
+            check_url_or_path("package source", location, "`.variable(…)`")?;
             let is_absolute = location.starts_with('/') || location.contains(':');
             require_valid(is_absolute, "package source", location, "a URL or an absolute path")?;
         }

@@ -46,7 +46,7 @@ pub(super) fn query(system: &dyn ReadSystem, arguments: &[&str]) -> Result<Optio
 
 /// Runs an `openssl` command that must succeed, and returns its standard output. Error messages never include the
 /// standard output, because it may contain a private key.
-pub(super) fn generate(system: &dyn System, arguments: &[&str], data: &PrivateData) -> Result<Vec<u8>> {
+pub(super) fn run_and_capture(system: &dyn System, arguments: &[&str], data: &PrivateData) -> Result<Vec<u8>> {
     let invocation = invoke([PROGRAM].iter().chain(arguments).copied())?;
     let output = system.run_with(&invocation, data)?;
     if output.ended == Ended::Exit(0) {
@@ -249,7 +249,7 @@ impl Profile {
     }
 
     /// Returns the desired properties of a request or certificate that has this profile and `public_key`.
-    pub(super) fn describe(&self, public_key: String) -> Description {
+    pub(super) fn desired_description(&self, public_key: String) -> Description {
         let subject: Vec<_> = self
             .subject()
             .map(|(field, value)| format!("{field}={value}"))
@@ -264,7 +264,7 @@ impl Profile {
     }
 
     /// Returns an OpenSSL configuration with the section `extensions`. `more` contains extra lines for that section.
-    pub(super) fn configuration(&self, more: &str) -> PrivateData {
+    pub(super) fn openssl_config(&self, more: &str) -> PrivateData {
         let usage = match self.is_authority {
             true => "basicConstraints = critical,CA:TRUE\nkeyUsage = critical,keyCertSign,cRLSign",
             false => "basicConstraints = critical,CA:FALSE\nextendedKeyUsage = serverAuth,clientAuth",
@@ -293,6 +293,6 @@ impl Profile {
             .split(' ')
             .collect();
         arguments.extend(["-key", key.as_str(), "-subj", &subject]);
-        generate(system, &arguments, &self.configuration(""))
+        run_and_capture(system, &arguments, &self.openssl_config(""))
     }
 }

@@ -75,21 +75,21 @@ impl Declare for PackageAutoremoveBuilder {
 }
 
 impl PackageAutoremove {
-    const fn maintenance(&self) -> PackageMaintenance<'static> {
+    const fn maintenance_operation(&self) -> PackageMaintenance<'static> {
         PackageMaintenance::Autoremove { purges: self.purges }
     }
 }
 
 impl Converge for PackageAutoremove {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        Ok(diff_from_package_changes(system.foresee_package_maintenance(self.maintenance())?).into())
+        Ok(diff_from_package_changes(system.foresee_package_maintenance(self.maintenance_operation())?).into())
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         // Refuse to remove a package that the definition installs. This test would give false alarms in `check`: such a
         // package may look unused until its own resource marks it as manually installed, and a plan does not apply that
         // mark.
-        let changes = system.foresee_package_maintenance(self.maintenance())?;
+        let changes = system.foresee_package_maintenance(self.maintenance_operation())?;
         let is_declared = |name: &&String| self.declared.iter().any(|declared| is_same_package(declared, name));
         if let Some(name) = changes.iter().map(|change| &change.name).find(is_declared) {
             return Err(Error::message(format!(
@@ -97,7 +97,7 @@ impl Converge for PackageAutoremove {
                  package before the removal, or mark it as manually installed"
             )));
         }
-        Ok(system.maintain_packages(self.maintenance())?)
+        Ok(system.maintain_packages(self.maintenance_operation())?)
     }
 
     fn completed(&self, owned: &OwnedPaths) -> Option<Box<dyn Resource>> {

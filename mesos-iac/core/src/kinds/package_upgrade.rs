@@ -79,7 +79,7 @@ impl Declare for PackageUpgradeBuilder {
 }
 
 impl PackageUpgrade {
-    fn maintenance(&self) -> PackageMaintenance<'_> {
+    fn maintenance_operation(&self) -> PackageMaintenance<'_> {
         PackageMaintenance::Upgrade {
             except: &self.except,
             allows_removals: self.allows_removals,
@@ -114,7 +114,7 @@ pub(super) fn diff_from_package_changes(mut changes: Vec<PackageChange>) -> Diff
 
 impl Converge for PackageUpgrade {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
-        let changes = system.foresee_package_maintenance(self.maintenance())?;
+        let changes = system.foresee_package_maintenance(self.maintenance_operation())?;
         match changes.iter().find_map(|change| self.reason_to_reject(change)) {
             Some(objection) => Err(Error::message(format!(
                 "cannot upgrade the packages: that would {objection}"
@@ -124,7 +124,7 @@ impl Converge for PackageUpgrade {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        Ok(system.maintain_packages(self.maintenance())?)
+        Ok(system.maintain_packages(self.maintenance_operation())?)
     }
 
     fn completed(&self, owned: &OwnedPaths) -> Option<Box<dyn Resource>> {

@@ -1,6 +1,6 @@
 use super::tool::{
-    Tool, ToolCall, ToolOptions, check_location, is_word, read_text, require_valid, tool_methods, unknowable_error,
-    version_methods,
+    ToolCall, ToolEnvironment, ToolOptions, check_url_or_path, is_word, read_text, require_valid, tool_methods,
+    unknowable_error, version_methods,
 };
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, FileWrite, HostView, PathKind, ReadSystem, Resource,
@@ -37,7 +37,7 @@ pub struct PipPackage {
     index_url: Option<String>,
     find_links: Option<String>,
     no_index: bool,
-    tool: Tool,
+    tool: ToolEnvironment,
 }
 
 /// Builder for a [`PipPackage`]; see [`pip_package()`].
@@ -81,7 +81,7 @@ pub fn pip_package(name: impl Into<String>) -> PipPackageBuilder {
             index_url: None,
             find_links: None,
             no_index: false,
-            tool: Tool::default(),
+            tool: ToolEnvironment::default(),
         },
         tool: ToolOptions::default(),
     }
@@ -313,7 +313,7 @@ impl PipPackage {
 
     /// Returns the `site-packages` directories of the virtual environment. Returns `None` if the package directories
     /// can be found only by running Python.
-    fn virtualenv_directories(&self, system: &dyn ReadSystem) -> Result<Option<Vec<AbsPath>>> {
+    fn site_packages_directories(&self, system: &dyn ReadSystem) -> Result<Option<Vec<AbsPath>>> {
         if let Some(path) = &self.virtualenv {
             let config = read_text(system, &path.join("pyvenv.cfg")?)?.unwrap_or_default();
             let library = path.join("lib")?;
@@ -333,7 +333,7 @@ impl PipPackage {
             if !self.is_environment_ready(system)? {
                 return Ok(Some(Arc::<Versions>::default()));
             }
-            let directories = self.virtualenv_directories(system)?;
+            let directories = self.site_packages_directories(system)?;
             let read = |directories| self.read_versions(system, directories).map(Arc::new);
             directories.map(read).transpose()
         })?;
@@ -491,7 +491,7 @@ impl Converge for PipPackage {
             require_valid(is_exact, "version", version, expected)?;
         }
         for url in self.index_url.iter().chain(&self.find_links) {
-            check_location("package index", url, "`.variable(\"PIP_INDEX_URL\", …)`")?;
+            check_url_or_path("package index", url, "`.variable(\"PIP_INDEX_URL\", …)`")?;
         }
         let is_program = is_word(self.python.trim_start_matches('/'), "/._-+@");
         require_valid(is_program, "interpreter", &self.python, "a name or an absolute path")?;

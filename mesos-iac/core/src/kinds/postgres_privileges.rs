@@ -295,7 +295,9 @@ impl Converge for PostgresPrivileges {
         } else {
             quote(&self.user)
         };
-        let changes = self.privileges.statements(&held, &on, &user, "GRANT OPTION FOR ALL")?;
+        let changes = self
+            .privileges
+            .grant_and_revoke_statements(&held, &on, &user, "GRANT OPTION FOR ALL")?;
         let mut statements = vec!["BEGIN".to_owned()];
         statements.extend(changes.iter().map(|change| format!("{prefix}{change}")));
         statements.push("COMMIT".to_owned());

@@ -142,7 +142,7 @@ impl PostgresUser {
     }
 
     /// Hashes the password into a verifier. The server's setting `password_encryption` selects SCRAM or MD5.
-    fn new_verifier(&self, system: &dyn ReadSystem, secret: &Secret) -> Result<String> {
+    fn hash_password(&self, system: &dyn ReadSystem, secret: &Secret) -> Result<String> {
         let sql = "SELECT 'encryption', current_setting('password_encryption');";
         let rows = self.server.client(Postgres::ADMIN)?.query(system, sql)?;
         let [encryption] = rows.find_first(&["encryption"]).unwrap_or_default();
@@ -195,7 +195,7 @@ impl Converge for PostgresUser {
             let password = Password::reveal_for_postgres(system, secret)?;
             match user.map(|[_, stored, ..]| stored) {
                 None | Some("") => diff.push("password", Shown::Absent, Shown::Secret),
-                Some(stored) if password.matches_postgres(&self.name, stored)? => {}
+                Some(stored) if password.matches_postgres_hash(&self.name, stored)? => {}
                 Some(_) => diff.push("password", Shown::Secret, Shown::Secret),
             }
         }
@@ -216,7 +216,7 @@ impl Converge for PostgresUser {
             return client.execute(system, &[format!("DROP ROLE {name}")]);
         }
         let secret = self.password.as_ref().filter(|_| diff.has("password"));
-        let verifier = secret.map(|secret| self.new_verifier(system, secret)).transpose()?;
+        let verifier = secret.map(|secret| self.hash_password(system, secret)).transpose()?;
         let verb = if diff.has(EXISTS_PROPERTY) { "CREATE" } else { "ALTER" };
         let mut words = vec![format!("{verb} USER {name}")];
         for (keyword, _) in ROLE_ATTRIBUTES.into_iter().filter(|(keyword, _)| diff.has(keyword)) {

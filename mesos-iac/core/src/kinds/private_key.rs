@@ -180,7 +180,7 @@ impl Converge for PrivateKey {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if generated::needs_content(diff) {
+        if generated::needs_new_content(diff) {
             let options = match self.algorithm_for_new_key() {
                 Algorithm::Rsa(bits) => format!("RSA -pkeyopt rsa_keygen_bits:{bits}"),
                 Algorithm::Ecdsa(bits) => format!("EC -pkeyopt ec_paramgen_curve:P-{bits}"),
@@ -190,7 +190,7 @@ impl Converge for PrivateKey {
                 .into_iter()
                 .chain(options.split(' '))
                 .collect();
-            let key = openssl::generate(system, &arguments, &PrivateData::default())?;
+            let key = openssl::run_and_capture(system, &arguments, &PrivateData::default())?;
             // Check the path again, because generating a key takes seconds, and a service may have created its own key
             // meanwhile.
             if !openssl::exists(system, &self.path)? {

@@ -1,5 +1,5 @@
 use super::builder::{DeferredError, tree_methods};
-use super::exclusive::reject_system_tree;
+use super::exclusive::reject_protected_permission_change;
 use super::tree::{TreeOptions, missing_path_error};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, OwnedPaths, ReadSystem, Resource, Result, System,
@@ -87,7 +87,7 @@ impl Declare for RecursivePermissionsBuilder {
             options: self.options,
             content_only: self.content_only,
         };
-        reject_system_tree(&permissions.path)?;
+        reject_protected_permission_change(&permissions.path)?;
         if permissions.describe().is_empty() {
             return Err(Error::message(format!(
                 "incomplete permissions of {}: expected an owner, a group or a mode",
@@ -129,7 +129,7 @@ impl Converge for RecursivePermissions {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let top = system.resolve(&self.path)?;
-        reject_system_tree(&top)?;
+        reject_protected_permission_change(&top)?;
         if system.entry(&top)?.is_none() {
             return Err(missing_path_error(&self.path, system));
         }

@@ -69,7 +69,7 @@ impl Declare for ReplacementBuilder {
 /// Rejects invalid back references in `text`. Also rejects a literal `text` that the replacement would change again,
 /// because every run would then modify the file.
 pub(super) fn validate(pattern: &Pattern, text: &[u8]) -> Result<()> {
-    if pattern.matcher()?.has_references(text)? || text.contains(&b'\\') {
+    if pattern.matcher()?.has_back_references(text)? || text.contains(&b'\\') {
         // The test below assumes that `text` is inserted literally. That is not true of a text with back references or
         // escapes, so such a text is tested only on the host.
         return Ok(());

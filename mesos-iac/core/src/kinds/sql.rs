@@ -211,7 +211,7 @@ impl Postgres {
             packages.extend([format!("postgresql-{version}"), format!("postgresql{version}-server")]);
             units.extend([format!("postgresql-{version}"), format!("postgresql@{version}-main")]);
         }
-        server_effects(&packages, &units).read(Effect::Port(self.port.unwrap_or(5432)))
+        depend_on_packages_and_units(&packages, &units).read(Effect::Port(self.port.unwrap_or(5432)))
     }
 }
 
@@ -335,13 +335,13 @@ impl Mysql {
             "percona-server-server",
         ];
         let file = self.option_file.as_ref().and_then(|file| AbsPath::new(file).ok());
-        server_effects(&packages, &["mariadb", "mysql", "mysqld"])
+        depend_on_packages_and_units(&packages, &["mariadb", "mysql", "mysqld"])
             .read(Effect::Port(3306))
             .read_if(file.map(Effect::Path))
     }
 }
 
-fn server_effects(packages: &[impl Display], units: &[impl Display]) -> Effects {
+fn depend_on_packages_and_units(packages: &[impl Display], units: &[impl Display]) -> Effects {
     let packages = packages.iter().map(|name| Effect::Package(name.to_string()));
     let units = units.iter().map(|name| Effect::Unit(format!("{name}.service")));
     packages.chain(units).fold(Effects::none(), Effects::read)

@@ -16,7 +16,7 @@ const SCRAM_ITERATIONS: u32 = 4096;
 /// and verifying a hash with a huge count would block the run.
 const MAX_ITERATIONS: u32 = 1_000_000;
 
-const CRYPT_DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+const CRYPT_BASE64_ALPHABET: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
 /// A password in plain text.
 pub(super) struct Password(String);
@@ -55,7 +55,7 @@ impl Password {
         scram_parameters(&self.0).is_some() || self.0.strip_prefix("md5").is_some_and(is_md5)
     }
 
-    pub(super) fn matches_postgres(&self, user: &str, stored: &str) -> Result<bool> {
+    pub(super) fn matches_postgres_hash(&self, user: &str, stored: &str) -> Result<bool> {
         Ok(match scram_parameters(stored) {
             _ if self.is_verifier() => self.0 == stored,
             Some((iterations, salt)) => {
@@ -115,7 +115,7 @@ impl Password {
 
     /// Returns whether the password matches a stored `mysql_native_password` or `caching_sha2_password` hash. The
     /// latter consists of `$A$`, the number of rounds in thousands, `$`, the salt and the digest.
-    pub(super) fn matches_mysql(&self, stored: &[u8]) -> bool {
+    pub(super) fn matches_mysql_hash(&self, stored: &[u8]) -> bool {
         let matches_sha2 = || {
             let (rounds, rest) = stored.strip_prefix(b"$A$")?.split_at_checked(3)?;
             let rounds = u32::from_str_radix(std::str::from_utf8(rounds).ok()?, 16).ok()? * 1000;
@@ -171,7 +171,7 @@ fn sha256_crypt(password: &[u8], salt: &[u8], rounds: u32) -> String {
     let mut text = String::new();
     let mut encode = |[high, middle, low]: [u8; 3], digits: usize| {
         let bits = usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low);
-        text.extend((0..digits).map(|digit| char::from(CRYPT_DIGITS[bits >> (6 * digit) & 63])));
+        text.extend((0..digits).map(|digit| char::from(CRYPT_BASE64_ALPHABET[bits >> (6 * digit) & 63])));
     };
     for group in 0..10 {
         encode([0, 10, 20].map(|offset| digest[(group * 21 + offset) % 30]), 4);
@@ -232,14 +232,14 @@ mod tests {
         let (right, wrong) = (Password("right".into()), Password("wrong".into()));
         for encryption in ["md5", "scram-sha-256"] {
             let stored = right.postgres_verifier("app", encryption).unwrap();
-            assert!(right.matches_postgres("app", &stored).unwrap());
-            assert!(!wrong.matches_postgres("app", &stored).unwrap());
+            assert!(right.matches_postgres_hash("app", &stored).unwrap());
+            assert!(!wrong.matches_postgres_hash("app", &stored).unwrap());
             let verifier = Password(stored.clone());
-            assert!(verifier.matches_postgres("app", &stored).unwrap());
+            assert!(verifier.matches_postgres_hash("app", &stored).unwrap());
             assert_eq!(verifier.postgres_verifier("app", "scram-sha-256").unwrap(), stored);
         }
         for stored in [right.mysql_native_hash(), right.mysql_sha2_hash().unwrap()] {
-            assert!(right.matches_mysql(stored.as_bytes()) && !wrong.matches_mysql(stored.as_bytes()));
+            assert!(right.matches_mysql_hash(stored.as_bytes()) && !wrong.matches_mysql_hash(stored.as_bytes()));
         }
     }
 
@@ -251,7 +251,10 @@ mod tests {
             .unwrap()
             .replace("$1:", "$4000000000:");
         for stored in ["", "invalid", "$A$005$short", "SCRAM-SHA-256$1:", &slow] {
-            assert!(!password.matches_postgres("app", stored).unwrap() && !password.matches_mysql(stored.as_bytes()));
+            assert!(
+                !password.matches_postgres_hash("app", stored).unwrap()
+                    && !password.matches_mysql_hash(stored.as_bytes())
+            );
         }
     }
 }

@@ -168,7 +168,7 @@ impl Privileges {
 
     /// Returns the `GRANT` and `REVOKE` statements that turn `held` into the declared privileges. `revoke_option` is
     /// the text after `REVOKE` that revokes the grant option, such as `GRANT OPTION FOR ALL`.
-    pub(super) fn statements(
+    pub(super) fn grant_and_revoke_statements(
         &self,
         held: &HeldPrivileges,
         on: &str,

@@ -16,7 +16,7 @@ pub(super) fn is_entry(line: &str) -> bool {
 }
 
 /// Returns whether the line contains a public key.
-pub(super) fn is_key(line: &str) -> bool {
+pub(super) fn has_public_key(line: &str) -> bool {
     parse(line).is_some()
 }
 

@@ -1,5 +1,5 @@
 use super::builder::DeferredError;
-use super::rendered::{root_file, validate_config_file_name, validate_single_line};
+use super::rendered::{root_owned_file, validate_config_file_name, validate_single_line};
 use super::{File, file};
 use crate::model::{Declare, Error, HostView, Result};
 use crate::words::ResourceId;
@@ -157,7 +157,7 @@ impl Declare for SudoRuleBuilder {
             let tags = self.tags.concat();
             self.lines.push(format!("{users} ALL=({run_as}) {tags}{commands}"));
         }
-        root_file(&path)
+        root_owned_file(&path)
             .mode(0o440)
             .content(self.lines.join("\n") + "\n")
             .verify(["visudo", "-c", "-f", "{}"])

@@ -351,7 +351,7 @@ impl Converge for Swap {
             }
         }
         if diff.has(FSTAB) {
-            fstab::write(system, &is_own, entry.as_ref())?;
+            fstab::replace_entries(system, &is_own, entry.as_ref())?;
         }
         Ok(())
     }

@@ -252,7 +252,7 @@ impl Converge for SynchronizedDirectory {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let diff = match self.present {
             true => self.to_tree()?.compare(system),
-            false => tree::compare_removal(&self.path, &self.entries.keys().map(String::as_str).collect(), system),
+            false => tree::diff_for_removal(&self.path, &self.entries.keys().map(String::as_str).collect(), system),
         };
         Ok(diff?.into())
     }
@@ -269,11 +269,11 @@ impl Converge for SynchronizedDirectory {
     }
 
     fn makes(&self, diff: &Diff) -> Option<&AbsPath> {
-        tree::creates_top(diff).then_some(&self.path)
+        tree::creates_tree_root(diff).then_some(&self.path)
     }
 
     fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
-        Ok(tree::creates_top(diff))
+        Ok(tree::creates_tree_root(diff))
     }
 
     fn location(&self, system: &dyn ReadSystem) -> Result<Option<AbsPath>> {
@@ -312,6 +312,6 @@ impl Converge for SynchronizedDirectory {
     }
 
     fn effects(&self) -> Effects {
-        tree::owner_effects(&self.path, &self.options, self.existing).removing(!self.present)
+        tree::managed_tree_effects(&self.path, &self.options, self.existing).removing(!self.present)
     }
 }

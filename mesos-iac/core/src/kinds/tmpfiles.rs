@@ -1,7 +1,7 @@
 use super::builder::compare_attributes;
-use super::rendered::{root_file, validate_config_file_name, validate_single_line};
+use super::rendered::{root_owned_file, validate_config_file_name, validate_single_line};
 use super::settings::{create_parents, invalid_error, is_real_host, run};
-use super::{File, parts};
+use super::{File, multi_file};
 use crate::model::{
     Check, Converge, Declare, Diff, Effect, Effects, Error, HostView, PathAttributes, PathKind, ReadSystem, Resource,
     Result, System, with_sample_values,
@@ -84,7 +84,7 @@ impl Declare for TmpfilesBuilder {
         }
         let path = format!("/etc/tmpfiles.d/{name}.conf");
         let file = match present {
-            true => root_file(&path).content(entries.join("\n") + "\n").build(host)?,
+            true => root_owned_file(&path).content(entries.join("\n") + "\n").build(host)?,
             false => File::absent_at(AbsPath::new(path)?),
         };
         let tmpfiles = Tmpfiles { name, entries, file };
@@ -148,7 +148,7 @@ impl Converge for Tmpfiles {
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let mut diff = Diff::new();
-        parts::compare(&self.file, &mut diff, system)?;
+        multi_file::compare(&self.file, &mut diff, system)?;
         if !is_real_host(system)? {
             return Ok(diff.into());
         }
@@ -168,8 +168,8 @@ impl Converge for Tmpfiles {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         create_parents(system, self.file.path())?;
-        parts::revert_on_error(std::iter::once(&self.file), system, || {
-            parts::apply(&self.file, diff, system)?;
+        multi_file::revert_on_error(std::iter::once(&self.file), system, || {
+            multi_file::apply(&self.file, diff, system)?;
             match self.file.is_present() && is_real_host(system)? {
                 true => run(system, &[PROGRAM, "--create", self.file.path().as_str()]),
                 false => Ok(()),

@@ -20,13 +20,13 @@ pub(super) type VariableSources = BTreeMap<String, ContentSource>;
 /// The user, environment and time limit for running an external tool such as Git.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Tool {
+pub(super) struct ToolEnvironment {
     pub(super) user: Option<String>,
     pub(super) variables: BTreeMap<String, Content>,
     pub(super) timeout: HumanDuration,
 }
 
-impl Default for Tool {
+impl Default for ToolEnvironment {
     fn default() -> Self {
         Self {
             user: None,
@@ -36,10 +36,10 @@ impl Default for Tool {
     }
 }
 
-/// The options that a builder collects to create a [`Tool`].
+/// The options that a builder collects to create a [`ToolEnvironment`].
 #[derive(Debug, Clone, Default)]
 pub(super) struct ToolOptions {
-    tool: Tool,
+    tool: ToolEnvironment,
     pub(super) variables: VariableSources,
     /// Error for the first invalid value that was passed to a builder method.
     pub(super) deferred_error: DeferredError,
@@ -55,10 +55,10 @@ impl ToolOptions {
         self.tool.timeout = timeout.unwrap_or(self.tool.timeout);
     }
 
-    pub(super) fn build(self, host: &HostView<'_>) -> Result<Tool> {
+    pub(super) fn build(self, host: &HostView<'_>) -> Result<ToolEnvironment> {
         self.deferred_error.check()?;
         let variables = render_variables(self.variables, host)?;
-        Ok(Tool { variables, ..self.tool })
+        Ok(ToolEnvironment { variables, ..self.tool })
     }
 }
 
@@ -120,7 +120,7 @@ pub(super) struct ToolCall {
     pub(super) data: PrivateData,
 }
 
-impl Tool {
+impl ToolEnvironment {
     pub(super) fn prepare_call(&self, system: &dyn ReadSystem, name: &str, words: &[&str]) -> Result<ToolCall> {
         let mut invocation = invoke(words.iter().copied())?.time_out(self.timeout.0);
         invocation.user.clone_from(&self.user);
@@ -251,7 +251,7 @@ pub(super) fn is_word(text: &str, punctuation: &str) -> bool {
 }
 
 /// Rejects a URL that contains a password or could be mistaken for an option.
-pub(super) fn check_location(noun: &str, url: &str, alternative: &str) -> Result<()> {
+pub(super) fn check_url_or_path(noun: &str, url: &str, alternative: &str) -> Result<()> {
     let authority = url.split_once("://").and_then(|(_, rest)| rest.split('/').next());
     let login = authority.and_then(|authority| authority.rsplit_once('@'));
     if login.is_some_and(|(login, _)| login.contains(':')) {

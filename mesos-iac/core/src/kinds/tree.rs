@@ -3,9 +3,9 @@
 //! In the diff, an entry's properties are named `PROPERTY of NAME`, such as `content of index.html`. Properties of the
 //! tree's root are named just `PROPERTY`.
 
-use super::builder::{compare_attributes, validate_owners};
-use super::exclusive::{self, matches};
-use super::existing::{describe_entry, path_conflict};
+use super::builder::{compare_attributes, validate_ownership};
+use super::exclusive::{self, matches_glob};
+use super::existing_entry::{describe_entry, path_conflict};
 use crate::model::{
     Diff, Effect, Effects, Error, FileWrite, OwnedPaths, PathAttributes, PathChange, PathEntry, PathKind, ReadSystem,
     Result, Shown, System, SystemError, join_relative_path, list_tree,
@@ -86,7 +86,7 @@ impl TreeOptions {
 
     pub(super) fn validate(&self) -> Result<()> {
         validate_patterns(&self.excluding)?;
-        validate_owners(&self.attributes(None))
+        validate_ownership(&self.attributes(None))
     }
 
     fn attributes(&self, mode: Option<Mode>) -> PathAttributes {
@@ -125,8 +125,8 @@ fn validate_patterns(patterns: &[String]) -> Result<()> {
 /// last component.
 fn matches_any(patterns: &[String], name: &str) -> bool {
     patterns.iter().any(|pattern| match pattern.contains('/') {
-        true => matches(pattern.trim_start_matches('/'), name),
-        false => matches(pattern, name.rsplit('/').next().unwrap_or(name)),
+        true => matches_glob(pattern.trim_start_matches('/'), name),
+        false => matches_glob(pattern, name.rsplit('/').next().unwrap_or(name)),
     })
 }
 
@@ -303,7 +303,7 @@ impl Tree<'_> {
                         )?;
                     }
                 }
-                Some(entry) if self.is_conflict(item, &entry.kind) => {
+                Some(entry) if self.is_replacement_forbidden(item, &entry.kind) => {
                     return Err(path_conflict(&path, &entry.kind, &kind.to_string()).into());
                 }
                 Some(_) if self.existing == ExistingEntryPolicy::Keep => {
@@ -333,7 +333,7 @@ impl Tree<'_> {
 
     /// Returns whether it is forbidden to replace the existing entry with `item`. `current` is the type of that entry,
     /// and differs from the type of `item`.
-    fn is_conflict(&self, item: &SourceItem, current: &PathKind) -> bool {
+    fn is_replacement_forbidden(&self, item: &SourceItem, current: &PathKind) -> bool {
         match current {
             PathKind::Other => true,
             PathKind::Directory => item.name.is_empty() || self.existing != ExistingEntryPolicy::Remove,
@@ -477,12 +477,12 @@ pub(super) fn touched_paths(top: &AbsPath, diff: &Diff) -> Vec<AbsPath> {
 }
 
 /// Returns whether `diff` creates the root of the tree.
-pub(super) fn creates_top(diff: &Diff) -> bool {
+pub(super) fn creates_tree_root(diff: &Diff) -> bool {
     diff.change("type").is_some_and(|change| change.from == Shown::Absent)
 }
 
 /// Returns the effects of a resource that manages the tree at `top`.
-pub(super) fn owner_effects(top: &AbsPath, options: &TreeOptions, existing: ExistingEntryPolicy) -> Effects {
+pub(super) fn managed_tree_effects(top: &AbsPath, options: &TreeOptions, existing: ExistingEntryPolicy) -> Effects {
     let entries = (existing == ExistingEntryPolicy::Remove).then(|| Effect::Entries(top.clone()));
     let effects = options.effects().write(Effect::Path(top.clone()));
     effects.provide(Effect::Path(top.clone())).read_if(entries)
@@ -490,7 +490,7 @@ pub(super) fn owner_effects(top: &AbsPath, options: &TreeOptions, existing: Exis
 
 /// Returns the diff that removes the tree at `top`. `names` lists the entries that came from the source. Fails if the
 /// tree has any other entry, because removing it could destroy data.
-pub(super) fn compare_removal(top: &AbsPath, names: &BTreeSet<&str>, system: &dyn ReadSystem) -> Result<Diff> {
+pub(super) fn diff_for_removal(top: &AbsPath, names: &BTreeSet<&str>, system: &dyn ReadSystem) -> Result<Diff> {
     let mut diff = Diff::new();
     for found in list_tree(system, top, &|_| false, MAX_ENTRIES)? {
         if found.name.is_empty() {
@@ -508,7 +508,7 @@ pub(super) fn compare_removal(top: &AbsPath, names: &BTreeSet<&str>, system: &dy
     Ok(diff)
 }
 
-/// Removes a tree by applying the diff that [`compare_removal`] returned.
+/// Removes a tree by applying the diff that [`diff_for_removal`] returned.
 pub(super) fn remove(top: &AbsPath, diff: &Diff, system: &dyn System) -> Result<()> {
     exclusive::remove_listed_entries(top, diff, system)?;
     Ok(system.remove(top)?)

@@ -196,13 +196,13 @@ impl Declare for UfwRuleBuilder {
 
     fn identity(&self) -> Result<ResourceId> {
         self.deferred_error.clone().check()?;
-        Ok(ResourceId::new("core.ufw-rule", self.rule.traffic.name())?)
+        Ok(ResourceId::new("core.ufw-rule", self.rule.traffic.rule_name())?)
     }
 
     fn build(mut self, _: &HostView<'_>) -> Result<UfwRule> {
         self.deferred_error.check()?;
         let traffic = &self.rule.traffic;
-        self.rule.name = traffic.name();
+        self.rule.name = traffic.rule_name();
         let expected = if self.rule.action.is_empty() {
             "`.allow()`, `.deny()`, `.reject()` or `.limit()`"
         } else if traffic.app.is_some() && traffic.ports.is_some() {
@@ -256,7 +256,7 @@ impl Traffic {
         words
     }
 
-    fn name(&self) -> String {
+    fn rule_name(&self) -> String {
         let route = if self.is_routed { "route " } else { "" };
         format!("{route}{}", self.arguments().join(" "))
     }
@@ -330,7 +330,7 @@ impl UfwRule {
         Ok(stored)
     }
 
-    fn run_ufw(&self, system: &dyn System) -> Result<()> {
+    fn add_or_delete_rule(&self, system: &dyn System) -> Result<()> {
         let mut words = vec!["ufw"];
         words.extend(self.traffic.is_routed.then_some("route"));
         let stored = self.read_stored_rules(system)?;
@@ -386,7 +386,7 @@ impl Converge for UfwRule {
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         if !is_enabled(system)? || is_running(system)? {
-            return self.run_ufw(system);
+            return self.add_or_delete_rule(system);
         }
         // ufw is enabled in its configuration but not running. In this state, ufw fails halfway through a rule change,
         // so set `ENABLED=no` during the change. Do not start ufw instead: the rule that allows SSH may not have been
@@ -394,7 +394,7 @@ impl Converge for UfwRule {
         let path = AbsPath::new(CONFIG_FILE)?;
         let config = system.read(&path)?.unwrap_or_default();
         system.write_file(&path, &FileWrite::new(&[&config[..], b"\nENABLED=no\n"].concat()))?;
-        let result = self.run_ufw(system);
+        let result = self.add_or_delete_rule(system);
         system.write_file(&path, &FileWrite::new(&config))?;
         result
     }

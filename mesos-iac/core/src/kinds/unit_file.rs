@@ -1,6 +1,6 @@
 use super::File;
 use super::builder::DeferredError;
-use super::rendered::{root_file, validate_single_line};
+use super::rendered::{root_owned_file, validate_single_line};
 use crate::model::{ContentSource, Declare, Error, HostView, IntoContent, Result, full_unit_name};
 use crate::words::{AbsPath, ResourceId};
 use std::fmt::Write as _;
@@ -242,7 +242,7 @@ impl Declare for UnitFileBuilder {
         };
         match content.is_secret() {
             true => super::file(path.as_str()).owner("root").group("root").content(content),
-            false => root_file(path.as_str()).content(content),
+            false => root_owned_file(path.as_str()).content(content),
         }
         .build(host)
     }

@@ -1,6 +1,6 @@
-use super::builder::validate_owners;
+use super::builder::validate_ownership;
 use super::curl::{build_curl_command, curl_failure_reason};
-use super::download::{DownloadBuilder, check_file, check_url, digest_or_absent, download_effects};
+use super::download::{DownloadBuilder, check_file, digest_or_absent, download_effects, validate_download_url};
 use super::file::resolve_location;
 use crate::model::{
     Check, Converge, Declare, Diff, Effects, Ended, Error, HostView, Kind as _, PathAttributes, ReadSystem, Resource,
@@ -134,8 +134,8 @@ fn last_modified(headers: &str) -> Option<String> {
 
 impl Converge for UnverifiedDownload {
     fn validate(&self) -> Result<()> {
-        check_url(&self.url)?;
-        validate_owners(&self.attributes)
+        validate_download_url(&self.url)?;
+        validate_ownership(&self.attributes)
     }
 
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {

@@ -1,7 +1,7 @@
 use super::builder::DeferredError;
 use super::openpgp_key::PublicKey;
-use super::rendered::{root_file, validate_config_file_name, validate_single_line};
-use super::{File, parts};
+use super::rendered::{root_owned_file, validate_config_file_name, validate_single_line};
+use super::{File, multi_file};
 use crate::model::{
     Check, ContentSource, Converge, Declare, Diff, Effect, Effects, Error, Family, HostView, IntoContent,
     PackageSource, PathAttributes, RPM_CONFIG_DIRECTORIES, RPM_CONFIG_FILES, ReadSystem, Resource, Result, System,
@@ -152,7 +152,7 @@ impl YumRepositoryBuilder {
                     ));
                 }
                 let path = key_path(&self.name);
-                let file = root_file(&path).content(public.content).build(host)?;
+                let file = root_owned_file(&path).content(public.content).build(host)?;
                 Ok((Some(file), Some(format!("file://{path}"))))
             }
         }
@@ -228,7 +228,7 @@ impl Declare for YumRepositoryBuilder {
         }
         Ok(YumRepository {
             present: true,
-            definition: root_file(&path).content(text).build(host)?,
+            definition: root_owned_file(&path).content(text).build(host)?,
             key,
             name: self.name,
         })
@@ -310,7 +310,7 @@ impl Converge for YumRepository {
         let mut diff = Diff::new();
         let keeps_key = !self.present && self.is_key_shared(system)?;
         for file in self.files().skip(usize::from(keeps_key)) {
-            parts::compare(file, &mut diff, system)?;
+            multi_file::compare(file, &mut diff, system)?;
         }
         if self.present && !system.knows_package_source(&self.package_source())? && diff.is_empty() {
             diff.push("signing key", "unknown to rpm", "imported");
@@ -322,19 +322,19 @@ impl Converge for YumRepository {
         if !self.present {
             return self
                 .files()
-                .try_for_each(|file| parts::apply(file, diff, system).map(drop));
+                .try_for_each(|file| multi_file::apply(file, diff, system).map(drop));
         }
-        parts::revert_on_error(self.files(), system, || {
+        multi_file::revert_on_error(self.files(), system, || {
             for file in self.files() {
                 create_parents(system, file.path())?;
-                parts::apply(file, diff, system)?;
+                multi_file::apply(file, diff, system)?;
             }
             Ok(system.read_package_source(&self.package_source())?)
         })
     }
 
     fn image(&self, system: &dyn ReadSystem) -> Result<Option<String>> {
-        parts::digest(self.files(), system).map(Some)
+        multi_file::digest(self.files(), system).map(Some)
     }
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {

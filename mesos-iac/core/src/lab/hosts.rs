@@ -8,7 +8,7 @@ use super::cgroup::Cgroup;
 use super::container::{Container, LockedHost, nsenter_command};
 use super::error::Context as _;
 use super::machine::{self, Lock, remove_file, remove_tree};
-use super::network::{Network, short_id};
+use super::network::{Network, short_hash};
 use super::registry::Registry;
 use super::{HostSpec, Image, LabError, Member, Namespace, Result, proxy};
 use crate::words::HostName;
@@ -90,7 +90,7 @@ impl Lab {
         machine::check_path("lab directory", &directory)?;
         Ok(Self {
             network: Network {
-                name: format!("mesos-iac-{}", short_id(&directory.to_string_lossy())),
+                name: format!("mesos-iac-{}", short_hash(&directory.to_string_lossy())),
                 is_single_subnet: false,
             },
             directory,
@@ -105,7 +105,7 @@ impl Lab {
     /// See [`Lab::new`].
     pub fn of_cluster(home: &Path, cluster: &str) -> Result<Self> {
         machine::check_path("lab directory", home)?;
-        let name = HostName::new(cluster).map_or_else(|_| short_id(cluster), |name| name.to_string());
+        let name = HostName::new(cluster).map_or_else(|_| short_hash(cluster), |name| name.to_string());
         Self::new(home.join(format!("cluster-{name}")))
     }
 
@@ -208,7 +208,7 @@ impl Lab {
     /// Makes the given kernel parameters writable on a running host, until the host next boots. Writing most parameters
     /// would also affect the machine that runs the lab, so these are simulated by plain files. Returns the names of the
     /// simulated parameters.
-    pub(crate) fn allow_sysctls(&self, host: &HostName, names: &[&str]) -> Result<Vec<String>> {
+    pub(crate) fn make_sysctls_writable(&self, host: &HostName, names: &[&str]) -> Result<Vec<String>> {
         let Some(init) = Container::new(self, host).init_pid() else {
             return Ok(Vec::new());
         };
@@ -365,7 +365,7 @@ impl Lab {
     /// # Errors
     /// A host is unknown, or its boot fails.
     pub fn reimage(&self, hosts: &[HostName]) -> Result<()> {
-        self.change_hosts(hosts, LockedHost::reimage)
+        self.change_hosts(hosts, LockedHost::reset_with_new_identity)
     }
 
     /// Reboots hosts, and waits for their SSH servers.
@@ -419,7 +419,7 @@ impl Lab {
         }
         let new = self.directory.join("controller.new");
         remove_tree(&new)?;
-        machine::create_directory(&new)?;
+        machine::create_private_directory(&new)?;
         lock.generate_key(&new.join("id_ed25519"), "ed25519", "mesos-iac-lab")?;
         fs::rename(&new, new.with_extension("")).context("create", self.key_file())
     }

@@ -25,7 +25,7 @@ pub(super) const SETTINGS_FILE: &str = "proxy.json";
 pub(super) const LOG_FILE: &str = "proxy.log";
 const FORMAT_VERSION: u32 = 1;
 const PORT: u16 = 3128;
-const MAX_HEAD_BYTES: u64 = 64 * 1024;
+const MAX_REQUEST_HEAD_BYTES: u64 = 64 * 1024;
 /// Maximum number of entries in the environment variable `no_proxy`. The kernel limits the size of a variable, and a
 /// longer list could exceed that size.
 const MAX_NO_PROXY_ENTRIES: usize = 2000;
@@ -305,7 +305,7 @@ fn permission_denied_error(reason: impl Into<String>) -> io::Error {
 
 impl Request {
     fn read(client: &mut BufReader<&TcpStream>) -> io::Result<Self> {
-        let mut lines = client.take(MAX_HEAD_BYTES).lines();
+        let mut lines = client.take(MAX_REQUEST_HEAD_BYTES).lines();
         let mut next = || {
             lines
                 .next()

@@ -287,7 +287,7 @@ impl Registry {
     }
 
     /// Returns the lines of `/etc/hosts` for all hosts.
-    pub(super) fn host_table(&self) -> String {
+    pub(super) fn etc_hosts_lines(&self) -> String {
         let line = |(name, entry): (&HostName, &Entry)| {
             let aliases = entry
                 .aliases
@@ -315,7 +315,7 @@ mod tests {
             &hosts.iter().map(member).collect::<Vec<_>>(),
             &["10.0.0.9".parse().unwrap()],
         )?;
-        Ok(registry.host_table())
+        Ok(registry.etc_hosts_lines())
     }
 
     fn empty_registry() -> Registry {

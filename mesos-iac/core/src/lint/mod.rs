@@ -34,13 +34,13 @@
 //! mesos_iac::lint_rule!(motd => [&MOTD_TOO_LONG]);
 //! ```
 
+mod context;
 mod findings;
-mod look;
 mod rules;
 
 pub use crate::model::{Allowance, Finding, Level, Lint};
+pub use context::{LintCx, LintHost, RenderedFile};
 pub use findings::{Allowed, Findings, UNUSED_ALLOWANCE, check};
-pub use look::{LintCx, LintHost, RenderedFile};
 pub use rules::*;
 
 /// A function that checks a cluster for one or more lints. Register a rule with [`lint_rule!`](crate::lint_rule).

@@ -21,7 +21,7 @@ const INSTANCE_TYPES: [(&str, &str, u32, u32); 8] = [
 ];
 
 /// Number of addresses that AWS reserves at the start of a subnet.
-const RESERVED_ADDRESSES: u32 = 4;
+const RESERVED_ADDRESS_COUNT: u32 = 4;
 
 /// Maximum size of a spread placement group in one availability zone.
 const MAX_SPREAD_GROUP_SIZE: usize = 7;
@@ -96,7 +96,7 @@ impl Target for Aws {
 impl Aws {
     fn network_resources(&self, request: &Request) -> Result<Json> {
         parse_range(&self.ssh_from)?;
-        let subnet = Network::new(&self.range).check(request, RESERVED_ADDRESSES)?;
+        let subnet = Network::new(&self.range).check(request, RESERVED_ADDRESS_COUNT)?;
         if !(16..=28).contains(&subnet.prefix) {
             let message = format!("invalid network {}: AWS expects a prefix length of 16-28", self.range);
             return Err(MachineError::invalid(message, "correct the argument of `.network(…)`"));

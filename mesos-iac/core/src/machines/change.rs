@@ -3,7 +3,8 @@
 use super::error::{MachineError, Result};
 use super::provider::providers;
 use super::store::{
-    KeyState, PinnedFingerprint, Record, Store, check_addresses, create_directory, remove_directory, write_private,
+    KeyState, PinnedFingerprint, Record, Store, check_addresses, create_private_directory, remove_directory,
+    write_private_file,
 };
 use super::{Files, MachineSpec, Provider, Request};
 use crate::model::Cluster;
@@ -43,7 +44,7 @@ impl<'c> Change<'c> {
             return Err(immutable_property_error(&record.spec, "provider"));
         }
         desired.sort_by(|a, b| a.name.cmp(&b.name));
-        Self::for_providers(cluster, store, &desired)
+        Self::plan_for_each_provider(cluster, store, &desired)
     }
 
     /// Returns the changes that destroy the machines of `hosts`. All other machines keep their settings from the last
@@ -54,7 +55,7 @@ impl<'c> Change<'c> {
             .filter(|machine| !hosts.contains(&machine.name))
             .cloned()
             .collect();
-        let mut changes = Self::for_providers(cluster, store, &remaining)?;
+        let mut changes = Self::plan_for_each_provider(cluster, store, &remaining)?;
         changes.retain(|change| !change.request.removed.is_empty());
         // The provider creates every machine in `remaining` that does not exist yet. After an interrupted `launch`,
         // `remaining` can contain such machines. `terminate` must not create machines, so fail instead.
@@ -71,7 +72,7 @@ impl<'c> Change<'c> {
         Ok(changes)
     }
 
-    fn for_providers(cluster: &'c Cluster, store: &Store, desired: &[MachineSpec]) -> Result<Vec<Self>> {
+    fn plan_for_each_provider(cluster: &'c Cluster, store: &Store, desired: &[MachineSpec]) -> Result<Vec<Self>> {
         let providers = providers(cluster)?;
         for Record { spec, .. } in store.records.values() {
             if providers.iter().all(|provider| provider.name() != spec.provider) {
@@ -138,10 +139,10 @@ impl<'c> Change<'c> {
     }
 
     pub(crate) fn write_files(&self) -> Result<()> {
-        create_directory(&self.request.directory)?;
+        create_private_directory(&self.request.directory)?;
         self.files
             .iter()
-            .try_for_each(|(path, content)| write_private(&self.request.directory.join(path), content))
+            .try_for_each(|(path, content)| write_private_file(&self.request.directory.join(path), content))
     }
 
     /// Runs the provider and records the result.
@@ -214,7 +215,7 @@ fn reconcile_with_record(machine: &mut MachineSpec, record: &Record) -> Result<(
         machine.address.clone_from(&record.spec.address);
     }
     machine
-        .find_immutable_change(&record.spec)
+        .find_change_needing_replacement(&record.spec)
         .map_or(Ok(()), |property| Err(immutable_property_error(machine, property)))
 }
 

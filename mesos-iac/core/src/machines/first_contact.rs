@@ -27,7 +27,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Shell code shared by `GENERATE_SCRIPT` and `INSTALL_SCRIPT`. Its function `flush` writes one key file to disk. Old
 /// systems cannot sync a single file, so there `flush` falls back to a full `sync`, which can be slow.
-const PRELUDE: &str = r#"set -e; PATH=$PATH:/usr/sbin:/sbin
+const SCRIPT_PRELUDE: &str = r#"set -e; PATH=$PATH:/usr/sbin:/sbin
 key=/etc/ssh/ssh_host_ed25519_key new=/etc/ssh/mesos-iac-new-key
 flush() { sync "$1" /etc/ssh 2>/dev/null || sync; }
 "#;
@@ -46,17 +46,17 @@ flush $key
 ";
 
 #[derive(Clone, Copy)]
-enum Step {
+enum KeyReplacementStep {
     Generate,
     Install,
     Verify,
 }
 
-impl Step {
+impl KeyReplacementStep {
     fn script(self) -> String {
         match self {
-            Self::Generate => [PRELUDE, GENERATE_SCRIPT].concat(),
-            Self::Install => [PRELUDE, INSTALL_SCRIPT, RELOAD_SSHD].concat(),
+            Self::Generate => [SCRIPT_PRELUDE, GENERATE_SCRIPT].concat(),
+            Self::Install => [SCRIPT_PRELUDE, INSTALL_SCRIPT, RELOAD_SSHD].concat(),
             Self::Verify => "true".to_owned(),
         }
     }
@@ -75,7 +75,7 @@ impl Step {
 
 /// Reason why a launched machine is not ready yet, with a hint for the user.
 #[derive(Debug)]
-pub(crate) struct Obstacle {
+pub(crate) struct NotReadyReason {
     pub(crate) message: String,
     pub(crate) hint: String,
     /// True if retrying cannot help.
@@ -83,7 +83,7 @@ pub(crate) struct Obstacle {
 }
 
 /// State of the first SSH logins to new machines. These logins replace each machine's initial host key.
-pub(crate) struct FirstContact {
+pub(crate) struct HostKeyReplacement {
     pub(crate) tasks: Vec<HostTask>,
     pub(crate) options: FleetOptions,
     pub(crate) access: Access,
@@ -93,14 +93,18 @@ pub(crate) struct FirstContact {
 }
 
 /// Fingerprint of a machine's final host key, or the reason why the machine is not ready.
-type HostKeyResult = std::result::Result<Fingerprint, Obstacle>;
+type HostKeyResult = std::result::Result<Fingerprint, NotReadyReason>;
 
-impl FirstContact {
+impl HostKeyReplacement {
     /// Makes one attempt to finish replacing the host key of each machine in `tasks`. Afterwards, `tasks` contains only
     /// the machines that failed and are worth retrying.
     pub(crate) fn try_replace_host_keys(&mut self, store: &mut Store) -> Result<BTreeMap<HostName, HostKeyResult>> {
         let mut outcomes = BTreeMap::new();
-        for step in [Step::Generate, Step::Install, Step::Verify] {
+        for step in [
+            KeyReplacementStep::Generate,
+            KeyReplacementStep::Install,
+            KeyReplacementStep::Verify,
+        ] {
             self.run_step(step, store, &mut outcomes)?;
         }
         self.tasks
@@ -110,13 +114,13 @@ impl FirstContact {
 
     fn run_step(
         &mut self,
-        step: Step,
+        step: KeyReplacementStep,
         store: &mut Store,
         outcomes: &mut BTreeMap<HostName, HostKeyResult>,
     ) -> Result<()> {
         let (mut tasks, mut access) = (Vec::new(), self.access.clone());
         for task in &self.tasks {
-            let is_done = matches!(step, Step::Install) && self.installed.contains(&task.host);
+            let is_done = matches!(step, KeyReplacementStep::Install) && self.installed.contains(&task.host);
             if !is_done
                 && !outcomes.contains_key(&task.host)
                 && let Some(pins) = store
@@ -141,13 +145,13 @@ impl FirstContact {
             };
             let output = ran
                 .result
-                .map_err(|error| login_error_to_obstacle(&ran.host, record.key, &error));
+                .map_err(|error| login_error_to_not_ready_reason(&ran.host, record.key, &error));
             match output.and_then(|output| next_key_state(step, record.key, &output)) {
                 Ok(state) => {
                     record.key = state;
                     if let KeyState::Own(key) = state {
                         outcomes.insert(ran.host, Ok(key.0));
-                    } else if matches!(step, Step::Install) {
+                    } else if matches!(step, KeyReplacementStep::Install) {
                         self.installed.insert(ran.host);
                     }
                 }
@@ -158,10 +162,14 @@ impl FirstContact {
     }
 }
 
-fn next_key_state(step: Step, state: KeyState, output: &Captured) -> std::result::Result<KeyState, Obstacle> {
+fn next_key_state(
+    step: KeyReplacementStep,
+    state: KeyState,
+    output: &Captured,
+) -> std::result::Result<KeyState, NotReadyReason> {
     // A booting machine may accept logins before `sudo` works. Therefore treat every failure here as temporary
     // (`is_final: false`), so that the login is retried.
-    let failed = |reason: &str| Obstacle {
+    let failed = |reason: &str| NotReadyReason {
         message: format!("cannot complete the login: {reason}"),
         hint: "the login user needs root privileges, `ssh-keygen` and a writable /etc/ssh; then repeat `launch`"
             .to_owned(),
@@ -174,7 +182,7 @@ fn next_key_state(step: Step, state: KeyState, output: &Captured) -> std::result
         ));
     }
     match (step, state) {
-        (Step::Generate, KeyState::Seeded(seeded)) => {
+        (KeyReplacementStep::Generate, KeyState::Seeded(seeded)) => {
             // Search the output backwards for the public key, because login scripts may print other lines first.
             let text = String::from_utf8_lossy(&output.stdout);
             let key = text
@@ -187,12 +195,12 @@ fn next_key_state(step: Step, state: KeyState, output: &Captured) -> std::result
                 own: PinnedFingerprint(Fingerprint::of(&key)),
             })
         }
-        (Step::Verify, KeyState::Replacing { own, .. }) => Ok(KeyState::Own(own)),
+        (KeyReplacementStep::Verify, KeyState::Replacing { own, .. }) => Ok(KeyState::Own(own)),
         _ => Ok(state),
     }
 }
 
-fn login_error_to_obstacle(host: &HostName, state: KeyState, error: &HostError) -> Obstacle {
+fn login_error_to_not_ready_reason(host: &HostName, state: KeyState, error: &HostError) -> NotReadyReason {
     let is_other_key = matches!(
         error,
         HostError::Transport(TransportError::HostKey(error)) if matches!(**error, HostKeyError::NotPinned { .. })
@@ -202,7 +210,7 @@ fn login_error_to_obstacle(host: &HostName, state: KeyState, error: &HostError) 
         (true, _) => format!("find out why the host key changed; to replace the machine, run `terminate {host}` and `launch`"),
         (false, _) => error.hint().unwrap_or_else(|| "repeat `launch` to continue".to_owned()),
     };
-    Obstacle {
+    NotReadyReason {
         message: error.to_string(),
         hint,
         // Give up only if the machine presents an unexpected host key after its final key was verified (`Own`). In

@@ -2,9 +2,9 @@
 
 use super::error::{MachineError, Result};
 use super::network::{ALL_ADDRESSES, DEFAULT_RANGE, parse_range};
-use super::provider::{merge, named_method};
+use super::provider::{merge_json, named_method};
 use super::spec::Flavor;
-use super::store::{read_if_exists, write_private};
+use super::store::{read_if_exists, write_private_file};
 use super::tool::Tool;
 use super::{Addresses, Files, MachineSpec, Network, Provider, Request};
 use crate::words::HostName;
@@ -110,11 +110,11 @@ impl Heat {
 
     /// Merges a JSON object into the template, to add resources or override properties.
     pub fn with(mut self, addition: Json) -> Self {
-        merge(&mut self.additions, addition);
+        merge_json(&mut self.additions, addition);
         self
     }
 
-    fn template(&self, request: &Request) -> Result<Json> {
+    fn build_template(&self, request: &Request) -> Result<Json> {
         let (mut resources, mut outputs) = (self.network_resources(request)?, Map::new());
         for machine in request.specs() {
             let addresses = self.add_port(machine, &mut resources);
@@ -126,8 +126,8 @@ impl Heat {
             "resources": resources,
             "outputs": { "machines": { "value": outputs } },
         });
-        merge(&mut template, self.additions.clone());
-        merge(&mut template, json!({ "description": stack_description(request) }));
+        merge_json(&mut template, self.additions.clone());
+        merge_json(&mut template, json!({ "description": stack_description(request) }));
         Ok(template)
     }
 
@@ -263,7 +263,10 @@ impl Provider for Heat {
 
     fn files(&self, request: &Request) -> Result<Files> {
         let mut files = request.user_data();
-        files.insert(TEMPLATE_FILE.to_owned(), format!("{:#}\n", self.template(request)?));
+        files.insert(
+            TEMPLATE_FILE.to_owned(),
+            format!("{:#}\n", self.build_template(request)?),
+        );
         Ok(files)
     }
 
@@ -287,7 +290,7 @@ impl Provider for Heat {
             return Ok(stack.iter().map(|_| format!("delete stack {name}")).collect());
         }
         let resources = |template: &Json| template["resources"].as_object().cloned().unwrap_or_default();
-        let (old, new) = (resources(&applied), resources(&self.template(request)?));
+        let (old, new) = (resources(&applied), resources(&self.build_template(request)?));
         let changed = new.iter().filter_map(|(name, resource)| match old.get(name) {
             None => Some(format!("create {name}")),
             Some(old) => (old != resource).then(|| format!("update or replace {name}")),
@@ -311,17 +314,17 @@ impl Provider for Heat {
         if request.machines.is_empty() {
             // While `copy` contains a template, `preview` fails if the stack is missing. Empty the file before deleting
             // the stack, so that an interrupted `terminate` can be repeated.
-            write_private(&copy, "")?;
+            write_private_file(&copy, "")?;
             if stack.is_some() {
                 tool.run(&["stack", "delete", "--yes", "--wait", &name])?;
             }
             return Ok(BTreeMap::new());
         }
-        let template = self.template(request)?;
+        let template = self.build_template(request)?;
         if !stack.as_ref().is_some_and(Stack::is_complete) || read_applied_template(request)? != template {
             let verb = stack.map_or("create", |_| "update");
             tool.run(&["stack", verb, "--wait", "--template", TEMPLATE_FILE, &name])?;
-            write_private(&copy, &template.to_string())?;
+            write_private_file(&copy, &template.to_string())?;
         }
         let output: StackOutput = tool.run_for_json(&["stack", "output", "show", "-f", "json", &name, "machines"])?;
         Ok(output.output_value)

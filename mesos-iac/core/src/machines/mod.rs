@@ -48,7 +48,7 @@ pub use spec::MachineSpec;
 pub use terraform::{Blocks, Terraform};
 
 pub(crate) use change::{Action, Change};
-pub(crate) use first_contact::FirstContact;
+pub(crate) use first_contact::HostKeyReplacement;
 pub(crate) use provider::providers;
 pub(crate) use spec::hosts_to_launch;
 pub(crate) use store::{ProgramInvocation, Store, with_launched_machines};

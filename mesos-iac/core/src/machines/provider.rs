@@ -165,11 +165,11 @@ pub(crate) fn providers(cluster: &Cluster) -> Result<Vec<&dyn Provider>> {
 
 /// Merges `addition` into `base`. JSON objects are merged recursively. Any other value in `addition` replaces the value
 /// in `base`.
-pub(super) fn merge(base: &mut Json, addition: Json) {
+pub(super) fn merge_json(base: &mut Json, addition: Json) {
     match (base, addition) {
         (Json::Object(base), Json::Object(addition)) => {
             for (key, value) in addition {
-                merge(base.entry(key).or_insert(Json::Null), value);
+                merge_json(base.entry(key).or_insert(Json::Null), value);
             }
         }
         (base, addition) => *base = addition,

@@ -174,7 +174,7 @@ impl MachineSpec {
     }
 
     /// Returns the first property that differs from `old` and cannot change without replacing the machine.
-    pub(super) fn find_immutable_change(&self, old: &Self) -> Option<&'static str> {
+    pub(super) fn find_change_needing_replacement(&self, old: &Self) -> Option<&'static str> {
         let differences = [
             ("image", self.image != old.image),
             ("address", self.address != old.address),

@@ -102,7 +102,7 @@ impl Store {
         let parent = caller.parent;
         let directory = std::path::absolute(parent.join(cluster.name())).map_err(file_error("find", parent))?;
         let id_file = directory.join(ID_FILE);
-        create_directory(&directory)?;
+        create_private_directory(&directory)?;
         let mut entries = fs::read_dir(&directory).map_err(file_error("read", &directory))?;
         if entries.next().is_some() && !id_file.exists() {
             return Err(MachineError::invalid(
@@ -123,7 +123,7 @@ impl Store {
         // directory without its hidden files.
         let ignore_file = directory.join(".gitignore");
         if !ignore_file.exists() {
-            write_private(&ignore_file, &format!("*\n!{RECORDS_FILE}\n"))?;
+            write_private_file(&ignore_file, &format!("*\n!{RECORDS_FILE}\n"))?;
         }
         if id.is_empty() {
             id = write_random_id(lock.file()).map_err(file_error("write", &id_file))?;
@@ -153,8 +153,8 @@ impl Store {
             machines: self.records.values().collect::<Vec<_>>(),
         };
         let text = serde_json::to_string_pretty(&file).map_err(io::Error::from);
-        write_private(&path, &(text.map_err(file_error("write", &path))? + "\n"))?;
-        create_private(&self.directory.join(LAUNCHED_MARKER)).map(drop)
+        write_private_file(&path, &(text.map_err(file_error("write", &path))? + "\n"))?;
+        create_private_file(&self.directory.join(LAUNCHED_MARKER)).map(drop)
     }
 
     pub(super) fn provider_directory(&self, provider: &str) -> PathBuf {
@@ -173,7 +173,7 @@ impl Store {
         let stored = || read_if_exists(&path).map(|text| text.and_then(Seed::parse));
         if !self.records.contains_key(host) && stored()?.is_none() {
             remove_directory(&directory)?;
-            create_directory(&directory)?;
+            create_private_directory(&directory)?;
             let keygen = Tool {
                 program: "ssh-keygen",
                 fallback: None,
@@ -303,7 +303,7 @@ pub(super) fn read_if_exists(path: &Path) -> Result<Option<String>> {
     }
 }
 
-pub(super) fn create_directory(path: &Path) -> Result<()> {
+pub(super) fn create_private_directory(path: &Path) -> Result<()> {
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)
@@ -319,7 +319,7 @@ pub(super) fn remove_directory(path: &Path) -> Result<()> {
 }
 
 /// Creates an empty file that only the user can read.
-pub(super) fn create_private(path: &Path) -> Result<File> {
+pub(super) fn create_private_file(path: &Path) -> Result<File> {
     // Remove any existing file first, because reusing it would keep its old permissions. If the removal fails,
     // `create_new` below reports the error.
     fs::remove_file(path).ok();
@@ -332,11 +332,11 @@ pub(super) fn create_private(path: &Path) -> Result<File> {
 }
 
 /// Replaces a file atomically. Only the user can read the new file.
-pub(super) fn write_private(path: &Path, content: &str) -> Result<()> {
+pub(super) fn write_private_file(path: &Path, content: &str) -> Result<()> {
     let directory = path.parent().unwrap_or(path);
-    create_directory(directory)?;
+    create_private_directory(directory)?;
     let temporary = directory.join(".new");
-    let mut file = create_private(&temporary)?;
+    let mut file = create_private_file(&temporary)?;
     file.write_all(content.as_bytes())
         .and_then(|()| file.sync_all())
         .and_then(|()| fs::rename(&temporary, path))

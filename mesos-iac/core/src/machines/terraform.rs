@@ -1,7 +1,7 @@
 //! Creates machines with Terraform or OpenTofu, from a generated configuration in JSON syntax.
 
 use super::error::{MachineError, Result};
-use super::provider::{merge, named_method};
+use super::provider::{merge_json, named_method};
 use super::tool::Tool;
 use super::{Addresses, Files, MachineSpec, Provider, Request};
 use crate::words::HostName;
@@ -82,7 +82,7 @@ impl<T> Terraform<T> {
     /// Merges a JSON object into the Terraform configuration. Use this to override arguments, or to add providers,
     /// resources or a backend.
     pub fn with(mut self, addition: Json) -> Self {
-        merge(&mut self.additions, addition);
+        merge_json(&mut self.additions, addition);
         self
     }
 
@@ -111,7 +111,7 @@ impl<T: Target> Provider for Terraform<T> {
             // lists those objects.
             blocks.retain(|kind, _| !matches!(kind.as_str(), "resource" | "module" | "output"));
         }
-        merge(&mut configuration, additions);
+        merge_json(&mut configuration, additions);
         let mut files = self.target.seed_files(request);
         files.insert("main.tf.json".to_owned(), format!("{configuration:#}\n"));
         Ok(files)
@@ -261,7 +261,7 @@ impl Target for Blocks {
                     (block, "module")
                 }
             };
-            merge(block, arguments);
+            merge_json(block, arguments);
             let [address, connect] = [&self.address, &self.connect].map(Option::as_deref);
             add_output(
                 &mut configuration,

@@ -1,7 +1,7 @@
 //! Runs the external programs that providers use, such as `terraform` and `openstack`.
 
 use super::error::{MachineError, Result, file_error};
-use super::store::create_private;
+use super::store::create_private_file;
 use serde::de::DeserializeOwned;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -37,8 +37,8 @@ impl Tool<'_> {
             .args(arguments)
             .current_dir(self.directory)
             .stdin(Stdio::null())
-            .stdout(create_private(&stdout)?)
-            .stderr(create_private(&stderr)?)
+            .stdout(create_private_file(&stdout)?)
+            .stderr(create_private_file(&stderr)?)
             .status()
             .map_err(file_error("start", Path::new("/bin/sh")))?;
         let read = |path: &Path| -> Result<String> {

@@ -2,7 +2,7 @@
 
 use super::index::{self, Index};
 use super::lock::{Lock, PackageFormat};
-use super::{MirrorPackages, PACKAGES_DIRECTORY, ROOT, is_plain_name};
+use super::{MIRRORS_DIRECTORY, MirrorPackages, PACKAGES_DIRECTORY, is_plain_name};
 use crate::kinds::{
     PackageBuilder, apt_pin, apt_repository, directory, file, installed_agent, package, service, unit_file, user,
     yum_repository,
@@ -149,8 +149,8 @@ impl Mirror {
             }),
         };
         match format {
-            PackageFormat::Deb => self.declare_apt(cx, url.as_deref(), parts),
-            PackageFormat::Rpm => self.declare_rpm(cx, url.as_deref(), parts),
+            PackageFormat::Deb => self.declare_apt_repository(cx, url.as_deref(), parts),
+            PackageFormat::Rpm => self.declare_rpm_repository(cx, url.as_deref(), parts),
         }
         Ok(())
     }
@@ -160,7 +160,7 @@ impl Mirror {
     }
 
     fn path_on_host(&self) -> String {
-        format!("{ROOT}/{}", self.name)
+        format!("{MIRRORS_DIRECTORY}/{}", self.name)
     }
 
     fn format_for(&self, host: &HostView<'_>) -> Result<PackageFormat> {
@@ -207,7 +207,7 @@ impl Mirror {
     }
 
     fn declare_packages(&self, cx: &mut Cx<'_>, package_origin: &PackageOrigin<'_>) -> Result<Handle<MirrorPackages>> {
-        cx.add(directory(ROOT).mode(0o755));
+        cx.add(directory(MIRRORS_DIRECTORY).mode(0o755));
         cx.add(directory(self.path_on_host()).mode(0o755));
         let stored = self.lock.packages.iter().filter(|package| match package_origin {
             PackageOrigin::Serving => true,
@@ -244,8 +244,8 @@ impl Mirror {
         digest.to_string()
     }
 
-    fn declare_apt(&self, cx: &mut Cx<'_>, url: Option<&str>, mut parts: Vec<Dependency>) {
-        let digest = self.declare_index(cx, index::apt(&self.lock), &mut parts);
+    fn declare_apt_repository(&self, cx: &mut Cx<'_>, url: Option<&str>, mut parts: Vec<Dependency>) {
+        let digest = self.declare_index(cx, index::build_apt_index(&self.lock), &mut parts);
         let mut uri = format!("file:{}", self.path_on_host());
         if let Some(url) = url {
             // Write a list of locations that makes apt read the index from the local disk and download only the
@@ -273,10 +273,14 @@ impl Mirror {
         );
     }
 
-    fn declare_rpm(&self, cx: &mut Cx<'_>, url: Option<&str>, mut parts: Vec<Dependency>) {
+    fn declare_rpm_repository(&self, cx: &mut Cx<'_>, url: Option<&str>, mut parts: Vec<Dependency>) {
         let uses_zypper = cx.family() == Some(Family::Suse);
         cx.add(directory(format!("{}/repodata", self.path_on_host())).mode(0o755));
-        let digest = self.declare_index(cx, index::rpm(&self.lock, url.filter(|_| !uses_zypper)), &mut parts);
+        let digest = self.declare_index(
+            cx,
+            index::build_rpm_index(&self.lock, url.filter(|_| !uses_zypper)),
+            &mut parts,
+        );
         let mut repository = yum_repository(format!("mirror-{}", self.name))
             .base_url(&format!("file://{}", self.path_on_host()))
             .unsigned()

@@ -176,8 +176,8 @@ pub(crate) fn build_repository(directory: &Path, lock: &Lock, output: &Path) -> 
         }
         // Write the indexes last, so that an interrupted build does not look like a usable repository.
         let indexes = [
-            (PackageFormat::Deb, index::apt(lock)),
-            (PackageFormat::Rpm, index::rpm(lock, None)),
+            (PackageFormat::Deb, index::build_apt_index(lock)),
+            (PackageFormat::Rpm, index::build_rpm_index(lock, None)),
         ];
         let used = indexes
             .into_iter()

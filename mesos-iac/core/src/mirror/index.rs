@@ -17,7 +17,7 @@ pub(super) const PREREQUISITES_KEY: &str = "requires-before-install";
 pub(super) type Index = [(&'static str, String); 2];
 
 /// Returns the index of a flat apt repository.
-pub(super) fn apt(lock: &Lock) -> Index {
+pub(super) fn build_apt_index(lock: &Lock) -> Index {
     let packages: String = lock.packages_of(PackageFormat::Deb).map(package_stanza).collect();
     // Include a date, because apt warns about a `Release` file without one. The date is fixed to keep the index
     // reproducible.
@@ -57,7 +57,7 @@ fn package_stanza(package: &LockedPackage) -> String {
 
 /// Returns the index of an rpm repository. `base` is the URL of the packages, or `None` if the packages are stored next
 /// to the index.
-pub(super) fn rpm(lock: &Lock, base: Option<&str>) -> Index {
+pub(super) fn build_rpm_index(lock: &Lock, base: Option<&str>) -> Index {
     let packages: Vec<String> = lock
         .packages_of(PackageFormat::Rpm)
         .map(|package| package_xml(package, base))

@@ -1,6 +1,6 @@
 //! The lock file of a mirror, which records the identity, digest and dependencies of each package.
 
-use super::is_plain;
+use super::needs_no_escaping;
 use crate::model::Sha256Digest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -129,7 +129,7 @@ impl LockedPackage {
             ..
         } = self;
         let digest = self.sha256.to_string();
-        format!("{name}_{version}_{architecture}_{digest:.12}.{format}").replace(|c| !is_plain(c), "-")
+        format!("{name}_{version}_{architecture}_{digest:.12}.{format}").replace(|c| !needs_no_escaping(c), "-")
     }
 
     /// Returns whether `name` refers to this package. The name may end with an architecture, as in `curl:amd64` (deb)
@@ -158,7 +158,7 @@ impl LockedPackage {
         let mut lines = self.properties.values().chain(self.relations.values().flatten());
         let is_word = |word: &str| {
             word.starts_with(|c: char| c.is_ascii_alphanumeric())
-                && word.chars().all(|c| is_plain(c) || "+~^:".contains(c))
+                && word.chars().all(|c| needs_no_escaping(c) || "+~^:".contains(c))
         };
         let invalid = words.find(|word| !is_word(word));
         match invalid.or_else(|| lines.find(|line| line.contains(char::is_control))) {

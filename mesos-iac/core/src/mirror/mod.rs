@@ -29,17 +29,17 @@ pub use definition::{Mirror, MirrorClient, MirrorServer};
 pub use packages::MirrorPackages;
 
 /// Directory in which a host stores its mirrors, each in its own subdirectory.
-pub(crate) const ROOT: &str = "/var/lib/mesos-iac-mirrors";
+pub(crate) const MIRRORS_DIRECTORY: &str = "/var/lib/mesos-iac-mirrors";
 
 /// Name of the subdirectory in which a repository stores its packages.
 const PACKAGES_DIRECTORY: &str = "packages";
 
 /// Returns whether a character needs no escaping in paths, URLs and indexes.
-const fn is_plain(character: char) -> bool {
+const fn needs_no_escaping(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '-' | '_' | '.')
 }
 
 /// Returns whether `name` is a valid name for a mirror or for a package file in [`PACKAGES_DIRECTORY`].
 fn is_plain_name(name: &str) -> bool {
-    name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_plain)
+    name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(needs_no_escaping)
 }

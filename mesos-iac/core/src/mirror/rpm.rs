@@ -9,24 +9,24 @@ use std::fs::File;
 type Result<T> = std::result::Result<T, PackageError>;
 
 /// Tags of the signature header. Either tag holds the combined size of the main header and the payload.
-const SIGNED_SIZE: u64 = 1000;
-const LONG_SIGNED_SIZE: u64 = 270;
+const SIGNED_SIZE_TAG: u64 = 1000;
+const LONG_SIGNED_SIZE_TAG: u64 = 270;
 
 /// Tags of the main header.
-const NAME: u64 = 1000;
-const VERSION: u64 = 1001;
-const RELEASE: u64 = 1002;
-const EPOCH: u64 = 1003;
-const BUILD_TIME: u64 = 1006;
-const SIZE: u64 = 1009;
-const VENDOR: u64 = 1011;
-const ARCHITECTURE: u64 = 1022;
-const SOURCE: u64 = 1044;
-const DIRECTORY_INDEXES: u64 = 1116;
-const BASE_NAMES: u64 = 1117;
-const DIRECTORIES: u64 = 1118;
-const LONG_SIZE: u64 = 5009;
-const PAYLOAD_SHA256: u64 = 5092;
+const NAME_TAG: u64 = 1000;
+const VERSION_TAG: u64 = 1001;
+const RELEASE_TAG: u64 = 1002;
+const EPOCH_TAG: u64 = 1003;
+const BUILD_TIME_TAG: u64 = 1006;
+const SIZE_TAG: u64 = 1009;
+const VENDOR_TAG: u64 = 1011;
+const ARCHITECTURE_TAG: u64 = 1022;
+const SOURCE_TAG: u64 = 1044;
+const DIRECTORY_INDEXES_TAG: u64 = 1116;
+const BASE_NAMES_TAG: u64 = 1117;
+const DIRECTORIES_TAG: u64 = 1118;
+const LONG_SIZE_TAG: u64 = 5009;
+const PAYLOAD_SHA256_TAG: u64 = 5092;
 
 /// Header tags for each kind of dependency, as `(kind, names tag, flags tag, versions tag)`.
 const RELATION_TAGS: [(&str, u64, u64, u64); 8] = [
@@ -51,41 +51,43 @@ pub(super) fn read_metadata(file: &File, size: u64) -> Result<Metadata> {
     }
     let signature = Header::read(file, LEAD_BYTES)?;
     let start = signature.end.next_multiple_of(8);
-    let signed = signature.number(LONG_SIGNED_SIZE).or(signature.number(SIGNED_SIZE));
+    let signed = signature
+        .number(LONG_SIGNED_SIZE_TAG)
+        .or(signature.number(SIGNED_SIZE_TAG));
     let expected = start.saturating_add(signed.unwrap_or_default());
     if size < expected {
         return Err(PackageError::Truncated { size, expected });
     }
     let header = Header::read(file, start)?;
-    if let Some(digest) = header.text(PAYLOAD_SHA256)
+    if let Some(digest) = header.text(PAYLOAD_SHA256_TAG)
         && digest != digest_from_offset(file, header.end)?.to_string()
     {
         return Err(PackageError::Payload);
     }
     let required = |tag, label| header.text(tag).ok_or(PackageError::Missing(label));
     let epoch = header
-        .number(EPOCH)
+        .number(EPOCH_TAG)
         .filter(|epoch| *epoch > 0)
         .map(|epoch| format!("{epoch}:"));
-    let installed_size = header.number(LONG_SIZE).or(header.number(SIZE));
+    let installed_size = header.number(LONG_SIZE_TAG).or(header.number(SIZE_TAG));
     let properties = [
         (
             "build-time",
-            Some(header.number(BUILD_TIME).unwrap_or_default().to_string()),
+            Some(header.number(BUILD_TIME_TAG).unwrap_or_default().to_string()),
         ),
         ("installed-size", Some(installed_size.unwrap_or_default().to_string())),
-        ("source", header.text(SOURCE)),
-        ("vendor", header.text(VENDOR)),
+        ("source", header.text(SOURCE_TAG)),
+        ("vendor", header.text(VENDOR_TAG)),
     ];
     Ok(Metadata {
-        name: required(NAME, "name")?,
+        name: required(NAME_TAG, "name")?,
         version: format!(
             "{}{}-{}",
             epoch.unwrap_or_default(),
-            required(VERSION, "version")?,
-            required(RELEASE, "release")?
+            required(VERSION_TAG, "version")?,
+            required(RELEASE_TAG, "release")?
         ),
-        architecture: required(ARCHITECTURE, "architecture")?,
+        architecture: required(ARCHITECTURE_TAG, "architecture")?,
         properties: properties
             .into_iter()
             .filter_map(|(key, value)| Some((key.to_owned(), value?)))
@@ -126,8 +128,8 @@ fn read_relations(header: &Header) -> BTreeMap<String, Vec<String>> {
 }
 
 fn read_file_list(header: &Header) -> Vec<String> {
-    let directories: Vec<String> = header.texts(DIRECTORIES).collect();
-    let entries = header.numbers(DIRECTORY_INDEXES).zip(header.texts(BASE_NAMES));
+    let directories: Vec<String> = header.texts(DIRECTORIES_TAG).collect();
+    let entries = header.numbers(DIRECTORY_INDEXES_TAG).zip(header.texts(BASE_NAMES_TAG));
     entries
         .filter_map(|(index, name)| Some(format!("{}{name}", directories.get(usize::try_from(index).ok()?)?)))
         .collect()
@@ -178,9 +180,9 @@ impl Header {
     }
 
     fn numbers(&self, tag: u64) -> impl Iterator<Item = u64> {
-        const INT64: u64 = 5;
+        const INT64_TYPE: u64 = 5;
         let (value_type, data, count) = self.find(tag).unwrap_or_default();
-        data.chunks_exact(if value_type == INT64 { 8 } else { 4 })
+        data.chunks_exact(if value_type == INT64_TYPE { 8 } else { 4 })
             .take(count)
             .map(parse_big_endian)
     }

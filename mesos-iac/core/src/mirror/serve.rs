@@ -1,7 +1,7 @@
 //! The agent command `serve-mirrors NAME...`, which serves packages over HTTP. systemd starts one instance per
 //! connection.
 
-use super::{PACKAGES_DIRECTORY, ROOT, is_plain_name};
+use super::{MIRRORS_DIRECTORY, PACKAGES_DIRECTORY, is_plain_name};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Write as _};
@@ -67,7 +67,7 @@ fn open_package_file(target: &str, mirrors: &[OsString]) -> Option<File> {
         ["", mirror, PACKAGES_DIRECTORY, file]
             if mirrors.iter().any(|served| served == mirror) && is_plain_name(file) =>
         {
-            File::open(format!("{ROOT}{target}")).ok()
+            File::open(format!("{MIRRORS_DIRECTORY}{target}")).ok()
         }
         _ => None,
     }

@@ -351,7 +351,7 @@ impl Catalog {
 
 /// Returns the observed values that `json` refers to with a JSON object. Does not find the other form of reference, a
 /// placeholder (`«value.…»`) inside a string.
-pub(crate) fn observed_references(json: &Json) -> impl Iterator<Item = ValueRef> {
+pub(crate) fn observed_value_references(json: &Json) -> impl Iterator<Item = ValueRef> {
     let mut sources = BTreeSet::new();
     collect_secrets(json, &mut sources);
     sources

@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn content_within_form_escapes_text_and_secrets() {
+    fn text_and_secrets_are_escaped_for_json() {
         let secret = Content::secret(SecretSource::Environment("DB".into()));
         let content = Content::text("a\"").and(secret).within(SecretForm::Json);
         let system = FakeSystem::new().with_secret(SecretSource::Environment("DB".into()), "b\"");

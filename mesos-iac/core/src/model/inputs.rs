@@ -1,5 +1,5 @@
 use super::cluster::no_matching_host_problem;
-use super::reach::{InvalidConnectionSetting, check_address, check_login, check_port};
+use super::connection_settings::{InvalidConnectionSetting, check_address, check_login, check_port};
 use super::{Assignment, AttributeSpec, Cluster, Code, Host, Origin, Problem, Problems, nearest};
 use crate::words::HostPattern;
 use serde_json::Value as Json;
@@ -128,7 +128,7 @@ impl Cluster {
             );
             Problem::new(Code::WrongType, message)
                 .at("declared", spec.at.clone())
-                .hint(value_hint(spec, value))
+                .hint(invalid_value_hint(spec, value))
         })?;
         Ok(Assignment {
             key: key.clone(),
@@ -208,7 +208,7 @@ fn quoting_or_list_hint(spec: &AttributeSpec, json: &Json) -> Option<&'static st
 /// Returns a hint for an invalid attribute value. The hint suggests different quoting or a list, if that would make the
 /// value valid. Otherwise, it shows the attribute's default. If the default is missing or long, it shows the
 /// attribute's description.
-fn value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
+fn invalid_value_hint(spec: &AttributeSpec, invalid: &RawValue) -> String {
     if let RawValue::Data(json) = invalid
         && let Some(hint) = quoting_or_list_hint(spec, json)
     {

@@ -27,7 +27,7 @@ pub(crate) trait Layer: Send + Sync {
     ///
     /// # Errors
     /// The path can't be resolved.
-    fn resolve_link(&self, path: &AbsPath) -> Result<AbsPath> {
+    fn resolve_links_in_path(&self, path: &AbsPath) -> Result<AbsPath> {
         self.underlying_system().resolve(path)
     }
 
@@ -67,7 +67,7 @@ impl<L: Layer> ReadSystem for L {
     }
 
     fn resolve(&self, path: &AbsPath) -> Result<AbsPath> {
-        self.resolve_link(path)
+        self.resolve_links_in_path(path)
     }
 
     fn read(&self, path: &AbsPath) -> Result<Option<Vec<u8>>> {

@@ -80,7 +80,7 @@ impl OwedRefresh {
 /// Returns whether two results of [`Entry::digest_with_secrets`] describe the same desired state. Each has the form
 /// `DIGEST:KEY:VALUES`, where `VALUES` is an HMAC of the secrets. `VALUES` is ignored if the keys differ, or if one
 /// result has only `DIGEST`, as in release 0.1.0.
-fn is_same_definition(known: &str, desired: &str) -> bool {
+fn is_same_desired_state(known: &str, desired: &str) -> bool {
     let (mut known, mut desired) = (known.split(':'), desired.split(':'));
     let [same_resource, same_key, same_values] = std::array::from_fn(|_| known.next() == desired.next());
     same_resource && (same_values || !same_key)
@@ -93,7 +93,7 @@ impl Ledger {
     pub fn cause(&self, id: &ResourceId, desired: &str) -> ChangeCause {
         match self.owned.get(id).and_then(|owned| owned.desired.as_deref()) {
             None => ChangeCause::New,
-            Some(known) if is_same_definition(known, desired) => ChangeCause::Drift,
+            Some(known) if is_same_desired_state(known, desired) => ChangeCause::Drift,
             Some(_) => ChangeCause::Definition,
         }
     }
@@ -457,7 +457,7 @@ mod tests {
     }
 
     #[test]
-    fn refresh_is_uncancelable_after_target_reads() {
+    fn reading_record_makes_refresh_uncancelable() {
         let mut ledger = Ledger::default();
         let target: ResourceId = "service[zookeeper]".parse().unwrap();
         let reading = LedgerRecord::Reading { target: target.clone() };

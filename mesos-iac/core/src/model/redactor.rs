@@ -134,7 +134,7 @@ impl SecretIndex {
     /// Returns `text` with all secrets replaced, or `None` if `text` contains no secret. Overlapping matches are
     /// replaced as one.
     pub(super) fn replace_secrets(&self, text: &str) -> Option<String> {
-        let mut matches = self.find(text);
+        let mut matches = self.find_secrets(text);
         if matches.is_empty() {
             return None;
         }
@@ -157,7 +157,7 @@ impl SecretIndex {
     }
 
     /// Returns the byte range of each secret in `text`, with the index of the secret in `values`.
-    fn find(&self, text: &str) -> Vec<(Range<usize>, usize)> {
+    fn find_secrets(&self, text: &str) -> Vec<(Range<usize>, usize)> {
         let mut matches = Vec::new();
         for (pattern, owner) in &self.whole {
             matches.extend(

@@ -66,7 +66,7 @@ forms! {
 
 /// The error for a secret whose value can't be written in the required format. The error doesn't contain the value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-#[error("cannot write {} as {form}: expected {}; choose another value", .secret.describe(), .form.valid_values())]
+#[error("cannot write {} as {form}: expected {}; choose another value", .secret.describe(), .form.describe_valid_values())]
 pub struct UnfitSecret {
     /// The source of the rejected secret.
     pub secret: SecretSource,
@@ -85,7 +85,7 @@ impl SecretForm {
     }
 
     /// Returns a description of the values that the format can represent, for error messages.
-    const fn valid_values(self) -> &'static str {
+    const fn describe_valid_values(self) -> &'static str {
         match self {
             Self::Word => "one word without white space or control characters",
             Self::Line | Self::EnvironmentFile | Self::HaProxyWord => "one line without control characters",

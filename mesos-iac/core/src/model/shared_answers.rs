@@ -8,13 +8,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// Storage for one answer. Threads that need the answer wait while the first thread computes it.
-type Slot = Arc<OnceLock<Result<Arc<dyn Any + Send + Sync>>>>;
+type AnswerSlot = Arc<OnceLock<Result<Arc<dyn Any + Send + Sync>>>>;
 
 /// A cache of answers that resource checks share. The cache is cleared whenever the host may have changed.
 #[doc(hidden)]
 #[derive(Default)]
 pub struct SharedAnswers {
-    slots: Mutex<HashMap<(TypeId, String), Slot>>,
+    slots: Mutex<HashMap<(TypeId, String), AnswerSlot>>,
     /// True if a check has run a guard command that may have changed the host.
     may_be_stale: AtomicBool,
 }
@@ -45,7 +45,7 @@ impl SharedAnswers {
         }
     }
 
-    fn slot_for<T: Any>(&self, key: &str) -> Slot {
+    fn slot_for<T: Any>(&self, key: &str) -> AnswerSlot {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(slots.entry((TypeId::of::<T>(), key.to_owned())).or_default())
     }

@@ -237,7 +237,7 @@ pub trait ReadSystem: Send + Sync {
     /// # Errors
     /// A directory can't be read, or an entry is unsafe to change.
     fn count_tree(&self, path: &AbsPath, unlike: Option<&super::TreeAttributes<'_>>) -> Result<super::TreeCount> {
-        super::tree::count(self, path, unlike)
+        super::tree::count_entries(self, path, unlike)
     }
 
     /// Returns the inode flags of a file or directory, as shown by `lsattr`. Links are followed.
@@ -709,7 +709,7 @@ pub trait System: ReadSystem {
     /// # Errors
     /// The directory contains a mount point, or a file operation fails.
     fn remove_tree(&self, path: &AbsPath) -> Result<()> {
-        super::tree::remove(self, path)
+        super::tree::remove_recursively(self, path)
     }
 
     /// Sets the owner, group and mode of each entry in a tree, unless the entry already matches `attributes`.

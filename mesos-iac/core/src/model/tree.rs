@@ -50,7 +50,7 @@ pub struct TreeCount {
 }
 
 impl TreeCount {
-    pub(crate) fn add(&mut self, name: &str, is_directory: bool, bytes: u64) {
+    pub(crate) fn add_entry(&mut self, name: &str, is_directory: bool, bytes: u64) {
         self.directories += u64::from(is_directory);
         self.files += u64::from(!is_directory);
         self.bytes += bytes;
@@ -135,7 +135,7 @@ fn required_attribute_change(found: &TreeEntry, desired: &TreeAttributes<'_>) ->
     })
 }
 
-pub(super) fn count<S: ReadSystem + ?Sized>(
+pub(super) fn count_entries<S: ReadSystem + ?Sized>(
     system: &S,
     top: &AbsPath,
     unlike: Option<&TreeAttributes<'_>>,
@@ -148,7 +148,7 @@ pub(super) fn count<S: ReadSystem + ?Sized>(
             // instead of failing.
             let content = (found.entry.kind == PathKind::File).then(|| system.read(&found.path).ok().flatten());
             let bytes = content.flatten().map_or(0, |content| content.len() as u64);
-            count.add(&found.name, found.entry.kind == PathKind::Directory, bytes);
+            count.add_entry(&found.name, found.entry.kind == PathKind::Directory, bytes);
         }
     }
     Ok(count)
@@ -167,7 +167,7 @@ pub(super) fn set_attributes<S: System + ?Sized>(
     Ok(())
 }
 
-pub(super) fn remove<S: System + ?Sized>(system: &S, top: &AbsPath) -> Result<()> {
+pub(super) fn remove_recursively<S: System + ?Sized>(system: &S, top: &AbsPath) -> Result<()> {
     let entries = list_tree(system, top, &|_| false, usize::MAX)?;
     entries.iter().rev().try_for_each(|found| system.remove(&found.path))
 }

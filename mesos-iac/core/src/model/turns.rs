@@ -77,14 +77,14 @@ pub(crate) enum TurnReply {
     Drain(BTreeSet<DrainTarget>),
     /// Allows the host to start the requested turn. Holds the batch number of each requested role.
     Grant(Vec<usize>),
-    Deny(Denial),
+    Deny(DenialReason),
     /// All rolling updates are over.
     Finish,
 }
 
 /// The reason why the scheduler denies a host its turn in a rolling update.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Denial {
+pub(crate) enum DenialReason {
     NotDrained(String),
     Stopped(String),
     Paused,

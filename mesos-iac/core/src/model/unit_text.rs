@@ -2,7 +2,7 @@ use super::unit_template;
 
 /// The settings of a unit file, followed by those of its drop-ins.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct UnitText(Vec<Setting>);
+pub(crate) struct UnitSettings(Vec<Setting>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Setting {
@@ -11,7 +11,7 @@ struct Setting {
     value: String,
 }
 
-impl UnitText {
+impl UnitSettings {
     /// Parses a unit file. Lines that systemd would ignore are skipped.
     pub(crate) fn parse(text: &str) -> Self {
         let mut unit = Self::default();
@@ -92,20 +92,20 @@ impl UnitText {
 
     /// Returns whether the file has settings for `systemctl enable`.
     pub(crate) fn can_enable(&self) -> bool {
-        const KEYS: [&str; 5] = ["WantedBy", "RequiredBy", "UpheldBy", "Also", "Alias"];
-        KEYS.iter().any(|key| !self.words("Install", key).is_empty())
+        const INSTALL_KEYS: [&str; 5] = ["WantedBy", "RequiredBy", "UpheldBy", "Also", "Alias"];
+        INSTALL_KEYS.iter().any(|key| !self.words("Install", key).is_empty())
     }
 
     /// Returns the directories in which `systemctl enable` creates symlinks to this unit, such as
     /// `multi-user.target.wants`. Returns `None` if a directory name contains an unsupported `%` specifier.
     pub(crate) fn link_directories(&self, unit: &str) -> Option<Vec<String>> {
-        const KEYS: [(&str, &str); 3] = [
+        const DIRECTORY_SUFFIX_BY_KEY: [(&str, &str); 3] = [
             ("WantedBy", "wants"),
             ("RequiredBy", "requires"),
             ("UpheldBy", "upholds"),
         ];
         let mut directories = Vec::new();
-        for (key, suffix) in KEYS {
+        for (key, suffix) in DIRECTORY_SUFFIX_BY_KEY {
             for target in self.words("Install", key) {
                 let target = match target.contains('%') {
                     true => expand_specifiers(target, unit)?,
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn drop_ins_extend_and_reset_settings() {
-        let mut unit = UnitText::parse(
+        let mut unit = UnitSettings::parse(
             "# comment\n[Service]\nType=oneshot\nExecStart=/bin/a \\\n  b\n[Install]\nWantedBy=a.target b.target\n",
         );
         assert_eq!(unit.value("Service", "ExecStart"), Some("/bin/a  b"));
@@ -154,12 +154,12 @@ mod tests {
 
     #[test]
     fn link_directories_include_the_instance() {
-        let unit = UnitText::parse("[Install]\nWantedBy=multi-user.target\nRequiredBy=%p-%i.target\n");
+        let unit = UnitSettings::parse("[Install]\nWantedBy=multi-user.target\nRequiredBy=%p-%i.target\n");
         assert_eq!(
             unit.link_directories("worker@a.service").unwrap(),
             ["multi-user.target.wants", "worker-a.target.requires"]
         );
-        let unit = UnitText::parse("[Install]\nWantedBy=%H.target\n");
+        let unit = UnitSettings::parse("[Install]\nWantedBy=%H.target\n");
         assert_eq!(unit.link_directories("a.service"), None);
     }
 }

@@ -19,11 +19,11 @@ impl HostUpdates {
     /// Returns the resources that health checks, hooks and drains use. A rolling update checks or applies these
     /// resources itself, outside the normal pass over the catalog.
     #[cfg(any(feature = "controller", feature = "testing"))]
-    pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn auxiliary_entries(&self) -> impl Iterator<Item = &Entry> {
         let of_roles = self.roles.iter().flat_map(|RoleUpdate { rules, .. }| {
             let checks = rules.health_checks.iter().chain(&rules.leader_check);
             let checks = checks.filter_map(|check| match check {
-                HealthTest::Resource(entry) => Some(entry),
+                CompiledHostCheck::Resource(entry) => Some(entry),
                 _ => None,
             });
             checks.chain(&rules.before_turn).chain(&rules.after_turn)
@@ -52,18 +52,18 @@ pub(crate) struct RoleUpdate {
     pub(crate) distinctive: BTreeSet<ResourceId>,
     /// The role's services that must be running, each with the name of its systemd unit.
     pub(crate) services: Vec<(ResourceId, String)>,
-    pub(crate) rules: UpdateRules,
+    pub(crate) rules: UpdateSettings,
 }
 
 /// The settings of a [`RollingUpdate`](super::RollingUpdate) for one host.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct UpdateRules {
+pub(crate) struct UpdateSettings {
     /// The maximum number of unavailable hosts for each batch, in order. The last limit applies to all remaining
     /// batches.
     pub(crate) limits: Vec<MaxUnavailable>,
-    pub(crate) health_checks: Vec<HealthTest>,
-    pub(crate) leader_check: Option<HealthTest>,
+    pub(crate) health_checks: Vec<CompiledHostCheck>,
+    pub(crate) leader_check: Option<CompiledHostCheck>,
     pub(crate) timeout: HumanDuration,
     pub(crate) pause: HumanDuration,
     pub(crate) before_turn: Vec<Entry>,
@@ -72,7 +72,7 @@ pub(crate) struct UpdateRules {
 
 /// A [`HostCheck`](super::HostCheck) compiled for one host, in a form that can be sent to that host.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum HealthTest {
+pub(crate) enum CompiledHostCheck {
     Probe(Probe),
     Http {
         /// Address to try if the loopback address does not answer.

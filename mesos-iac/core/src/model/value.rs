@@ -225,13 +225,13 @@ impl fmt::Display for Value {
     /// Formats the value as on the command line. A secret is shown as its source, such as `env:TOKEN`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.to_json() {
-            Ok(json) => write_json(&json, f),
+            Ok(json) => format_json_for_display(&json, f),
             Err(_) => f.write_str("?"),
         }
     }
 }
 
-fn write_json(json: &serde_json::Value, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn format_json_for_display(json: &serde_json::Value, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     match json {
         serde_json::Value::String(text) => f.write_str(text),
         serde_json::Value::Object(map) if map.contains_key(crate::words::SECRET_FIELD) => {

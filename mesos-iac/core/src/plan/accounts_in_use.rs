@@ -39,7 +39,7 @@ impl AccountsInUse {
         let writes = behavior.effects().writes;
         // The diff is empty if the plan cannot predict the details of the change. In that case, assume that the numeric
         // user or group ID changes.
-        let is_renumbered = (sets_id(diff) || diff.changes.is_empty())
+        let is_renumbered = (assigns_new_id(diff) || diff.changes.is_empty())
             && writes
                 .iter()
                 .any(|effect| matches!(effect, Effect::Uid(_) | Effect::Gid(_)));
@@ -65,7 +65,7 @@ impl AccountsInUse {
         let holds = |effect: Effect| !effects.writes.contains(&effect) && !self.freed.contains(&effect);
         let is_moved = effects.removes || diff.has("uid") || diff.has("home");
         effects.writes.iter().find_map(|effect| match effect {
-            Effect::Uid(uid) if sets_id(diff) => {
+            Effect::Uid(uid) if assigns_new_id(diff) => {
                 let mut users = users().into_iter().filter(|user| user.id == *uid);
                 let user = users.find(|user| holds(Effect::User(user.name.clone())))?;
                 Some(format!(
@@ -73,7 +73,7 @@ impl AccountsInUse {
                     user.name
                 ))
             }
-            Effect::Gid(gid) if sets_id(diff) => {
+            Effect::Gid(gid) if assigns_new_id(diff) => {
                 let mut groups = read_accounts(system, "/etc/group")
                     .into_iter()
                     .filter(|group| group.id == *gid);
@@ -85,7 +85,7 @@ impl AccountsInUse {
             }
             Effect::User(name) if is_moved && !self.may_end_processes => {
                 let uid = system.user(name).ok()??.uid;
-                let process = find_process(uid, system)?;
+                let process = describe_process_of_user(uid, system)?;
                 Some(format!(
                     "user {name} has running processes, such as {process}: stop them first"
                 ))
@@ -106,7 +106,7 @@ impl AccountsInUse {
 
 /// Returns whether the change gives an account a new ID. Only then must the ID be unused: two accounts that already
 /// share an ID may keep it.
-fn sets_id(diff: &Diff) -> bool {
+fn assigns_new_id(diff: &Diff) -> bool {
     diff.has("exists") || diff.has("uid") || diff.has("gid")
 }
 
@@ -133,7 +133,7 @@ fn read_accounts(system: &dyn ReadSystem, path: &str) -> Vec<Account> {
 }
 
 /// Describes one process that runs as the user `uid`, in the form `sleep (4711)`.
-fn find_process(uid: u32, system: &dyn ReadSystem) -> Option<String> {
+fn describe_process_of_user(uid: u32, system: &dyn ReadSystem) -> Option<String> {
     let processes = AbsPath::new("/proc").ok()?;
     let names = system.list(&processes).ok()??;
     let mut numbers = names
@@ -161,7 +161,7 @@ mod tests {
     fn process_matches_on_any_of_its_uids() {
         let status = "Name:\tsleep\nUid:\t0\t4000\t0\t0\n";
         let system = FakeSystem::new().with_file(&AbsPath::new("/proc/7/status").unwrap(), status);
-        assert_eq!(find_process(4000, &system).as_deref(), Some("sleep (7)"));
-        assert_eq!(find_process(4001, &system), None);
+        assert_eq!(describe_process_of_user(4000, &system).as_deref(), Some("sleep (7)"));
+        assert_eq!(describe_process_of_user(4001, &system), None);
     }
 }

@@ -1,7 +1,7 @@
 //! Restricts a run to the changes in a saved plan.
 
+use super::diff_text::change_text;
 use super::types::{Because, Plan, Planned, PlannedRefresh, PlannedResource};
-use super::unified::change_text;
 use crate::model::{Catalog, Entry, PackageChange, RefreshAction, Shown, ValueReader};
 use crate::words::{ResourceId, check_package_version, check_rpm_version};
 use serde::{Deserialize, Serialize};
@@ -102,7 +102,7 @@ impl Plan {
     /// changes depend on, and all secrets that this host observes. Such a secret may be sent to a new host, which has
     /// no key for computing digests yet. So only this host can detect that the secret has changed.
     pub(crate) fn pinned_value_digests(&self, catalog: &Catalog) -> HashMap<&ResourceId, &str> {
-        let relevant = relevant_resources(self, catalog);
+        let relevant = affected_resources_with_dependencies(self, catalog);
         let is_secret = |id: &ResourceId| {
             catalog
                 .get::<ValueReader>(&id.key)
@@ -152,7 +152,7 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
         .iter()
         .map(|resource| (&resource.id, resource))
         .collect();
-    let read = relevant_resources(earlier, catalog);
+    let read = affected_resources_with_dependencies(earlier, catalog);
     let values = earlier.pinned_value_digests(catalog);
     let mut differences = Vec::new();
     for resource in &now.resources {
@@ -179,21 +179,21 @@ pub fn beyond(earlier: &Plan, now: &Plan, catalog: &Catalog) -> Vec<Difference> 
         if read.contains(&resource.id) && !is_within {
             differences.push(Difference {
                 id: resource.id.clone(),
-                planned: describe(planned),
-                now: describe(&resource.planned),
+                planned: describe_planned_result(planned),
+                now: describe_planned_result(&resource.planned),
             });
         } else if values.contains_key(&resource.id) && resource.seal.is_some() && resource.seal != known.seal {
             differences.push(Difference {
                 id: resource.id.clone(),
-                planned: describe(planned),
+                planned: describe_planned_result(planned),
                 now: vec!["the observed value differs from the plan".to_owned()],
             });
         } else if read.contains(&resource.id) && is_broken {
-            let mut now = describe(&resource.planned);
+            let mut now = describe_planned_result(&resource.planned);
             now.push("the current or the new secret differs from the plan".to_owned());
             differences.push(Difference {
                 id: resource.id.clone(),
-                planned: describe(planned),
+                planned: describe_planned_result(planned),
                 now,
             });
         }
@@ -249,7 +249,7 @@ fn undeclared_package_differences(earlier: &Plan, now: &Plan) -> Vec<Difference>
 }
 
 /// Returns all resources that the plan changes or refreshes, with their dependencies.
-fn relevant_resources(plan: &Plan, catalog: &Catalog) -> BTreeSet<ResourceId> {
+fn affected_resources_with_dependencies(plan: &Plan, catalog: &Catalog) -> BTreeSet<ResourceId> {
     let mut read = plan.changing_resources();
     read.extend(plan.refreshes.iter().map(|refresh| refresh.target.clone()));
     // Iterate backwards to find transitive dependencies in one pass: each entry comes after its dependencies.
@@ -261,7 +261,7 @@ fn relevant_resources(plan: &Plan, catalog: &Catalog) -> BTreeSet<ResourceId> {
     read
 }
 
-fn describe(planned: &Planned) -> Vec<String> {
+fn describe_planned_result(planned: &Planned) -> Vec<String> {
     match planned {
         Planned::NoChange => vec!["no change".to_owned()],
         Planned::WouldChange(diff) => change_text(diff).lines,

@@ -28,7 +28,7 @@ impl<'c> EditedFiles<'c> {
     /// Records the content that a file would have after `entry` is applied. Does nothing unless `entry` is an edit, or
     /// a `file` resource that sets only the initial content of a new file.
     pub(super) fn record(&mut self, entry: &'c Entry, planned: &Planned, system: &dyn ReadSystem) {
-        let Some((path, content)) = self.content_after(entry, planned, system) else {
+        let Some((path, content)) = self.content_after_entry(entry, planned, system) else {
             return;
         };
         if let Ok(path) = system.resolve(path)
@@ -38,7 +38,7 @@ impl<'c> EditedFiles<'c> {
         }
     }
 
-    fn content_after(
+    fn content_after_entry(
         &self,
         entry: &'c Entry,
         planned: &Planned,

@@ -30,7 +30,7 @@ impl<'s> PlannedLinksView<'s> {
                 let Ok(location) = linked.translate_path(&path) else {
                     continue;
                 };
-                if !linked.has_target(&location, &target) {
+                if !linked.is_link_to(&location, &target) {
                     linked.links.insert(location, target);
                 }
             }
@@ -39,7 +39,7 @@ impl<'s> PlannedLinksView<'s> {
     }
 
     /// Returns this view, or the underlying system if all declared links are in place already.
-    pub(crate) fn system(&self) -> &dyn ReadSystem {
+    pub(crate) fn effective_system(&self) -> &dyn ReadSystem {
         if self.all_links_are_in_place() {
             self.system
         } else {
@@ -52,7 +52,7 @@ impl<'s> PlannedLinksView<'s> {
         self.links.is_empty()
     }
 
-    fn has_target(&self, location: &AbsPath, target: &AbsPath) -> bool {
+    fn is_link_to(&self, location: &AbsPath, target: &AbsPath) -> bool {
         let entry = self.system.entry(location).ok().flatten().map(|entry| entry.kind);
         let Some(PathKind::Symlink(target_text)) = entry else {
             return false;
@@ -68,7 +68,7 @@ impl<'s> PlannedLinksView<'s> {
     fn resolve_all_links(&self, path: &AbsPath) -> Result<AbsPath> {
         let mut path = path.clone();
         for _ in 0..MAX_NESTED_LINKS {
-            let Some(moved) = self.follow_first_link(&path)? else {
+            let Some(moved) = self.follow_first_planned_link(&path)? else {
                 return self.system.resolve(&path);
             };
             path = moved;
@@ -81,7 +81,7 @@ impl<'s> PlannedLinksView<'s> {
     }
 
     /// Replaces the first planned link in the path by its target. Returns `None` if the path contains none.
-    fn follow_first_link(&self, path: &AbsPath) -> Result<Option<AbsPath>> {
+    fn follow_first_planned_link(&self, path: &AbsPath) -> Result<Option<AbsPath>> {
         let mut prefixes: Vec<AbsPath> = path.ancestors().collect();
         prefixes.reverse();
         prefixes.push(path.clone());
@@ -89,17 +89,17 @@ impl<'s> PlannedLinksView<'s> {
             let Some(parent) = prefix.parent() else { continue };
             // The loop goes from the shortest prefix to the longest, and returns at the first planned link. So `parent`
             // contains no planned link, and the real system can resolve it.
-            let location = join(&self.system.resolve(&parent)?, prefix.file_name(), path)?;
+            let location = join_for_resolving(&self.system.resolve(&parent)?, prefix.file_name(), path)?;
             if let Some(target) = self.links.get(&location) {
                 let rest = path.as_str().get(prefix.as_str().len()..).unwrap_or_default();
-                return join(target, rest, path).map(Some);
+                return join_for_resolving(target, rest, path).map(Some);
             }
         }
         Ok(None)
     }
 }
 
-fn join(directory: &AbsPath, name: &str, path: &AbsPath) -> Result<AbsPath> {
+fn join_for_resolving(directory: &AbsPath, name: &str, path: &AbsPath) -> Result<AbsPath> {
     directory.join(name).map_err(|error| SystemError::Path {
         action: "resolve".into(),
         path: path.clone(),
@@ -116,12 +116,12 @@ impl Layer for PlannedLinksView<'_> {
     /// must see the link as it is now, to compare it with its declaration.
     fn translate_path(&self, path: &AbsPath) -> Result<AbsPath> {
         match path.parent() {
-            Some(parent) => join(&self.resolve_all_links(&parent)?, path.file_name(), path),
+            Some(parent) => join_for_resolving(&self.resolve_all_links(&parent)?, path.file_name(), path),
             None => Ok(path.clone()),
         }
     }
 
-    fn resolve_link(&self, path: &AbsPath) -> Result<AbsPath> {
+    fn resolve_links_in_path(&self, path: &AbsPath) -> Result<AbsPath> {
         self.resolve_all_links(path)
     }
 

@@ -1,6 +1,6 @@
 //! Predicts which versions a package transaction installs, and which undeclared packages it changes.
 
-use super::call_kind::call_kind;
+use super::call_kind::call_kind_catching_panics;
 use super::types::PlannedTransaction;
 use crate::kinds::Package;
 use crate::model::{Catalog, Check, Diff, Edge, Entry, PackageChange, PackageRequest, ReadSystem, SystemError, Work};
@@ -23,7 +23,7 @@ pub(super) enum PackagePrediction<'c> {
 
 /// Predicted results of all package transactions in a plan.
 #[derive(Default)]
-pub(super) struct Forecast<'c> {
+pub(super) struct TransactionForecast<'c> {
     foreseen: HashMap<&'c ResourceId, PackagePrediction<'c>>,
     members: HashSet<&'c ResourceId>,
     pub(super) transactions: Vec<PlannedTransaction>,
@@ -37,7 +37,7 @@ struct TransactionPackages<'c> {
     remove: Vec<(&'c ResourceId, String)>,
 }
 
-impl<'c> Forecast<'c> {
+impl<'c> TransactionForecast<'c> {
     /// Predicts all transactions. Queries the package manager once per transaction, and not at all if no package would
     /// change.
     pub(super) fn predict(catalog: &'c Catalog, system: &dyn ReadSystem, left_out: &HashSet<ResourceId>) -> Self {
@@ -159,7 +159,7 @@ fn may_be_package(entry: &Entry) -> bool {
 /// Returns the change that a package needs, if any. Ignores a failed check, which is reported elsewhere.
 fn find_needed_change(entry: &Entry, system: &dyn ReadSystem) -> Option<Work> {
     let behavior = entry.resource.behavior();
-    match call_kind("check", || behavior.check(system)) {
+    match call_kind_catching_panics("check", || behavior.check(system)) {
         Ok(Check::Change(diff)) => Some(behavior.work(&diff)),
         _ => None,
     }

@@ -1,7 +1,7 @@
 //! Detects whether one resource creates something that another needs. For example, a package creates the directory for
 //! a configuration file.
 
-use crate::model::{Diff, Effect, Effects, ReadSystem, Shown, UnitText, unit_template};
+use crate::model::{Diff, Effect, Effects, ReadSystem, Shown, UnitSettings, unit_template};
 use crate::words::AbsPath;
 
 /// Returns whether an earlier resource (`first`) provides something that a later resource (`then`) reads or writes.
@@ -43,7 +43,7 @@ pub(super) fn defines_unit(effect: &Effect, name: &str) -> bool {
 /// manages. That section determines how the unit is enabled. `diff` is the change of `first`.
 pub(super) fn changes_install_section(first: &Effects, diff: &Diff, then: &Effects) -> bool {
     let section = |shown: &Shown| match shown {
-        Shown::Text(text) => UnitText::parse(text).into_section("Install"),
+        Shown::Text(text) => UnitSettings::parse(text).into_section("Install"),
         _ => Vec::new(),
     };
     let has_unit = then.writes.iter().any(|effect| matches!(effect, Effect::Unit(_)));

@@ -1,6 +1,6 @@
 //! Predicts which restarts, reloads and reruns a run will perform.
 
-use super::call_kind::call_kind;
+use super::call_kind::call_kind_catching_panics;
 use super::types::{Certainty, Planned, PlannedRefresh};
 use crate::model::{AfterFailure, Diff, Entry, OwedRefresh, ReadSystem, RefreshAction, Timing};
 use crate::words::ResourceId;
@@ -117,7 +117,11 @@ impl<'c> Predictions<'c> {
 
     /// Returns the strongest refresh that the entry is certain to get, either because a watched resource will change or
     /// because the refresh is already pending.
-    pub(super) fn certain_refresh(&self, entry: &Entry, owed: Option<&OwedRefresh>) -> Option<RefreshAction> {
+    pub(super) fn strongest_guaranteed_refresh(
+        &self,
+        entry: &Entry,
+        owed: Option<&OwedRefresh>,
+    ) -> Option<RefreshAction> {
         let requested = entry
             .refresh_on
             .iter()
@@ -188,7 +192,7 @@ impl<'c> Predictions<'c> {
             if is_open && certainty != Certainty::Pending {
                 certainty = Certainty::IfNeeded;
             }
-            match call_kind("check", || {
+            match call_kind_catching_panics("check", || {
                 Ok(system.and_then(|system| behavior.has_refresh(system, own, action)))
             }) {
                 Ok(Some(true)) => {}

@@ -6,7 +6,11 @@ use crate::words::{HumanDuration, ResourceId};
 
 /// Plans a wait step, or a command that runs on every `apply` without counting as a change. `changing` is a dependency
 /// of `entry` that the run may change. Returns `None` if the entry must be planned like an ordinary resource.
-pub(super) fn plan_step(entry: &Entry, checked: &Result<Check>, changing: Option<&ResourceId>) -> Option<Planned> {
+pub(super) fn plan_wait_or_recurring_command(
+    entry: &Entry,
+    checked: &Result<Check>,
+    changing: Option<&ResourceId>,
+) -> Option<Planned> {
     let because = match (entry.resource.behavior().step()?, checked, changing) {
         (Step::EveryApply { is_change: false }, ..) => return Some(Planned::NoChange),
         (Step::Wait { .. }, Ok(_), Some(first)) => Because::Upstream(first.clone()),

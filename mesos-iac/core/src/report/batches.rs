@@ -9,7 +9,7 @@ use crate::words::{HostName, fold_names, visible};
 use std::io::{self, Write};
 
 /// Adds the host of an [`Event::TurnPlanned`] to its batch. Ignores other events.
-pub(crate) fn record_batch(batches: &mut Vec<PlannedBatch>, event: &FleetEvent) {
+pub(crate) fn record_planned_turn(batches: &mut Vec<PlannedBatch>, event: &FleetEvent) {
     if let FleetEvent::Host {
         host,
         event: Event::TurnPlanned(turn),

@@ -42,7 +42,7 @@ impl Declared {
                         outcome: Outcome::Failed(message),
                         ..
                     },
-            } => self.add_locations(host, id, message),
+            } => self.append_declaration_locations(host, id, message),
             FleetEvent::HostFinished {
                 host,
                 result: HostResult::Planned(plan),
@@ -50,7 +50,7 @@ impl Declared {
             } => {
                 for resource in &mut plan.resources {
                     if let Planned::Failed(message) = &mut resource.planned {
-                        self.add_locations(host, &resource.id, message);
+                        self.append_declaration_locations(host, &resource.id, message);
                     }
                 }
             }
@@ -59,7 +59,7 @@ impl Declared {
         event
     }
 
-    fn add_locations(&self, host: &HostName, of: &ResourceId, message: &mut String) {
+    fn append_declaration_locations(&self, host: &HostName, of: &ResourceId, message: &mut String) {
         let Some(locations) = self.0.get(host) else { return };
         let others = locations.iter().filter(|(id, _)| *id != of && mentions(message, id));
         let others: Vec<&str> = others.map(|(_, location)| location.as_str()).collect();

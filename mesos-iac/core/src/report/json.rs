@@ -68,7 +68,9 @@ impl<W: Write> Reporter for JsonReporter<W> {
                 host,
                 event: Event::TurnConfirmed { is_complete },
             } => json!({ "type": "turn_confirmed", "host": host, "is_complete": is_complete }),
-            FleetEvent::Host { host, event } => json!({ "type": "event", "host": host, "event": event_object(event) }),
+            FleetEvent::Host { host, event } => {
+                json!({ "type": "event", "host": host, "event": event_to_json_object(event) })
+            }
             FleetEvent::HostFinished { host, result, traffic } => {
                 let sent = json!({ "agent_bytes": traffic.program, "message_bytes": traffic.messages });
                 match result {
@@ -159,7 +161,7 @@ impl<W: Write> Reporter for JsonReporter<W> {
 
 /// Serializes an event as a JSON object with one field, named after the event. serde writes an event without data as
 /// the string `"name"`, so this function converts that to `{"name": {}}`.
-fn event_object(event: &Event) -> Value {
+fn event_to_json_object(event: &Event) -> Value {
     match json!(event) {
         Value::String(name) => json!({ name: {} }),
         object => object,

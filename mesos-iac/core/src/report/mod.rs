@@ -2,20 +2,20 @@
 
 mod batches;
 mod declared;
-mod fold;
 mod graph;
 mod json;
 mod live;
 mod markdown;
+mod merge_lines;
 mod overview;
 mod paint;
 mod plan;
 mod run;
 mod state;
 mod tally;
-mod undone;
+mod unfinished;
 
-pub(crate) use batches::record_batch;
+pub(crate) use batches::record_planned_turn;
 pub use declared::Declared;
 pub use graph::{dot, mermaid};
 pub use json::JsonReporter;

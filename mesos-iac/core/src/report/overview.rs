@@ -1,9 +1,9 @@
 //! Collects and prints the parts of a report that concern the whole run rather than one host.
 
-use super::batches::{record_batch, write_batch_tables, write_batches};
+use super::batches::{record_planned_turn, write_batch_tables, write_batches};
 use super::markdown::format_as_code;
 use super::paint::Paint;
-use super::undone::UnfinishedWork;
+use super::unfinished::UnfinishedWork;
 use crate::fleet::FleetEvent;
 use crate::plan::PlannedBatch;
 use crate::words::visible;
@@ -36,7 +36,7 @@ impl Overview {
     }
 
     pub(super) fn record(&mut self, event: &FleetEvent) {
-        record_batch(&mut self.batches, event);
+        record_planned_turn(&mut self.batches, event);
         self.undone.record(event);
     }
 

@@ -1,8 +1,8 @@
-use super::fold::{Line, LineFolder};
 use super::live::{LiveLines, print_above_live_lines};
+use super::merge_lines::{Line, LineMerger};
 use super::paint::Paint;
 use super::plan::write_plans;
-use super::state::{View, write_orphans, write_pending, write_status};
+use super::state::{View, write_orphans, write_pending_refreshes, write_status};
 use super::{Overview, Reporter, Tally};
 use crate::converge::{Event, OrphanOutcome, Outcome, RefreshOutcome, TurnOutcome, TurnResult, Wait, WaitReason};
 use crate::fleet::{FleetEvent, HostResult};
@@ -37,7 +37,7 @@ pub struct RunReporter<W> {
     started: Instant,
     has_turns: bool,
     /// Lines held back so that identical lines of several hosts can be merged. `None` if each line is printed at once.
-    fold: Option<LineFolder>,
+    fold: Option<LineMerger>,
 }
 
 /// Maximum width of the column with host names, in characters.
@@ -100,7 +100,7 @@ impl<W: Write> RunReporter<W> {
             view: View::Changes,
             started: Instant::now(),
             has_turns: false,
-            fold: (!verbose && hosts.len() > 1).then(LineFolder::default),
+            fold: (!verbose && hosts.len() > 1).then(LineMerger::default),
         }
     }
 
@@ -143,7 +143,7 @@ impl<W: Write> RunReporter<W> {
 
     /// Prints the queued lines, each with the hosts that reported it.
     fn flush_queued_lines(&mut self) -> io::Result<()> {
-        let mut lines = self.fold.as_mut().map(LineFolder::take).unwrap_or_default();
+        let mut lines = self.fold.as_mut().map(LineMerger::take).unwrap_or_default();
         for line in &mut lines {
             let position = |host: &HostName| self.order.iter().position(|other| other == host);
             line.hosts.sort_by_cached_key(position);
@@ -474,7 +474,7 @@ impl<W: Write> Reporter for RunReporter<W> {
         if let Some(live) = &self.live {
             live.record(event);
         }
-        if self.fold.as_ref().is_some_and(LineFolder::is_due) {
+        if self.fold.as_ref().is_some_and(LineMerger::is_due) {
             self.flush_queued_lines()?;
         }
         let paint = self.paint;
@@ -529,7 +529,7 @@ impl<W: Write> Reporter for RunReporter<W> {
         match self.view {
             View::Changes => write_plans(&mut self.out, self.paint, &plans, self.verbose)?,
             View::Status => write_status(&mut self.out, self.paint, &plans)?,
-            View::Pending => write_pending(&mut self.out, self.paint, &plans)?,
+            View::Pending => write_pending_refreshes(&mut self.out, self.paint, &plans)?,
             View::Orphans => write_orphans(&mut self.out, self.paint, &plans)?,
         }
         self.overview.write_text(&mut self.out, self.paint)?;

@@ -67,7 +67,7 @@ fn pending_refreshes(plan: &Plan) -> impl Iterator<Item = &PlannedRefresh> {
 }
 
 /// Writes the pending restarts and reloads.
-pub(super) fn write_pending(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
+pub(super) fn write_pending_refreshes(out: &mut dyn Write, paint: Paint, plans: &[(HostName, Plan)]) -> io::Result<()> {
     if !plans.is_empty() && plans.iter().all(|(_, plan)| pending_refreshes(plan).next().is_none()) {
         return writeln!(out, "no pending restarts or reloads");
     }

@@ -8,15 +8,15 @@ const KEY_FILE: &str = "key";
 /// A random key for computing digests of secrets. The key never leaves the host, so someone who sees a digest cannot
 /// test guesses of the secret against it.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct HostKey(Vec<u8>);
+pub(crate) struct HostDigestKey(Vec<u8>);
 
-impl fmt::Debug for HostKey {
+impl fmt::Debug for HostDigestKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("HostKey(secret)")
     }
 }
 
-impl HostKey {
+impl HostDigestKey {
     /// Reads the key from the state directory. Returns `None` if no run has used the host yet.
     ///
     /// # Errors
@@ -50,11 +50,11 @@ mod tests {
     #[test]
     fn creates_a_different_key_for_each_host() {
         let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        assert!(HostKey::read(one.path()).unwrap().is_none());
+        assert!(HostDigestKey::read(one.path()).unwrap().is_none());
         for directory in [&one, &other, &one] {
-            HostKey::create_if_missing(directory.path()).unwrap();
+            HostDigestKey::create_if_missing(directory.path()).unwrap();
         }
-        let key = |directory: &tempfile::TempDir| HostKey::read(directory.path()).unwrap().unwrap();
+        let key = |directory: &tempfile::TempDir| HostDigestKey::read(directory.path()).unwrap().unwrap();
         assert_eq!(key(&one).bytes().len(), 32);
         assert!(key(&one) == key(&one) && key(&one) != key(&other));
     }

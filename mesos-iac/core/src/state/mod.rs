@@ -18,7 +18,7 @@ mod turns;
 mod undo;
 
 pub use error::{Mismatch, StateError};
-pub(crate) use key::HostKey;
+pub(crate) use key::HostDigestKey;
 pub use lock::{Hold, Holder};
 pub use owner::{HostIdentity, Takeover};
 pub use reports::{KeptReport, Reports};

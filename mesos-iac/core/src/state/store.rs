@@ -1,10 +1,10 @@
 use super::disk::{self, io_error};
 use super::error::StateError;
 use super::journal::Journal;
-use super::key::HostKey;
+use super::key::HostDigestKey;
 use super::ledger::{LedgerFile, read_ledger};
 use super::lock::{LOCK_FILE, Lock};
-use super::owner::{self, HostIdentity, StateDecision, Takeover};
+use super::owner::{self, HostIdentity, StoredStateAction, Takeover};
 use super::turns::UnfinishedRoles;
 use super::undo::{Armed, UndoLog};
 use crate::model::{Ledger, LedgerRecord};
@@ -23,8 +23,8 @@ pub struct Store {
     ledger: Ledger,
     /// The ledger as it was last written to disk.
     written: Ledger,
-    disk: Option<OpenStateDirectory>,
-    key: Option<HostKey>,
+    disk: Option<LockedStateDirectory>,
+    key: Option<HostDigestKey>,
     /// Set if the files on disk are intact, or were repaired after damage.
     is_intact: bool,
     broke_off: bool,
@@ -33,7 +33,7 @@ pub struct Store {
 }
 
 #[derive(Debug)]
-struct OpenStateDirectory {
+struct LockedStateDirectory {
     directory: PathBuf,
     lock: Lock,
     journal: Journal,
@@ -86,7 +86,7 @@ impl Store {
         restrict_access(directory)?;
         let lock = Lock::take(&directory.join(LOCK_FILE), who)?;
         let identity_file = directory.join("identity.json");
-        let decision = owner::compare_identity(&identity_file, identity, takeover)?;
+        let decision = owner::decide_stored_state_action(&identity_file, identity, takeover)?;
         let undo = UndoLog::of(directory);
         let unconfirmed = undo.armed()?;
         if let Some(armed) = &unconfirmed
@@ -107,7 +107,7 @@ impl Store {
             is_intact: ledger.damage.is_none(),
             written,
             ledger,
-            disk: Some(OpenStateDirectory {
+            disk: Some(LockedStateDirectory {
                 directory: directory.to_owned(),
                 lock,
                 journal,
@@ -116,7 +116,7 @@ impl Store {
             unconfirmed,
             unfinished_roles: UnfinishedRoles::read(directory),
         };
-        if decision == StateDecision::Discard {
+        if decision == StoredStateAction::Discard {
             store.ledger = Ledger {
                 generation: store.ledger.generation,
                 ..Ledger::default()
@@ -126,11 +126,11 @@ impl Store {
         }
         // Write the host's new identity only after the old state was discarded above. In the opposite order, a crash
         // between the two steps would make the next run accept the old state as belonging to this host.
-        if decision != StateDecision::Current {
+        if decision != StoredStateAction::Current {
             owner::write_identity(&identity_file, identity)?;
         }
-        HostKey::create_if_missing(directory)?;
-        store.key = HostKey::read(directory)?;
+        HostDigestKey::create_if_missing(directory)?;
+        store.key = HostDigestKey::read(directory)?;
         Ok(store)
     }
 
@@ -139,9 +139,9 @@ impl Store {
     /// # Errors
     /// The same as for [`Store::open`], except that a locked host is not an error.
     pub fn look(directory: &Path, identity: &HostIdentity, takeover: &Takeover) -> Result<Ledger, StateError> {
-        match owner::compare_identity(&directory.join("identity.json"), identity, takeover)? {
-            StateDecision::Discard => Ok(Ledger::default()),
-            StateDecision::Current | StateDecision::Claim => Ok(LoadedState::read(directory)?.ledger),
+        match owner::decide_stored_state_action(&directory.join("identity.json"), identity, takeover)? {
+            StoredStateAction::Discard => Ok(Ledger::default()),
+            StoredStateAction::Current | StoredStateAction::Claim => Ok(LoadedState::read(directory)?.ledger),
         }
     }
 
@@ -166,7 +166,7 @@ impl Store {
 
     /// Returns the key for digests of secrets. The key is empty for an in-memory host.
     pub(crate) fn key(&self) -> &[u8] {
-        self.key.as_ref().map(HostKey::bytes).unwrap_or_default()
+        self.key.as_ref().map(HostDigestKey::bytes).unwrap_or_default()
     }
 
     /// Returns whether the last run was interrupted, for example by a kill or a power failure.
@@ -378,7 +378,7 @@ mod tests {
         }
     }
 
-    fn open(directory: &Path) -> Result<Store, StateError> {
+    fn open_store(directory: &Path) -> Result<Store, StateError> {
         Store::open(
             directory,
             &identity("lab", "zk-1", "m1"),
@@ -408,11 +408,11 @@ mod tests {
     #[test]
     fn keeps_pending_refreshes_of_interrupted_runs() {
         let directory = tempfile::tempdir().unwrap();
-        open(directory.path())
+        open_store(directory.path())
             .unwrap()
             .promise(vec![pending_refresh()])
             .unwrap();
-        let mut store = open(directory.path()).unwrap();
+        let mut store = open_store(directory.path()).unwrap();
         assert_eq!(
             store.ledger().owed.keys().collect::<Vec<_>>(),
             [&id("service[zookeeper]")]
@@ -420,11 +420,11 @@ mod tests {
         let target = id("service[zookeeper]");
         store.tell(vec![LedgerRecord::Cleared { target }]).unwrap();
         drop(store);
-        let mut store = open(directory.path()).unwrap();
+        let mut store = open_store(directory.path()).unwrap();
         assert!(store.ledger().owed.is_empty());
         store.finish(Some("catalog".to_owned())).unwrap();
         drop(store);
-        let store = open(directory.path()).unwrap();
+        let store = open_store(directory.path()).unwrap();
         assert_eq!(
             (store.ledger().generation, store.ledger().catalog.as_deref()),
             (1, Some("catalog"))
@@ -441,7 +441,7 @@ mod tests {
             place: 0,
         };
         for generation in [1, 1] {
-            let mut store = open(directory.path()).unwrap();
+            let mut store = open_store(directory.path()).unwrap();
             store.settle(&settled);
             store.finish(Some("catalog".to_owned())).unwrap();
             assert_eq!(store.ledger().generation, generation);
@@ -451,7 +451,7 @@ mod tests {
     #[test]
     fn rejects_foreign_state_unless_allowed() {
         let directory = tempfile::tempdir().unwrap();
-        let mut store = open(directory.path()).unwrap();
+        let mut store = open_store(directory.path()).unwrap();
         store.promise(vec![pending_refresh()]).unwrap();
         drop(store);
         let renamed = Takeover {
@@ -499,7 +499,7 @@ mod tests {
         let place = tempfile::tempdir().unwrap();
         let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
         let state = place.path().join("var/lib/mesos-iac");
-        let mut store = open(&state).unwrap();
+        let mut store = open_store(&state).unwrap();
         store.promise(vec![pending_refresh()]).unwrap();
         store.finish(None).unwrap();
         drop(store);
@@ -508,7 +508,7 @@ mod tests {
             assert_eq!(mode(&state.join(name)), 0o600, "{name}");
         }
         std::fs::set_permissions(&state, std::fs::Permissions::from_mode(0o755)).unwrap();
-        open(&state).unwrap();
+        open_store(&state).unwrap();
         assert_eq!(mode(&state), 0o700);
     }
 
@@ -518,7 +518,7 @@ mod tests {
         let path = directory.path().join(LEDGER_FILE);
         let text = r#"{"format":99,"whatever":true}"#;
         std::fs::write(&path, text).unwrap();
-        assert!(matches!(open(directory.path()), Err(StateError::Newer { .. })));
+        assert!(matches!(open_store(directory.path()), Err(StateError::Newer { .. })));
         assert_eq!(std::fs::read_to_string(&path).unwrap(), text);
     }
 
@@ -534,7 +534,7 @@ mod tests {
             !path.with_file_name("ledger.json.damaged").exists(),
             "reading changes nothing"
         );
-        let mut store = open(directory.path()).unwrap();
+        let mut store = open_store(directory.path()).unwrap();
         let ledger = store.ledger();
         assert_eq!(*ledger, looked);
         assert_eq!((ledger.generation, ledger.catalog.as_deref()), (7, Some("c")));
@@ -557,11 +557,11 @@ mod tests {
         assert!(!ledger.damage.may_owe_more);
         // The damage is reported until a run finishes and repairs the file.
         drop(store);
-        store = open(directory.path()).unwrap();
+        store = open_store(directory.path()).unwrap();
         assert!(!store.ledger().damage.is_none());
         store.finish(None).unwrap();
         drop(store);
-        let store = open(directory.path()).unwrap();
+        let store = open_store(directory.path()).unwrap();
         assert!(store.ledger().damage.is_none());
         assert_eq!((store.ledger().generation, store.ledger().owed.len()), (8, 2));
         let aside = std::fs::read_to_string(path.with_file_name("ledger.json.damaged")).unwrap();
@@ -572,7 +572,7 @@ mod tests {
     fn each_unreadable_ledger_is_backed_up() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(LEDGER_FILE);
-        let mut store = open(directory.path()).unwrap();
+        let mut store = open_store(directory.path()).unwrap();
         store.finish(Some("c".to_owned())).unwrap();
         store.promise(vec![pending_refresh()]).unwrap();
         drop(store);
@@ -581,7 +581,7 @@ mod tests {
             .enumerate()
         {
             std::fs::write(&path, text).unwrap();
-            let mut store = open(directory.path()).unwrap();
+            let mut store = open_store(directory.path()).unwrap();
             let damage = &store.ledger().damage;
             assert!(damage.may_owe_more, "{text}: {damage:?}");
             // In the first iteration, the journal still contains the pending refresh, so the refresh survives the
@@ -607,7 +607,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let text = r#"{"format":1,"generation":7,"catalog":"c","owned":[[{"kind":"core.file","key":"/a"},{"ownership":"Created","desired":"d","place":0,"inverse":null}]],"owed":[[{"kind":"core.service","key":"zookeeper"},{"action":"Restart","timing":"Delayed","after_failure":"HoldIfNeeded","because":[{"id":{"kind":"core.file","key":"/a"},"before":null}],"boot":"b"}]]}"#;
         std::fs::write(directory.path().join("ledger.json"), text).unwrap();
-        let store = open(directory.path()).unwrap();
+        let store = open_store(directory.path()).unwrap();
         let ledger = store.ledger();
         assert_eq!((ledger.generation, ledger.owned.len(), ledger.owed.len()), (7, 1, 1));
     }

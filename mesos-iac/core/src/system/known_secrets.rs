@@ -21,7 +21,7 @@ impl KnownSecrets {
     }
 
     /// Adds a secret.
-    pub(super) fn with(self, source: SecretSource, value: SecretText) -> Self {
+    pub(super) fn with_secret(self, source: SecretSource, value: SecretText) -> Self {
         self.insert(source, value);
         self
     }
@@ -65,9 +65,9 @@ mod tests {
     fn redacts_secrets_that_were_added_later() {
         let one = |name: &str| SecretSource::Environment(name.into());
         let value = |value: &str| SecretText::new(value.into());
-        let secrets = KnownSecrets::default().with(one("A"), value("hunter2"));
+        let secrets = KnownSecrets::default().with_secret(one("A"), value("hunter2"));
         assert_eq!(secrets.redacted("hunter2 secret3".into()), "«env:A» secret3");
-        let secrets = secrets.with(one("B"), value("secret3"));
+        let secrets = secrets.with_secret(one("B"), value("secret3"));
         assert_eq!(secrets.redacted("hunter2 secret3".into()), "«env:A» «env:B»");
     }
 }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const MACHINE_FORMAT: u32 = 1;
 
 /// Placeholder that is recorded as the version if a package is requested without a version.
-const ANY_VERSION: &str = "the repository's candidate";
+const UNSPECIFIED_VERSION: &str = "the repository's candidate";
 
 /// A model of the packages, units, users, groups and file attributes of a machine.
 ///
@@ -73,9 +73,12 @@ impl Default for Machine {
 }
 
 impl Machine {
-    pub(super) fn install(&mut self, packages: &[PackageRequest]) {
+    pub(super) fn install_packages(&mut self, packages: &[PackageRequest]) {
         for package in packages {
-            let version = package.version.clone().unwrap_or_else(|| ANY_VERSION.to_owned());
+            let version = package
+                .version
+                .clone()
+                .unwrap_or_else(|| UNSPECIFIED_VERSION.to_owned());
             self.packages.insert(package.name.clone(), version);
         }
     }
@@ -95,7 +98,7 @@ impl Machine {
     }
 
     /// Returns the state of a unit. A unit without a recorded state is reported as existing, disabled and stopped.
-    pub(super) fn unit(&self, name: &str) -> UnitState {
+    pub(super) fn unit_state(&self, name: &str) -> UnitState {
         self.units.get(name).cloned().unwrap_or_else(|| UnitState {
             exists: true,
             file_state: "disabled".into(),
@@ -105,7 +108,7 @@ impl Machine {
     }
 
     pub(super) fn apply_unit_action(&mut self, name: &str, action: UnitAction) -> Result<(), SystemError> {
-        let mut state = self.unit(name);
+        let mut state = self.unit_state(name);
         if state.file_state == "masked"
             && matches!(
                 action,

@@ -252,7 +252,7 @@ fn create_host(compiled: &Compiled, host: &CompiledHost) -> FakeHost {
         .updates
         .get(host.name())
         .into_iter()
-        .flat_map(HostUpdates::entries);
+        .flat_map(HostUpdates::auxiliary_entries);
     let secrets = entries.flat_map(|entry| entry.secrets().unwrap_or_default());
     fake.system = secrets.fold(fake.system, with_placeholder_secret);
     fake

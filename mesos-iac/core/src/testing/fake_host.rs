@@ -66,7 +66,9 @@ impl FakeHost {
         // the machine image provides them.
         let system = archives
             .filter(|(path, _)| !paths.contains(path))
-            .fold(system, |system, (path, digest)| system.with_artifact(path, digest));
+            .fold(system, |system, (path, digest)| {
+                system.with_digest_only_file(path, digest)
+            });
         let entries = host.catalog.entries.iter();
         let provided = entries.flat_map(|entry| entry.resource.behavior().effects().provides);
         for effect in provided {

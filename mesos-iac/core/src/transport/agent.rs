@@ -17,9 +17,9 @@ use tokio::net::UnixStream;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The message `SSH_AGENTC_REQUEST_IDENTITIES`: its length, then its type (draft-ietf-sshm-ssh-agent, section 3.4).
-const LIST_REQUEST: [u8; 5] = [0, 0, 0, 1, 11];
+const LIST_KEYS_REQUEST: [u8; 5] = [0, 0, 0, 1, 11];
 /// Message type `SSH_AGENT_IDENTITIES_ANSWER`: the reply in which the agent lists its keys.
-const LIST_ANSWER_TYPE: u8 = 12;
+const LIST_KEYS_ANSWER_TYPE: u8 = 12;
 
 /// Returns the number of keys that the agent holds.
 ///
@@ -35,10 +35,10 @@ pub(super) async fn count_keys(socket: &Path) -> Result<u32, String> {
 
 async fn request_key_count(socket: &Path) -> io::Result<u32> {
     let mut agent = UnixStream::connect(socket).await?;
-    agent.write_all(&LIST_REQUEST).await?;
+    agent.write_all(&LIST_KEYS_REQUEST).await?;
     let mut answer = [0; 9];
     agent.read_exact(&mut answer[..5]).await?;
-    if answer[4] != LIST_ANSWER_TYPE {
+    if answer[4] != LIST_KEYS_ANSWER_TYPE {
         return Err(io::Error::other("the agent refuses to list its keys"));
     }
     agent.read_exact(&mut answer[5..]).await?;

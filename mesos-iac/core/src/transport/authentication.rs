@@ -36,7 +36,7 @@ pub(super) async fn authenticate(
     let identities = tokio::task::spawn_blocking(move || identity::read(&paths))
         .await
         .unwrap_or_default();
-    let mut login = Login {
+    let mut login = Authenticator {
         session,
         wire,
         user: target.login(),
@@ -56,14 +56,14 @@ pub(super) async fn authenticate(
     })
 }
 
-struct Login<'a> {
+struct Authenticator<'a> {
     session: &'a AsyncSession<Wire>,
     wire: &'a WireHandle,
     user: &'a str,
     tried: Vec<Attempt>,
 }
 
-impl Login<'_> {
+impl Authenticator<'_> {
     async fn try_all_keys(&mut self, identities: &[Identity], agent_socket: Option<&Path>, keys: LoginKeys) -> bool {
         // `LoginKeys::Named` allows only the keys of the configured key files. The SSH agent is then needed only if one
         // of these files has no usable private key, for example because the key is encrypted.
@@ -136,14 +136,20 @@ impl Login<'_> {
         let session = self.wire.session().ok_or("the session has not started")?;
         let mut agent = session.agent().map_err(error_message)?;
         agent.set_identity_path(socket).map_err(error_message)?;
-        self.wire.run(|| agent.connect()).await.map_err(error_message)?;
-        self.wire.run(|| agent.list_identities()).await.map_err(error_message)?;
+        self.wire
+            .retry_while_blocked(|| agent.connect())
+            .await
+            .map_err(error_message)?;
+        self.wire
+            .retry_while_blocked(|| agent.list_identities())
+            .await
+            .map_err(error_message)?;
         let keys = agent.identities().map_err(error_message)?;
         Ok((agent, keys))
     }
 
     async fn try_agent_key(&mut self, agent: &Agent, key: &PublicKey) -> bool {
-        let outcome = self.wire.run(|| agent.userauth(self.user, key)).await;
+        let outcome = self.wire.retry_while_blocked(|| agent.userauth(self.user, key)).await;
         let description = HostKey::from_blob(key.blob()).map_or_else(String::new, |key| format!(" {key}"));
         let with = format!("SSH agent key{description} {:?}", printable(key.comment()));
         self.check_outcome(with, outcome.map_err(|error| error.message().to_owned()))

@@ -144,7 +144,7 @@ pub enum HostKeyError {
     /// The presented key differs from the keys that the known-hosts files list for the host.
     #[error(
         "cannot verify {host} at {endpoint}: the host key{} differs from the known key{}",
-        type_and_fingerprint(presented_type.as_ref(), presented.as_ref()),
+        type_and_fingerprint_suffix(presented_type.as_ref(), presented.as_ref()),
         known_keys_suffix(expected, place.as_ref())
     )]
     Changed {
@@ -385,7 +385,7 @@ fn key_suffix(key: Option<&HostKey>) -> String {
     key.map_or_else(String::new, |key| format!(" {key}"))
 }
 
-fn type_and_fingerprint(key_type: Option<&String>, fingerprint: Option<&Fingerprint>) -> String {
+fn type_and_fingerprint_suffix(key_type: Option<&String>, fingerprint: Option<&Fingerprint>) -> String {
     let key_type = key_type.map_or_else(String::new, |text| format!(" {text}"));
     let fingerprint = fingerprint.map_or_else(String::new, |print| format!(" {print}"));
     key_type + &fingerprint

@@ -41,13 +41,13 @@ struct JumpHostLogins {
 }
 
 thread_local! {
-    static LOGINS: RefCell<BTreeMap<JumpHostId, Rc<JumpHostLogins>>> = RefCell::default();
+    static LOGINS_BY_JUMP_HOST: RefCell<BTreeMap<JumpHostId, Rc<JumpHostLogins>>> = RefCell::default();
 }
 
 /// Logs in to the last jump host of a route. Returns `None` if the route has no jump host.
-pub(super) async fn log_in(route: &Route) -> Result<Option<Libssh2Session>, TransportError> {
+pub(super) async fn log_in_to_last_jump_host(route: &Route) -> Result<Option<Libssh2Session>, TransportError> {
     let Some(jump) = &route.jump else { return Ok(None) };
-    let logins = LOGINS.with_borrow_mut(|all| {
+    let logins = LOGINS_BY_JUMP_HOST.with_borrow_mut(|all| {
         let entry = all.entry((jump.hops().len(), jump.target.endpoint()));
         Rc::clone(entry.or_insert_with(|| {
             Rc::new(JumpHostLogins {
@@ -94,7 +94,7 @@ pub(super) async fn open_tunnel(jump: &Libssh2Session, target: &Target) -> Resul
         why,
     };
     let channel = match jump
-        .open(ChannelPurpose::Forward(target.address.clone(), target.ssh_port()))
+        .open_channel(ChannelPurpose::Forward(target.address.clone(), target.ssh_port()))
         .await
     {
         Err(TransportError::Exec { why, .. }) => return Err(error(format!("{NOT_FORWARDED_PREFIX}: {why}"))),

@@ -125,7 +125,7 @@ impl KnownHosts {
     /// # Errors
     /// [`KnownHostsError::Unreadable`] if a file exists but cannot be read.
     pub fn read(files: &[PathBuf]) -> Result<Self, KnownHostsError> {
-        let read = |file: &PathBuf| match read_bounded(file) {
+        let read = |file: &PathBuf| match read_with_size_limit(file) {
             Ok(text) => Ok((file.clone(), text)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok((file.clone(), Vec::new())),
             Err(error) => Err(KnownHostsError::Unreadable {
@@ -365,7 +365,7 @@ pub(super) fn entry_name(target: &Target) -> String {
     }
 }
 
-pub(super) fn read_bounded(file: &Path) -> io::Result<Vec<u8>> {
+pub(super) fn read_with_size_limit(file: &Path) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
     File::open(file)?.take(MAX_FILE_SIZE + 1).read_to_end(&mut text)?;
     if text.len() as u64 > MAX_FILE_SIZE {
@@ -391,7 +391,7 @@ mod tests {
 
     /// Simulates `target` presenting a fixed Ed25519 test key, and verifies that key against the known-hosts `text`.
     /// Returns a label for the result, such as "ok" or "revoked".
-    fn verdict(text: impl AsRef<[u8]>, target: &Target) -> &'static str {
+    fn verify_test_key(text: impl AsRef<[u8]>, target: &Target) -> &'static str {
         let presented = key("ssh-ed25519", 1);
         match KnownHosts::from_text(text)
             .lookup(target)
@@ -439,7 +439,11 @@ mod tests {
             ("zk1 K1 comment", "ok"),
             ("zk1\tK1\r", "ok"),
         ] {
-            assert_eq!(verdict(expand_key_placeholders(text), &target), expected, "{text:?}");
+            assert_eq!(
+                verify_test_key(expand_key_placeholders(text), &target),
+                expected,
+                "{text:?}"
+            );
         }
     }
 
@@ -458,7 +462,11 @@ mod tests {
             ("* K1", "ok"),
             ("* K2", "changed"),
         ] {
-            assert_eq!(verdict(expand_key_placeholders(text), &target), expected, "{text:?}");
+            assert_eq!(
+                verify_test_key(expand_key_placeholders(text), &target),
+                expected,
+                "{text:?}"
+            );
         }
     }
 
@@ -474,10 +482,17 @@ mod tests {
             ("@revoked zk1 K2\nzk1 K1", "ok"),
             ("@revoked zk1 K2", "unknown"),
         ] {
-            assert_eq!(verdict(expand_key_placeholders(text), &target), expected, "{text:?}");
+            assert_eq!(
+                verify_test_key(expand_key_placeholders(text), &target),
+                expected,
+                "{text:?}"
+            );
         }
         target.host_keys = vec![key("ssh-ed25519", 1).fingerprint()];
-        assert_eq!(verdict(expand_key_placeholders("@revoked * K1"), &target), "revoked");
+        assert_eq!(
+            verify_test_key(expand_key_placeholders("@revoked * K1"), &target),
+            "revoked"
+        );
     }
 
     #[test]
@@ -485,12 +500,16 @@ mod tests {
         let mut target = target("zk1", "192.0.2.1", 22);
         target.host_keys = vec![key("ssh-ed25519", 9).fingerprint(), key("ssh-ed25519", 1).fingerprint()];
         for text in ["", "zk1 K1", "zk1 K2"] {
-            assert_eq!(verdict(expand_key_placeholders(text), &target), "ok", "{text:?}");
+            assert_eq!(
+                verify_test_key(expand_key_placeholders(text), &target),
+                "ok",
+                "{text:?}"
+            );
         }
         target.host_keys = vec![key("ssh-ed25519", 2).fingerprint()];
         for text in ["", "zk1 K1", "zk1 K2"] {
             assert_eq!(
-                verdict(expand_key_placeholders(text), &target),
+                verify_test_key(expand_key_placeholders(text), &target),
                 "not pinned",
                 "{text:?}"
             );
@@ -509,7 +528,7 @@ mod tests {
         };
         assert_eq!(authority.unwrap().to_string(), "/known_hosts:2");
         assert_eq!(
-            verdict(expand_key_placeholders("@cert-authority * K1\nzk1 K1"), &target),
+            verify_test_key(expand_key_placeholders("@cert-authority * K1\nzk1 K1"), &target),
             "ok"
         );
     }
@@ -544,7 +563,11 @@ mod tests {
             // an error.
             ("@revoked |1|junk K1\nzk1 K1", "unreadable"),
         ] {
-            assert_eq!(verdict(expand_key_placeholders(text), &target), expected, "{text:?}");
+            assert_eq!(
+                verify_test_key(expand_key_placeholders(text), &target),
+                expected,
+                "{text:?}"
+            );
         }
     }
 
@@ -564,10 +587,10 @@ mod tests {
         let mut text = b"\xff\xfe\x00 \xff \xff\n".to_vec();
         text.extend(expand_key_placeholders("zk1 K1 \u{e9}").into_bytes());
         text.extend(b"\n\xc3\x28,zk3 ssh-ed25519 \xff\n");
-        assert_eq!(verdict(text, &target), "ok");
+        assert_eq!(verify_test_key(text, &target), "ok");
         let mut text = expand_key_placeholders("zk1 K1\n").into_bytes();
         text.extend(b"zk1 ssh-ed25519 \xff\xff\n");
-        assert_eq!(verdict(text, &target), "unreadable");
+        assert_eq!(verify_test_key(text, &target), "unreadable");
     }
 
     #[test]
@@ -580,7 +603,7 @@ mod tests {
         }
         text += &expand_key_placeholders("[zk1]:2222 K1");
         let started = std::time::Instant::now();
-        assert_eq!(verdict(text, &target), "ok");
+        assert_eq!(verify_test_key(text, &target), "ok");
         assert!(started.elapsed() < std::time::Duration::from_secs(30));
     }
 

@@ -76,7 +76,7 @@ impl Libssh2Session {
         ensure_ssh_thread()?;
         route.target.validate()?;
         let (target, options) = (&route.target(), &route.options);
-        let jump = jump::log_in(route).await?;
+        let jump = jump::log_in_to_last_jump_host(route).await?;
         with_connect_timeout(target, options, async |stage| {
             let records = HostRecords::read(&route.known_as(), options).await?;
             let dialer = Dialer::new(target, jump).await?;
@@ -99,14 +99,14 @@ impl Libssh2Session {
     /// # Errors
     /// [`TransportError::Exec`] if the server rejects the command, [`TransportError::Lost`] if disconnected.
     pub async fn exec(&self, command: &str) -> Result<Channel, TransportError> {
-        self.open(ChannelPurpose::Command(command.to_owned())).await
+        self.open_channel(ChannelPurpose::Command(command.to_owned())).await
     }
 
-    pub(super) async fn open(&self, purpose: ChannelPurpose) -> Result<Channel, TransportError> {
+    pub(super) async fn open_channel(&self, purpose: ChannelPurpose) -> Result<Channel, TransportError> {
         let (reply, opened) = oneshot::channel();
         // Open the channel in a separate task, which keeps running if the caller drops this future. An interrupted
         // libssh2 operation could leave a packet half sent and block the whole connection.
-        tokio::task::spawn_local(libssh2_channel::run(self, purpose, reply));
+        tokio::task::spawn_local(libssh2_channel::run_channel(self, purpose, reply));
         opened.await.unwrap_or_else(|_| {
             Err(TransportError::Lost {
                 host: self.host.clone(),
@@ -129,13 +129,13 @@ pub(super) async fn fetch_host_key(route: &Route, preferred_types: &[&str]) -> R
     ensure_ssh_thread()?;
     route.target.validate()?;
     let (target, options) = (&route.target(), &route.options);
-    let jump = jump::log_in(route).await?;
+    let jump = jump::log_in_to_last_jump_host(route).await?;
     with_connect_timeout(target, options, async |stage| {
         let dialer = Dialer::new(target, jump).await?;
         let algorithms = host_key_algorithms(preferred_types, &BTreeSet::new());
         let stream = dialer.dial(target, options, stage).await?;
         let (session, wire) = handshake(target, stream, &algorithms, stage).await?;
-        let key = host_key(target, &session);
+        let key = presented_host_key(target, &session);
         drop(session);
         wire.shut_down();
         key
@@ -173,7 +173,7 @@ impl Dialer {
     async fn new(target: &Target, jump: Option<Libssh2Session>) -> Result<Self, TransportError> {
         Ok(match jump {
             Some(session) => Self::Jump(session),
-            None => Self::Direct(resolve(target).await?),
+            None => Self::Direct(resolve_addresses(target).await?),
         })
     }
 
@@ -191,7 +191,7 @@ impl Dialer {
     }
 }
 
-async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, TransportError> {
+async fn resolve_addresses(target: &Target) -> Result<Vec<SocketAddr>, TransportError> {
     let error = |why: String| TransportError::Resolve {
         host: target.host.clone(),
         address: target.address.clone(),
@@ -233,7 +233,7 @@ async fn connect_and_verify_host_key(
             }
             Err(error) => return Err(error),
         };
-        let key = host_key(target, &session)?;
+        let key = presented_host_key(target, &session)?;
         match records.verify(target, &key) {
             Ok(()) => return Ok((session, wire)),
             Err(HostKeyError::NotPinned { .. }) => {
@@ -356,13 +356,13 @@ async fn handshake(
         .await
         .map_err(io)?;
     wait_for_version_line(&stream).await.map_err(error)?;
-    handle.connect(temporary, stream).map_err(io)?;
+    handle.attach_connection(temporary, stream).map_err(io)?;
     stage.set(Stage::Handshake);
     session.handshake().await.map_err(ssh)?;
     Ok((session, handle))
 }
 
-fn host_key(target: &Target, session: &AsyncSession<Wire>) -> Result<HostKey, TransportError> {
+fn presented_host_key(target: &Target, session: &AsyncSession<Wire>) -> Result<HostKey, TransportError> {
     session
         .host_key()
         .and_then(|(blob, _)| HostKey::from_blob(blob))

@@ -39,7 +39,7 @@ pub(super) enum ChannelPurpose {
 
 /// Returns a future that opens a channel, sends the caller's end to `reply`, and transfers data until the channel is
 /// closed.
-pub(super) fn run(
+pub(super) fn run_channel(
     session: &Libssh2Session,
     purpose: ChannelPurpose,
     reply: oneshot::Sender<Result<Channel, TransportError>>,
@@ -178,7 +178,7 @@ impl ChannelDriver {
             );
             let status = match first.and(second) {
                 Ok(()) => self.wait_for_exit_status().await,
-                Err(error) => Err(self.lost_error(&error.to_string())),
+                Err(error) => Err(self.connection_lost_error(&error.to_string())),
             };
             exit.send(status).ok();
             // Stop `forward_input`, because the command has ended and reads no more input.
@@ -264,7 +264,7 @@ impl ChannelDriver {
     }
 
     async fn wait_for_exit_status(&self) -> Result<ExitStatus, TransportError> {
-        let lost = |error: async_ssh2_lite::Error| self.lost_error(&error_message(&error));
+        let lost = |error: async_ssh2_lite::Error| self.connection_lost_error(&error_message(&error));
         self.poll_until_done(async |channel| channel.wait_eof().await)
             .await
             .map_err(lost)?;
@@ -295,7 +295,7 @@ impl ChannelDriver {
         }
     }
 
-    fn lost_error(&self, reason: &str) -> TransportError {
+    fn connection_lost_error(&self, reason: &str) -> TransportError {
         TransportError::Lost {
             host: self.host.clone(),
             why: printable(reason),

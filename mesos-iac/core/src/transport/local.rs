@@ -9,7 +9,7 @@ use super::error::TransportError;
 use super::process;
 
 /// Value of `PATH` for commands on this machine.
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+const COMMAND_SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// Starts a shell command on this machine. `host` is the machine's name in the definition.
 ///
@@ -21,7 +21,7 @@ pub(crate) fn exec_locally(host: &str, command: &str) -> Result<Channel, Transpo
     shell
         .args(["-c", command])
         .env_clear()
-        .env("PATH", PATH)
+        .env("PATH", COMMAND_SEARCH_PATH)
         .current_dir("/");
     let started = process::start(&mut shell, host, |status, _| {
         Ok(match status.code() {

@@ -35,10 +35,10 @@ impl OpenSshSession {
     /// `Target`, `Options` or `KnownHosts` if the target, an option or a known-hosts file is unusable. `HostKey` if all
     /// pinned keys are revoked.
     pub async fn new(target: &Target, options: &SshOptions) -> Result<Self, TransportError> {
-        Self::with_keys(target, options, LoginKeys::All).await
+        Self::with_login_keys(target, options, LoginKeys::All).await
     }
 
-    pub(super) async fn with_keys(
+    pub(super) async fn with_login_keys(
         target: &Target,
         options: &SshOptions,
         keys: LoginKeys,

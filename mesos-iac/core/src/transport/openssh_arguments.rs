@@ -105,7 +105,7 @@ fn pinned_keys_command(target: &Target, records: &HostRecords) -> Result<String,
     let fingerprints: Vec<String> = pins.iter().map(ToString::to_string).collect();
     Ok(format!(
         r#"/bin/sh -c '{}case "$1" in {}) echo "$2 $3 $4";; esac' sh %f %H %t %K"#,
-        echo_script("", known),
+        script_printing_records("", known),
         fingerprints.join("|")
     ))
 }
@@ -114,12 +114,12 @@ fn pinned_keys_command(target: &Target, records: &HostRecords) -> Result<String,
 /// reads the known-hosts files itself, but looks the host up under only one name. Without this command, `ssh` would
 /// miss a key that is revoked under another name of the host.
 fn revoked_keys_command(records: &HostRecords) -> Option<String> {
-    let script = echo_script("@revoked ", records.revoked().iter());
+    let script = script_printing_records("@revoked ", records.revoked().iter());
     (!script.is_empty()).then(|| format!("/bin/sh -c '{script}' sh %f %H"))
 }
 
 /// Returns a shell script that prints one known-hosts line per record. The script takes the host name from `$2`.
-fn echo_script<'a>(marker: &str, records: impl Iterator<Item = &'a Record>) -> String {
+fn script_printing_records<'a>(marker: &str, records: impl Iterator<Item = &'a Record>) -> String {
     let echo = |record: &Record| {
         let (key_type, base64) = (record.key.key_type(), record.key.base64());
         format!(r#"echo "{marker}$2 {key_type} {base64}"; "#)

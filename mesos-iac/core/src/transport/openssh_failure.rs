@@ -125,7 +125,7 @@ fn parse_host_key_error(target: &Target, options: &SshOptions, output: &str) -> 
             presented: find_fingerprint(output),
             presented_type: None,
             expected: Vec::new(),
-            place: find_offending_line(output),
+            place: find_known_key_location(output),
         });
     }
     Some(HostKeyError::Unknown {
@@ -146,7 +146,7 @@ fn find_fingerprint(output: &str) -> Option<Fingerprint> {
 }
 
 /// Extracts the location of the known key from the client's message `Offending ED25519 key in FILE:LINE`.
-fn find_offending_line(output: &str) -> Option<Place> {
+fn find_known_key_location(output: &str) -> Option<Place> {
     output.lines().find_map(|line| {
         let (_, place) = line.trim().strip_prefix("Offending ")?.split_once(" key in ")?;
         let (file, line) = place.rsplit_once(':')?;

@@ -33,12 +33,12 @@ pub(super) fn start(
         .process_group(0)
         .spawn()?;
     let (user, ends) = channel(host, None);
-    tokio::spawn(drive(child, ends, host.to_owned(), interpret));
+    tokio::spawn(transfer_until_exit(child, ends, host.to_owned(), interpret));
     Ok(user)
 }
 
 /// Transfers data until the process ends, or until the caller drops all parts of the channel.
-async fn drive(
+async fn transfer_until_exit(
     mut child: Child,
     ends: TransportEnds,
     host: String,

@@ -34,7 +34,7 @@ impl Session {
         Ok(match method {
             Method::Libssh2 => route.connect().await?,
             Method::OpenSsh => {
-                Self::OpenSsh(OpenSshSession::with_keys(&route.target, &route.options, route.keys).await?)
+                Self::OpenSsh(OpenSshSession::with_login_keys(&route.target, &route.options, route.keys).await?)
             }
         })
     }

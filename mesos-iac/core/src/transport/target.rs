@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::error::TransportError;
 use crate::model::Fingerprint;
-use crate::words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, check_command_line_word};
+use crate::words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, check_ssh_parameter};
 
 /// Address and login of a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,7 +77,7 @@ impl Target {
             ("address", &self.address, FORBIDDEN_IN_ADDRESSES),
             ("login", self.login(), FORBIDDEN_IN_LOGINS),
         ] {
-            check_command_line_word(value, forbidden).map_err(|reason| invalid_target_error(label, value, reason))?;
+            check_ssh_parameter(value, forbidden).map_err(|reason| invalid_target_error(label, value, reason))?;
         }
         if self.port == Some(0) {
             return Err(invalid_target_error("port", "0", "expected 1 to 65535"));

@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn display_quotes_words() {
+    fn special_characters_are_quoted_when_displayed() {
         let line = CommandLine::new(["echo", "a b", "it's", "", "--x=/y"]).unwrap();
         assert_eq!(line.to_string(), r"echo 'a b' 'it'\''s' '' --x=/y");
     }

@@ -11,12 +11,12 @@ pub fn join_list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
     let first = first.join(", ");
     match items.count() {
         0 => first,
-        remaining => format!("{first} and {} more", group_digits(remaining)),
+        remaining => format!("{first} and {} more", format_with_thousands_separators(remaining)),
     }
 }
 
 /// Formats a number with thousands separators: `2,995`.
-fn group_digits(number: usize) -> String {
+fn format_with_thousands_separators(number: usize) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (index, digit) in digits.chars().enumerate() {
@@ -43,7 +43,7 @@ mod tests {
     #[test]
     fn inserts_thousands_separators() {
         for (number, text) in [(7, "7"), (999, "999"), (1000, "1,000"), (12_345_678, "12,345,678")] {
-            assert_eq!(group_digits(number), text);
+            assert_eq!(format_with_thousands_separators(number), text);
         }
     }
 }

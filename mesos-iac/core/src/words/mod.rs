@@ -31,7 +31,7 @@ pub use location::Location;
 pub use mode::{Mode, ModeError};
 pub use name::{HostName, KindName, NameError, ResourceId};
 pub use secret::{SECRET_FIELD, Secret, SecretSource, SecretSourceError, SecretText};
-pub(crate) use ssh_words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, check_command_line_word};
+pub(crate) use ssh_words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, check_ssh_parameter};
 pub(crate) use system_names::{
     check_account_name, check_new_account_name, check_package_name, check_package_version, check_rpm_name,
     check_rpm_version, check_unit_name,

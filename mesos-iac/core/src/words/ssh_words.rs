@@ -16,7 +16,7 @@ pub(crate) const FORBIDDEN_IN_LOGINS: &[char] = &[':', '%'];
 /// Returns the reason for the rejection if `value` is empty, is longer than 255 bytes, starts with `-`, or
 /// contains a rejected character: white space, a control or non-ASCII character, a shell metacharacter, a bracket, or a
 /// character in `forbidden`.
-pub(crate) fn check_command_line_word(value: &str, forbidden: &[char]) -> Result<(), &'static str> {
+pub(crate) fn check_ssh_parameter(value: &str, forbidden: &[char]) -> Result<(), &'static str> {
     Err(if value.is_empty() {
         "it is empty"
     } else if value.len() > 255 {

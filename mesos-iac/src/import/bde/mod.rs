@@ -56,7 +56,7 @@ pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
     let name = name.unwrap_or_else(|| DEFAULT_CLUSTER_NAME.into());
     let groups_with_hosts = groups.iter().filter(|group| group.instances > 0);
     let roles: BTreeSet<String> = groups_with_hosts
-        .flat_map(|group| group.node.list("roles"))
+        .flat_map(|group| group.node.items_of_field("roles"))
         .filter_map(Node::text)
         .collect();
     let mut software = SharedRoleSettings {
@@ -83,7 +83,7 @@ pub fn convert(files: &[SourceFile]) -> Result<Conversion, ConvertError> {
     if let Some(image) = spec.and_then(|(_, root)| root.read_field::<String>("templateName")) {
         program.add_cluster_call("set", format!("Machine::IMAGE, {image:?}"));
     }
-    let cluster = add_groups(&groups, &software, &mut program);
+    let cluster = add_node_groups(&groups, &software, &mut program);
     for (file, root) in &documents {
         root.record_outcomes(file, &mut program);
     }
@@ -153,7 +153,10 @@ fn find_cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n 
 fn read_mesos_version(entries: &[&Node], spec: &Node, repo_name: Option<&str>) -> Option<Version> {
     let distro = spec.get("distro");
     let is_selected = |entry: &&&Node| {
-        let mut roles = entry.list("packages").iter().flat_map(|package| package.list("roles"));
+        let mut roles = entry
+            .items_of_field("packages")
+            .iter()
+            .flat_map(|package| package.items_of_field("roles"));
         roles.any(|role| role.to_json() == "mesos_master")
             && distro.is_none_or(|distro| distro.text() == entry.get("name").and_then(Node::text))
     };
@@ -165,17 +168,17 @@ fn read_mesos_version(entries: &[&Node], spec: &Node, repo_name: Option<&str>) -
         .into_iter()
         .flatten()
         .for_each(Node::mark_converted);
-    for package in entry.list("packages") {
+    for package in entry.items_of_field("packages") {
         let is_known = |role: &&Node| {
             role.text()
                 .is_some_and(|name| SUPPORTED_CHEF_ROLES.contains(&name.as_str()))
         };
         package
-            .list("roles")
+            .items_of_field("roles")
             .iter()
             .filter(is_known)
             .for_each(Node::mark_converted);
-        for url in package.list("package_repos") {
+        for url in package.items_of_field("package_repos") {
             match url.text().is_some_and(|url| url.rsplit('/').next() == repo_name) {
                 true => url.mark_converted(),
                 false => url.mark_unconverted("download this `.repo` file and import it too"),
@@ -224,7 +227,7 @@ fn read_node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Prog
             )
             .unwrap_or_default();
         for label in ["description", "groupType"].iter().filter_map(|name| node.get(name)) {
-            group.add_remark(label, program);
+            group.copy_field_as_comment(label, program);
         }
         groups.push(group);
     }
@@ -232,9 +235,9 @@ fn read_node_groups<'a>(file: &'a SourceFile, spec: &'a Node, program: &mut Prog
 }
 
 impl NodeGroup<'_> {
-    fn add_remark(&self, field: &Node, program: &mut Program) {
+    fn copy_field_as_comment(&self, field: &Node, program: &mut Program) {
         if let Some(text) = field.read::<String>() {
-            program.add_remark(
+            program.add_imported_comment(
                 &self.file.name,
                 field.line,
                 &format!("{} of {}: {text}", field.name, self.name),
@@ -247,7 +250,7 @@ impl NodeGroup<'_> {
     fn split_at_commas(&self, field: &Node, program: &mut Program) -> Vec<String> {
         let text = field.read::<String>().unwrap_or_default();
         if text.contains(',') {
-            self.add_remark(field, program);
+            self.copy_field_as_comment(field, program);
         }
         text.trim_matches(['[', ']'])
             .split(',')
@@ -336,11 +339,15 @@ impl NodeGroup<'_> {
 }
 
 /// Adds an appliance and hosts for each node group to the program. Returns the resulting cluster.
-fn add_groups(groups: &[NodeGroup<'_>], software: &SharedRoleSettings<'_>, program: &mut Program) -> ClusterBuilder {
+fn add_node_groups(
+    groups: &[NodeGroup<'_>],
+    software: &SharedRoleSettings<'_>,
+    program: &mut Program,
+) -> ClusterBuilder {
     let mut cluster = Cluster::new(software.cluster_name);
     let mut zookeeper_ids = 1..=u8::MAX;
     for group in groups {
-        let roles = group.node.list("roles");
+        let roles = group.node.items_of_field("roles");
         let appliance = software.add_roles(built!(appliance(group.name.as_str())), roles, program);
         let appliance = group.set_machine_attributes(appliance, program);
         program.add_cluster_call("appliance", appliance.code);

@@ -1,7 +1,7 @@
 //! Converts yum `.repo` files to repository declarations in the generated program.
 
 use crate::import::code::{Built, built, call};
-use crate::import::passwords::{hide, is_secret};
+use crate::import::passwords::{hide_passwords, is_secret};
 use crate::import::program::Program;
 use crate::import::{ConvertError, Outcome, SourceFile};
 use crate::kinds::{YumRepositoryBuilder, yum_repository};
@@ -31,9 +31,9 @@ pub(super) fn convert(
         };
         for (line, text) in section.lines {
             if outcome == Outcome::Carried && text.starts_with("name") {
-                program.add_remark(&file.name, line, text);
+                program.add_imported_comment(&file.name, line, text);
             }
-            program.record_item(&file.name, line, hide(text), outcome.clone());
+            program.record_item(&file.name, line, hide_passwords(text), outcome.clone());
         }
     }
     Ok(first)
@@ -55,8 +55,8 @@ fn parse_sections<'a>(file: &'a SourceFile, program: &mut Program) -> Result<Vec
             )
         };
         if text.starts_with(['#', ';']) {
-            program.add_remark(&file.name, line, text);
-            program.record_item(&file.name, line, hide(text), Outcome::Carried);
+            program.add_imported_comment(&file.name, line, text);
+            program.record_item(&file.name, line, hide_passwords(text), Outcome::Carried);
         } else if let Some(name) = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
             sections.push(Section {
                 name,

@@ -43,7 +43,7 @@ pub fn convert(files: &[SourceFile], version: Option<Version>) -> Result<Convers
     program.add_todo("replace the host `marathon` and the placeholder address 192.0.2.1");
     let role = build_external_marathon_role(([192, 0, 2, 1], 8080).into(), version);
     let host = call!(call!(built!(host("marathon")), addr("192.0.2.1")), role(role));
-    let cluster = add_apps(&entries, version, host, &mut program);
+    let cluster = add_host_and_apps(&entries, version, host, &mut program);
     for (file, root) in &documents {
         root.record_outcomes(file, &mut program);
     }
@@ -104,7 +104,7 @@ impl<'a> AppOrGroup<'a> {
             id,
             ..self.clone()
         };
-        for item in node.list("dependencies") {
+        for item in node.items_of_field("dependencies") {
             entry
                 .dependencies
                 .extend(item.text().map(|id| (item, resolve_id(&parent, &id))));
@@ -174,7 +174,12 @@ fn guess_version(entries: &[AppOrGroup<'_>]) -> Version {
 }
 
 /// Adds `host` and all valid apps to the generated program. Returns the resulting cluster.
-fn add_apps(entries: &[AppOrGroup<'_>], version: Version, host: Built<Hosts>, program: &mut Program) -> ClusterBuilder {
+fn add_host_and_apps(
+    entries: &[AppOrGroup<'_>],
+    version: Version,
+    host: Built<Hosts>,
+    program: &mut Program,
+) -> ClusterBuilder {
     let (mut apps, mut ids) = (Vec::new(), Vec::<&str>::new());
     for entry in entries {
         let is_from_server = entry.is_from_server();

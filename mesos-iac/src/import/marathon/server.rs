@@ -1,6 +1,6 @@
 //! Reads the apps of a running Marathon.
 
-use super::{add_apps, build_external_marathon_role, find_apps};
+use super::{add_host_and_apps, build_external_marathon_role, find_apps};
 use crate::import::code::{built, call};
 use crate::import::json::Node;
 use crate::import::program::{DEFAULT_CLUSTER_NAME, Program, find_check_errors};
@@ -37,14 +37,14 @@ pub fn convert_server(url: &str, credentials: Option<&SecretText>) -> Result<Con
         );
     }
     let host = call!(call!(built!(host("workstation")), connect("local")), role(role));
-    let file = server.get_required("/v2/apps")?;
+    let file = server.fetch_required("/v2/apps")?;
     let root = Node::parse(&file, &mut program)?;
-    let cluster = add_apps(&find_apps(&file, &root)?, version, host, &mut program);
+    let cluster = add_host_and_apps(&find_apps(&file, &root)?, version, host, &mut program);
     root.record_outcomes(&file, &mut program);
-    if let Some(file) = server.get("/v2/groups")? {
+    if let Some(file) = server.fetch_optional("/v2/groups")? {
         report_unconverted_group_settings(&Node::parse(&file, &mut program)?, &file, &mut program);
     }
-    if let Some(file) = server.get("/v2/pods")? {
+    if let Some(file) = server.fetch_optional("/v2/pods")? {
         for pod in &Node::parse(&file, &mut program)?.children {
             pod.mark_unconverted("pods are not supported");
             pod.record_outcomes(&file, &mut program);
@@ -72,7 +72,7 @@ fn report_unconverted_group_settings(group: &Node, file: &SourceFile, program: &
         }
     }
     group
-        .list("groups")
+        .items_of_field("groups")
         .iter()
         .for_each(|group| report_unconverted_group_settings(group, file, program));
 }
@@ -117,21 +117,21 @@ impl<'a> Server<'a> {
     }
 
     fn fetch_version(&self) -> Result<Version, ConvertError> {
-        let info: Json = serde_json::from_str(&self.get_required("/v2/info")?.text).unwrap_or_default();
+        let info: Json = serde_json::from_str(&self.fetch_required("/v2/info")?.text).unwrap_or_default();
         let version = info["version"]
             .as_str()
             .and_then(|version| version.split('-').next()?.parse().ok());
         version.ok_or_else(|| self.error("/v2/info", "expected JSON with a version", CHECK_URL_HINT))
     }
 
-    fn get_required(&self, path: &str) -> Result<SourceFile, ConvertError> {
-        self.get(path)?
+    fn fetch_required(&self, path: &str) -> Result<SourceFile, ConvertError> {
+        self.fetch_optional(path)?
             .ok_or_else(|| self.error(path, "status 404", CHECK_URL_HINT))
     }
 
     /// Sends a GET request for `path` and returns the response body. Returns `None` for status 404, which means that
     /// this version of Marathon lacks the endpoint.
-    fn get(&self, path: &str) -> Result<Option<SourceFile>, ConvertError> {
+    fn fetch_optional(&self, path: &str) -> Result<Option<SourceFile>, ConvertError> {
         let request = Request {
             address: self.address,
             host: self.authority,

@@ -87,7 +87,7 @@ impl AppReader<'_> {
                 field.mark_unconverted("a network needs a valid container");
             }
         }
-        if let [network] = node.list("networks")
+        if let [network] = node.items_of_field("networks")
             && let Some(mode) = network.get("mode").filter(|mode| mode.to_json() == "host")
         {
             mode.mark_converted();
@@ -146,7 +146,7 @@ impl AppReader<'_> {
                 .for_each(|field| field.mark_with_outcome(&Outcome::Status));
         } else if !has_mappings && !fields.is_empty() && fields.iter().all(|field| field.is_empty()) {
             self.app = call!(self.app.clone(), no_ports());
-        } else if self.node.list("portDefinitions").is_empty() {
+        } else if self.node.items_of_field("portDefinitions").is_empty() {
             self.apply_items("ports", |app, item| Some(call!(app, port(item.read::<u16>()?))));
         } else {
             self.apply_items("portDefinitions", |app, item| {
@@ -168,16 +168,16 @@ impl AppReader<'_> {
     fn mark_legacy_list_converted(&self, old: &str, new: &str, part: &str) {
         let parts = self
             .node
-            .list(new)
+            .items_of_field(new)
             .iter()
             .map(|item| item.get(part).and_then(Node::text));
-        if parts.eq(self.node.list(old).iter().map(Node::text)) {
-            self.node.list(old).iter().for_each(Node::mark_converted);
+        if parts.eq(self.node.items_of_field(old).iter().map(Node::text)) {
+            self.node.items_of_field(old).iter().for_each(Node::mark_converted);
         }
     }
 
     fn read_lists_and_maps(&mut self) {
-        if self.node.list("fetch").is_empty() {
+        if self.node.items_of_field("fetch").is_empty() {
             self.apply_items("uris", |app, item| Some(call!(app, fetch(item.read::<String>()?))));
         } else {
             self.apply_items("fetch", |app, item| {
@@ -249,20 +249,20 @@ fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {
             network(Built::new(network.clone(), format!("Network::Named({name:?}.into())")))
         ),
     };
-    let mappings = if node.list("portMappings").is_empty() {
+    let mappings = if node.items_of_field("portMappings").is_empty() {
         options
     } else {
         node
     };
     for item in mappings
-        .list("portMappings")
+        .items_of_field("portMappings")
         .iter()
         .filter(|_| network != Network::Host)
     {
         container = call!(container, map(convert_port_mapping(item, &network)?));
     }
     match node
-        .list("volumes")
+        .items_of_field("volumes")
         .iter()
         .map(convert_volume)
         .collect::<Option<Vec<_>>>()
@@ -280,7 +280,7 @@ fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {
     if options.read_field("forcePullImage") == Some(true) {
         container = call!(container, force_pull());
     }
-    for item in options.list("parameters") {
+    for item in options.items_of_field("parameters") {
         container = call!(
             container,
             parameter(item.read_field::<String>("key")?, item.read_field::<String>("value")?)
@@ -290,14 +290,14 @@ fn convert_container(node: &Node, app: &Node) -> Option<Built<Container>> {
 }
 
 fn convert_network(docker: &Node, app: &Node) -> Option<Network> {
-    if let Some(first) = app.list("networks").first() {
+    if let Some(first) = app.items_of_field("networks").first() {
         let network = match first.read_field::<String>("mode").as_deref() {
             Some("host") => Network::Host,
             Some("container/bridge") => Network::Bridge,
             Some("container") | None => Network::Named(first.read_field("name")?),
             Some(_) => return None,
         };
-        if app.list("networks").len() > 1 {
+        if app.items_of_field("networks").len() > 1 {
             app.get("networks")?
                 .mark_unconverted("only the first network is supported");
         }

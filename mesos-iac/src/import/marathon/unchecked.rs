@@ -81,7 +81,7 @@ impl ImportedApp<'_> {
         }
         node.children
             .iter()
-            .for_each(|field| self.add_unconverted_fields(field));
+            .for_each(|field| self.add_remaining_fields_as_json(field));
         let (rendered, original) = (self.app.value.to_json(self.version), node.to_json());
         for (pointer, value) in collect_strings(&rendered, "") {
             if value == PASSWORD_PLACEHOLDER {
@@ -124,7 +124,7 @@ impl ImportedApp<'_> {
         names.join("/")
     }
 
-    fn add_unconverted_fields(&mut self, node: &Node) {
+    fn add_remaining_fields_as_json(&mut self, node: &Node) {
         // Add the entries of `env` and `labels` one by one. Setting the whole map would override the entries that
         // `.env(…)` and `.label(…)` have added.
         let is_map = matches!(self.relative_pointer(node), "/env" | "/labels") && node.fields().is_some();
@@ -132,7 +132,7 @@ impl ImportedApp<'_> {
             return node
                 .children
                 .iter()
-                .for_each(|child| self.add_unconverted_fields(child));
+                .for_each(|child| self.add_remaining_fields_as_json(child));
         }
         if node.is_empty()
             || FIELD_DEFAULTS.contains(&(&self.path_without_indices(node), &node.text().unwrap_or_default()))

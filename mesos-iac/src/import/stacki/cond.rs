@@ -3,7 +3,7 @@
 
 use super::python::Interpreter;
 use super::syntax::{self, ParsedExpr};
-use super::xml::{Piece, split_entities};
+use super::xml::{TextPiece, split_entities};
 use crate::model::{AttributeValue, Condition, Error, HostView, Key, attribute_json};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,7 +127,7 @@ impl Cond {
         let names = self.parsed.iter().flat_map(|parsed| &parsed.names);
         split_entities(&self.text)
             .iter()
-            .filter_map(Piece::entity)
+            .filter_map(TextPiece::entity_name)
             .chain(names)
             .cloned()
             .collect()
@@ -136,8 +136,8 @@ impl Cond {
 
 fn expand_entities(text: &str, attribute: &dyn Fn(&str) -> Option<CondValue>) -> Result<String, CondError> {
     let expand = |piece| match piece {
-        Piece::Text(text) => Ok(text),
-        Piece::Entity(name) => match attribute(&name) {
+        TextPiece::Text(text) => Ok(text),
+        TextPiece::Entity(name) => match attribute(&name) {
             None => Ok(String::new()),
             Some(CondValue::Text(text)) => Ok(text.replace(['\t', '\n'], " ")),
             Some(CondValue::List(items)) if items.iter().any(|item| item.contains(['\'', '\\'])) => {

@@ -2,13 +2,13 @@
 
 use super::cond::{Cond, CondValue, Release};
 use super::python::parse_bool;
-use super::resource::{Declaration, Spec, uses_only_boolean_operators};
+use super::resource::{Declaration, ResourceSpec, uses_only_boolean_operators};
 use super::xml::entity_names;
 use super::{AttributeTable, HostTable};
-use crate::import::code::{Built, Chain, built, call, make_unique_name, to_identifier};
+use crate::import::code::{Built, MethodChain, built, call, make_unique_name, to_identifier};
 use crate::import::passwords::{PASSWORD_PLACEHOLDER, is_secret, is_secret_name};
 use crate::import::program::Program;
-use crate::import::site::{Site, Type, append_set_calls, is_name_available, list_code};
+use crate::import::site::{AttributeType, Site, append_set_calls, is_name_available, list_expression};
 use crate::import::{Outcome, Variable};
 use crate::model::{Hosts, Os, host};
 use crate::words::HostName;
@@ -35,13 +35,13 @@ pub(super) fn host_template_variable(name: &str) -> Option<&'static str> {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Target {
+enum AttributeTarget {
     Global,
     Appliance(String),
     Host(String),
 }
 
-struct Value {
+struct StoredValue {
     text: String,
     /// For a secret, a description of where the user can find the value. `None` for any other value.
     secret: Option<String>,
@@ -72,16 +72,16 @@ pub(super) struct Database {
     pub(super) hosts: Vec<StackiHost>,
     pub(super) site: Site,
     appliances: BTreeSet<String>,
-    values: BTreeMap<String, BTreeMap<Target, Value>>,
+    values: BTreeMap<String, BTreeMap<AttributeTarget, StoredValue>>,
 }
 
 impl Database {
-    fn set(&mut self, name: &str, target: Target, text: &str, secret: Option<String>) {
+    fn set_attribute(&mut self, name: &str, target: AttributeTarget, text: &str, secret: Option<String>) {
         let text = if secret.is_some() { "secret" } else { text }.to_owned();
         self.values
             .entry(name.to_owned())
             .or_default()
-            .insert(target, Value { text, secret });
+            .insert(target, StoredValue { text, secret });
     }
 
     fn add_host(&mut self, name: &str, address: Option<&str>, appliance: Option<&str>, program: &mut Program) {
@@ -99,12 +99,14 @@ impl Database {
         for entry in table.hosts() {
             self.add_host(&entry.name, entry.address(), entry.appliance(), program);
             program.record_item_at(&entry.at, format!("host {}", entry.name), Outcome::Carried);
-            let target = Target::Host(entry.name.clone());
+            let target = AttributeTarget::Host(entry.name.clone());
             for cell in &entry.variables {
                 match cell.name.as_str() {
-                    "ip" | "appliance" => record_cell(cell, Outcome::Carried, program),
-                    name if ATTRIBUTE_COLUMNS.contains(&name) => self.add_cell(cell, Ok(target.clone()), program),
-                    _ => record_cell(
+                    "ip" | "appliance" => record_cell_outcome(cell, Outcome::Carried, program),
+                    name if ATTRIBUTE_COLUMNS.contains(&name) => {
+                        self.set_attribute_from_cell(cell, Ok(target.clone()), program)
+                    }
+                    _ => record_cell_outcome(
                         cell,
                         Outcome::LeftOver("only the installer of Stacki uses this column".into()),
                         program,
@@ -113,8 +115,8 @@ impl Database {
             }
             let groups: Vec<&str> = entry.groups().collect();
             for group in &groups {
-                self.set(&format!("group.{group}"), target.clone(), "true", None);
-                self.set("groups", target.clone(), &groups.join(" "), None);
+                self.set_attribute(&format!("group.{group}"), target.clone(), "true", None);
+                self.set_attribute("groups", target.clone(), &groups.join(" "), None);
             }
         }
         program.record_warnings(table.warnings());
@@ -126,7 +128,7 @@ impl Database {
         for row in table.rows() {
             let host = row.target.to_lowercase();
             let target = match (row.target.as_str(), table.environment()) {
-                ("global", None) => Ok(Target::Global),
+                ("global", None) => Ok(AttributeTarget::Global),
                 ("global", Some(name)) => {
                     let reason = "the tables do not list the hosts of an environment".to_owned();
                     program.record_item_at(
@@ -138,25 +140,31 @@ impl Database {
                 }
                 (name, _) if PREDEFINED_APPLIANCES.contains(&name) || self.appliances.contains(name) => {
                     self.appliances.insert(name.to_owned());
-                    Ok(Target::Appliance(name.to_owned()))
+                    Ok(AttributeTarget::Appliance(name.to_owned()))
                 }
-                _ if self.hosts.iter().any(|known| known.name == host) => Ok(Target::Host(host)),
+                _ if self.hosts.iter().any(|known| known.name == host) => Ok(AttributeTarget::Host(host)),
                 _ if !has_host_table && HostName::new(&host).is_ok() => {
-                    program
-                        .add_todo("import the host table too; without it, the import treats every attribute target as a host");
+                    program.add_todo(
+                        "import the host table too; without it, the import treats every attribute target as a host",
+                    );
                     self.add_host(&host, None, None, program);
-                    Ok(Target::Host(host))
+                    Ok(AttributeTarget::Host(host))
                 }
                 (name, _) => Err(format!("unknown host or appliance `{name}`")),
             };
             row.variables
                 .iter()
-                .for_each(|cell| self.add_cell(cell, target.clone(), program));
+                .for_each(|cell| self.set_attribute_from_cell(cell, target.clone(), program));
         }
         program.record_warnings(table.warnings());
     }
 
-    fn add_cell(&mut self, cell: &Variable, target: Result<Target, String>, program: &mut Program) {
+    fn set_attribute_from_cell(
+        &mut self,
+        cell: &Variable,
+        target: Result<AttributeTarget, String>,
+        program: &mut Program,
+    ) {
         let Variable { name, at, .. } = cell;
         let text = cell.value.text().unwrap_or_default();
         let outcome = match target {
@@ -166,11 +174,11 @@ impl Database {
             }
             Ok(target) => {
                 let secret = is_secret(name, text).then(|| format!("the value of {name} at {}:{}", at.file, at.line));
-                self.set(name, target, text, secret);
+                self.set_attribute(name, target, text, secret);
                 Outcome::Carried
             }
         };
-        record_cell(cell, outcome, program);
+        record_cell_outcome(cell, outcome, program);
     }
 
     /// Declares a secret attribute that replaces a password found in a node file. Returns the name of the attribute.
@@ -178,7 +186,7 @@ impl Database {
         let name = make_unique_name(&to_identifier(&format!("{path} secret"), "_"), |name| {
             self.values.contains_key(name)
         });
-        self.set(&name, Target::Global, "", Some(description));
+        self.set_attribute(&name, AttributeTarget::Global, "", Some(description));
         name
     }
 
@@ -203,7 +211,7 @@ impl Database {
                     usage.is_compared |= !uses_only_boolean_operators(cond);
                 }
             }
-            if let Spec::File(file) = &declaration.spec {
+            if let ResourceSpec::File(file) = &declaration.spec {
                 for name in entity_names(file.content.as_deref().unwrap_or_default()) {
                     usages.entry(name).or_default().in_file = true;
                 }
@@ -220,9 +228,9 @@ impl Database {
             }
             let of_type = self.choose_type(&name, usage);
             self.site.declare(&name, of_type);
-            let has_default = of_type == Type::Flag || self.has_global_value(&name);
+            let has_default = of_type == AttributeType::Flag || self.has_global_value(&name);
             if !has_default && (usage.in_file || usage.in_condition) {
-                self.set(&name, Target::Global, "", None);
+                self.set_attribute(&name, AttributeTarget::Global, "", None);
             }
         }
     }
@@ -230,7 +238,7 @@ impl Database {
     fn has_global_value(&self, name: &str) -> bool {
         self.values
             .get(name)
-            .is_some_and(|values| values.contains_key(&Target::Global))
+            .is_some_and(|values| values.contains_key(&AttributeTarget::Global))
     }
 
     fn choose_fallback_value(&self, name: &str, cond: &Cond) -> Option<&'static str> {
@@ -261,7 +269,7 @@ impl Database {
             "os" => "redhat",
             "arch" => "x86_64",
             _ if is_secret_name(name) => {
-                return self.set(name, Target::Global, "", Some(format!("the attribute {name}")));
+                return self.set_attribute(name, AttributeTarget::Global, "", Some(format!("the attribute {name}")));
             }
             // Leave the attribute undefined, because a placeholder value would change the result of the condition.
             _ if usage.in_condition => {
@@ -275,22 +283,22 @@ impl Database {
 
     fn set_assumed_value(&mut self, name: &str, text: &str, program: &mut Program) {
         program.add_todo(format!("set the attribute {name}; the import assumed {text:?}"));
-        self.set(name, Target::Global, text, None);
+        self.set_attribute(name, AttributeTarget::Global, text, None);
     }
 
-    fn choose_type(&self, name: &str, usage: AttributeUsage) -> Type {
+    fn choose_type(&self, name: &str, usage: AttributeUsage) -> AttributeType {
         let values = || self.values.get(name).into_iter().flatten();
         let is_address = |text: &str| text.parse::<IpAddr>().is_ok_and(|address| address.to_string() == text);
         if values().any(|(_, value)| value.secret.is_some()) {
-            Type::Secret
+            AttributeType::Secret
         } else if LIST_ATTRIBUTES.contains(&name) {
-            Type::List
+            AttributeType::List
         } else if !usage.in_file && !usage.is_compared && values().all(|(_, value)| parse_bool(&value.text).is_some()) {
-            Type::Flag
+            AttributeType::Flag
         } else if self.has_global_value(name) && values().all(|(_, value)| is_address(&value.text)) {
-            Type::Address
+            AttributeType::Address
         } else {
-            Type::Text
+            AttributeType::Text
         }
     }
 
@@ -302,9 +310,9 @@ impl Database {
             "appliance" => &host.appliance,
             _ => {
                 let targets = [
-                    Target::Host(host.name.clone()),
-                    Target::Appliance(host.appliance.clone()),
-                    Target::Global,
+                    AttributeTarget::Host(host.name.clone()),
+                    AttributeTarget::Appliance(host.appliance.clone()),
+                    AttributeTarget::Global,
                 ];
                 targets
                     .iter()
@@ -314,7 +322,7 @@ impl Database {
         }
     }
 
-    pub(super) fn cond_value(&self, host: &StackiHost, name: &str) -> Option<CondValue> {
+    pub(super) fn attribute_value_for_condition(&self, host: &StackiHost, name: &str) -> Option<CondValue> {
         match self.attribute_text(host, name) {
             text if LIST_ATTRIBUTES.contains(&name) => {
                 Some(CondValue::List(text.split_whitespace().map(Into::into).collect()))
@@ -339,42 +347,42 @@ impl Database {
 
     /// Generates the arguments for `.set(KEY, VALUE)` calls. Returns one pair for each attribute that is set on
     /// `target`.
-    fn generate_set_arguments(&self, target: &Target, program: &mut Program) -> Vec<[String; 2]> {
+    fn generate_set_arguments(&self, target: &AttributeTarget, program: &mut Program) -> Vec<[String; 2]> {
         let values = self
             .values
             .iter()
             .filter_map(|(name, values)| Some((name, values.get(target)?)));
-        let mut code = |name: &str, value: &Value| match self.site.type_of(name) {
-            Some(Type::Secret) => program
+        let mut code = |name: &str, value: &StoredValue| match self.site.type_of(name) {
+            Some(AttributeType::Secret) => program
                 .add_secret(
                     name,
                     &value.secret.clone().unwrap_or_else(|| format!("{:?}", value.text)),
                 )
                 .code
                 .to_string(),
-            Some(Type::Flag) => parse_bool(&value.text).unwrap_or_default().to_string(),
-            Some(Type::List) => list_code(&value.text.split_whitespace().collect::<Vec<_>>()),
+            Some(AttributeType::Flag) => parse_bool(&value.text).unwrap_or_default().to_string(),
+            Some(AttributeType::List) => list_expression(&value.text.split_whitespace().collect::<Vec<_>>()),
             _ => format!("{:?}", value.text),
         };
         values
-            .map(|(name, value)| [self.site.key_code(name), code(name, value)])
+            .map(|(name, value)| [self.site.attribute_key_expression(name), code(name, value)])
             .collect()
     }
 
     pub(super) fn add_to_program(&self, program: &mut Program) {
         program.add_todo("review the operating system in `.os(…)`");
-        for arguments in self.generate_set_arguments(&Target::Global, program) {
+        for arguments in self.generate_set_arguments(&AttributeTarget::Global, program) {
             program.add_cluster_call("set", arguments.join(", "));
         }
         for name in &self.appliances {
-            let settings = self.generate_set_arguments(&Target::Appliance(name.clone()), program);
+            let settings = self.generate_set_arguments(&AttributeTarget::Appliance(name.clone()), program);
             program.add_cluster_call(
                 "appliance",
-                append_set_calls(Chain::new(format!("appliance({name:?})")), settings),
+                append_set_calls(MethodChain::new(format!("appliance({name:?})")), settings),
             );
         }
         for host in &self.hosts {
-            let settings = self.generate_set_arguments(&Target::Host(host.name.clone()), program);
+            let settings = self.generate_set_arguments(&AttributeTarget::Host(host.name.clone()), program);
             program.add_cluster_call(
                 "hosts",
                 append_set_calls(
@@ -387,7 +395,7 @@ impl Database {
     }
 }
 
-fn record_cell(cell: &Variable, outcome: Outcome, program: &mut Program) {
+fn record_cell_outcome(cell: &Variable, outcome: Outcome, program: &mut Program) {
     let text = cell
         .value
         .text()

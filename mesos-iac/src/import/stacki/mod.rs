@@ -16,16 +16,17 @@ pub use mesos_iac_core::import::stacki::*;
 use super::code::{indent, make_unique_name, to_identifier};
 use super::passwords::{self, is_secret_name};
 use super::program::{DEFAULT_CLUSTER_NAME, Program, find_build_error, find_check_errors};
-use super::site::Type;
+use super::site::AttributeType;
 use super::{Conversion, ConvertError, SourceFile};
 use crate::model::{Cluster, Os, Problems, host};
 use database::{Database, StackiHost};
 use node::NodeFile;
 use resource::{
-    Declaration, FileSpec, Spec, ValidationRole, generate_role_body, is_secret_file, uses_only_boolean_operators,
+    Declaration, FileSpec, ResourceSpec, ValidationRole, generate_role_body, is_secret_file,
+    uses_only_boolean_operators,
 };
 use std::collections::{BTreeMap, BTreeSet};
-use xml::{Piece, entity_names, split_entities};
+use xml::{TextPiece, entity_names, split_entities};
 
 /// Converts node files, host tables and attribute tables to a program. Each node file becomes a role that is assigned
 /// to all hosts.
@@ -56,7 +57,7 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
             .os(Os::any("centos"))
             .role(ValidationRole(vec![declaration.spec.clone()]));
         declaration.problem = find_build_error(Cluster::new(DEFAULT_CLUSTER_NAME).hosts(host))
-            .or_else(|| extract_passwords(declaration, &mut database).err());
+            .or_else(|| replace_passwords_with_secrets(declaration, &mut database).err());
     }
     let depends_on_release = |cond: &Cond| cond.release == Release::Stacki4 && !uses_only_boolean_operators(cond);
     if release.is_none()
@@ -83,9 +84,9 @@ pub fn convert(files: &[SourceFile], release: Option<Release>) -> Result<Convers
 /// Excludes `NAME.xml` and `extend-NAME.xml` from the conversion if `replace-NAME.xml` exists, because Stacki then
 /// ignores both.
 fn exclude_replaced_files(nodes: &mut [NodeFile<'_>]) {
-    let names: BTreeSet<String> = nodes.iter().map(NodeFile::name).collect();
+    let names: BTreeSet<String> = nodes.iter().map(NodeFile::lowercase_file_stem).collect();
     for node in nodes {
-        let replacement = format!("replace-{}", node.name().trim_start_matches("extend-"));
+        let replacement = format!("replace-{}", node.lowercase_file_stem().trim_start_matches("extend-"));
         if names.contains(&replacement) {
             node.mark_all_unconverted(&format!("{replacement}.xml replaces this file"));
         }
@@ -118,8 +119,8 @@ fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database
 
 /// Replaces each password in a declared file with the entity `&NAME;`, and declares `NAME` as a secret attribute. Does
 /// nothing if the resource is not a file.
-fn extract_passwords(declaration: &mut Declaration, database: &mut Database) -> Result<(), String> {
-    let Spec::File(FileSpec {
+fn replace_passwords_with_secrets(declaration: &mut Declaration, database: &mut Database) -> Result<(), String> {
+    let ResourceSpec::File(FileSpec {
         path,
         content: Some(content),
         ..
@@ -160,7 +161,9 @@ fn resolve_duplicates(declarations: &mut [&mut Declaration]) {
         groups.entry(declaration.spec.id()).or_default().push(declaration);
     }
     for ((kind, key), mut group) in groups {
-        let is_partial = group.windows(2).any(|pair| !pair[1].spec.replaces(&pair[0].spec));
+        let is_partial = group
+            .windows(2)
+            .any(|pair| !pair[1].spec.fully_overrides(&pair[0].spec));
         if is_partial || group.iter().any(|declaration| declaration.problem.is_some()) {
             for declaration in group {
                 declaration
@@ -229,18 +232,18 @@ fn resolve_resource_for_host(
     host: &StackiHost,
     declaration: &Declaration,
     database: &Database,
-) -> Result<Option<Spec>, CondError> {
+) -> Result<Option<ResourceSpec>, CondError> {
     if declaration
         .conds
         .iter()
         .flat_map(Cond::attributes)
-        .any(|name| database.site.type_of(&name) == Some(Type::Secret))
+        .any(|name| database.site.type_of(&name) == Some(AttributeType::Secret))
     {
         return Err(CondError::unsupported("a test of a secret"));
     }
     let holds = |conds: &[Cond]| {
         conds.iter().try_fold(true, |all, cond| {
-            Ok(all && cond.evaluate(|name| database.cond_value(host, name))?)
+            Ok(all && cond.evaluate(|name| database.attribute_value_for_condition(host, name))?)
         })
     };
     let mut applies = holds(&declaration.conds)?;
@@ -248,13 +251,13 @@ fn resolve_resource_for_host(
         applies = applies && !holds(conds)?;
     }
     let mut spec = declaration.spec.clone();
-    if let Spec::File(FileSpec {
+    if let ResourceSpec::File(FileSpec {
         content: Some(content), ..
     }) = &mut spec
     {
         let expand = |piece| match piece {
-            Piece::Text(text) => text,
-            Piece::Entity(name) => database.attribute_text(host, &name).to_owned(),
+            TextPiece::Text(text) => text,
+            TextPiece::Entity(name) => database.attribute_text(host, &name).to_owned(),
         };
         *content = split_entities(content).into_iter().map(expand).collect();
     }
@@ -270,10 +273,12 @@ fn add_roles_to_program(nodes: &[NodeFile<'_>], database: &Database, program: &m
             .filter(|declaration| declaration.problem.is_none())
             .collect();
         for declaration in &carried {
-            if let Some((file, line)) = nodes
-                .iter()
-                .find_map(|node| Some((&node.file.name, node.find_unconverted_mention(&declaration.spec)?)))
-            {
+            if let Some((file, line)) = nodes.iter().find_map(|node| {
+                Some((
+                    &node.file.name,
+                    node.find_unconverted_line_affecting(&declaration.spec)?,
+                ))
+            }) {
                 let (kind, key) = declaration.spec.id();
                 program.add_todo(format!(
                     "review the {kind} {key}, which the leftover at {file}:{line} may change"
@@ -283,24 +288,26 @@ fn add_roles_to_program(nodes: &[NodeFile<'_>], database: &Database, program: &m
         if carried.is_empty() {
             continue;
         }
-        let name = make_unique_name(&to_identifier(&node.name(), "-"), |name| {
-            type_names.contains(&type_name(name))
+        let name = make_unique_name(&to_identifier(&node.lowercase_file_stem(), "-"), |name| {
+            type_names.contains(&role_type_name(name))
         });
-        let role = type_name(&name);
+        let role = role_type_name(&name);
         let body = indent(&indent(&(generate_role_body(&carried, &database.site) + "\nOk(())")));
         program.declarations.extend([
             format!("#[derive(Role, Clone)]\n#[role(name = {name:?})]\nstruct {role};"),
             format!("impl Declares for {role} {{\n    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {{\n{body}\n    }}\n}}"),
         ]);
         program.add_cluster_call("role", &role);
-        program.add_todo("every host has every role; if a node file is meant for one appliance, move its role to that appliance");
+        program.add_todo(
+            "every host has every role; if a node file is meant for one appliance, move its role to that appliance",
+        );
         type_names.insert(role);
     }
 }
 
 /// Converts a role name to a Rust type name, such as `extend-base` to `ExtendBaseNode`. The suffix `Node` avoids
 /// conflicts with names in the prelude.
-fn type_name(role: &str) -> String {
+fn role_type_name(role: &str) -> String {
     role.split('-')
         .map(|word| word[..1].to_uppercase() + &word[1..])
         .collect::<String>()

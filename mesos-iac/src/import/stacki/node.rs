@@ -3,8 +3,8 @@
 use super::cond::{Cond, Release};
 use super::database::LIST_ATTRIBUTES;
 use super::python::parse_bool;
-use super::resource::{Declaration, FileSpec, Spec, is_secret_file};
-use super::shell::{ScriptState, may_enable_or_disable, parse_enable_command};
+use super::resource::{Declaration, FileSpec, ResourceSpec, is_secret_file};
+use super::shell::{ScriptState, may_enable_or_disable, parse_enable_or_disable_command};
 use super::xml::{self, AMPERSAND_MARKER, Content, Element, entity_names};
 use crate::import::passwords::{self, is_secret_name};
 use crate::import::program::Program;
@@ -18,7 +18,7 @@ const CONDITIONAL_CODE_REASON: &str = "the surrounding shell code decides whethe
 
 /// XML attributes that restrict an element to certain hosts. Stacki joins these attributes into one condition, in this
 /// order.
-const SELECTORS: [&str; 4] = ["arch", "os", "release", "cond"];
+const CONDITION_ATTRIBUTES: [&str; 4] = ["arch", "os", "release", "cond"];
 
 /// Conditions of an XML element and of its ancestors, or the reason why the element cannot be converted.
 type ScopeConditions = Result<Vec<Cond>, String>;
@@ -72,7 +72,7 @@ impl<'a> NodeFile<'a> {
     }
 
     /// Returns the name of the file in lower case, without its directory and extension.
-    pub(super) fn name(&self) -> String {
+    pub(super) fn lowercase_file_stem(&self) -> String {
         let name = self.file.name.rsplit('/').next().unwrap_or_default();
         name.to_lowercase().trim_end_matches(".xml").to_owned()
     }
@@ -122,10 +122,11 @@ impl<'a> NodeFile<'a> {
     }
 
     /// Returns the conditions of the element's ancestors (`outer`), followed by the element's own condition. Returns an
-    /// error if the element has an XML attribute that is neither in `known` nor in `SELECTORS`.
+    /// error if the element has an XML attribute that is neither in `known` nor in `CONDITION_ATTRIBUTES`.
     fn collect_scope_conditions(&self, element: &Element, outer: &ScopeConditions, known: &[&str]) -> ScopeConditions {
         let mut conds = outer.clone()?;
-        let is_known = |name: &str| known.contains(&name) || SELECTORS.contains(&name) || name.starts_with("xmlns");
+        let is_known =
+            |name: &str| known.contains(&name) || CONDITION_ATTRIBUTES.contains(&name) || name.starts_with("xmlns");
         if let Some(name) = element.attributes.keys().find(|name| !is_known(name)) {
             return Err(format!("unsupported attribute `{name}` of <{}>", element.name));
         }
@@ -163,7 +164,13 @@ impl<'a> NodeFile<'a> {
         }
     }
 
-    fn add_declaration(&mut self, spec: Spec, range: Range<usize>, scope: ScopeConditions, problem: Option<String>) {
+    fn add_declaration(
+        &mut self,
+        spec: ResourceSpec,
+        range: Range<usize>,
+        scope: ScopeConditions,
+        problem: Option<String>,
+    ) {
         let place = format!("{}:{}", self.file.name, self.line_number_at(range.start));
         let problem = scope.clone().err().or(problem);
         self.declarations.push(Declaration {
@@ -190,7 +197,7 @@ impl<'a> NodeFile<'a> {
         for name in names.split_whitespace() {
             let problem = is_special.then(|| "package groups and excluded packages are not supported".to_owned());
             self.add_declaration(
-                Spec::Package(name.to_owned()),
+                ResourceSpec::Package(name.to_owned()),
                 element.range.clone(),
                 scope.clone(),
                 problem,
@@ -254,10 +261,10 @@ impl<'a> NodeFile<'a> {
             let is_whole_line = (line.start == script.inner.start || source[..line.start].ends_with('\n'))
                 && (line.end == script.inner.end || source[line.end..].starts_with('\n'));
             let next_line_runs_once = is_whole_line && script_state.next_line_runs_once();
-            if let Some((names, is_enabled)) = parse_enable_command(raw) {
+            if let Some((names, is_enabled)) = parse_enable_or_disable_command(raw) {
                 for name in names {
                     self.add_declaration(
-                        Spec::Service(name.to_owned(), is_enabled),
+                        ResourceSpec::Service(name.to_owned(), is_enabled),
                         line.clone(),
                         scope.clone(),
                         (!next_line_runs_once).then(|| CONDITIONAL_CODE_REASON.into()),
@@ -319,20 +326,25 @@ impl<'a> NodeFile<'a> {
             owner: attribute("owner"),
             mode: attribute("perms"),
         };
-        self.add_declaration(Spec::File(spec), element.range.clone(), scope, problem.map(Into::into));
+        self.add_declaration(
+            ResourceSpec::File(spec),
+            element.range.clone(),
+            scope,
+            problem.map(Into::into),
+        );
     }
 
     /// Returns the number of the first unconverted line that may change the resource `spec`. Such a line mentions the
     /// file's path, or may enable or disable the service.
-    pub(super) fn find_unconverted_mention(&self, spec: &Spec) -> Option<usize> {
+    pub(super) fn find_unconverted_line_affecting(&self, spec: &ResourceSpec) -> Option<usize> {
         let continues_path = |c: char| c.is_alphanumeric() || "._-/".contains(c);
         let mentions = |text: &str| match spec {
-            Spec::File(file) => text
+            ResourceSpec::File(file) => text
                 .split(&file.path)
                 .skip(1)
                 .any(|rest| !rest.starts_with(continues_path)),
-            Spec::Service(name, _) => may_enable_or_disable(text, name),
-            Spec::Package(_) => false,
+            ResourceSpec::Service(name, _) => may_enable_or_disable(text, name),
+            ResourceSpec::Package(_) => false,
         };
         let mut lines = self.file.text.lines().zip(1..);
         lines.find_map(|(text, line)| (self.reasons.contains_key(&line) && mentions(text)).then_some(line))
@@ -354,7 +366,7 @@ impl<'a> NodeFile<'a> {
         for (text, line) in text.lines().zip(1..).filter(|(text, _)| !text.trim().is_empty()) {
             let outcome = self.reasons.remove(&line).map_or(Outcome::Carried, Outcome::LeftOver);
             if outcome == Outcome::Carried && remarks.contains(&line) {
-                program.add_remark(&self.file.name, line, text);
+                program.add_imported_comment(&self.file.name, line, text);
             }
             program.record_item(&self.file.name, line, text.to_owned(), outcome);
         }
@@ -381,7 +393,11 @@ fn parse_condition(element: &Element, release: Release) -> Result<Option<Cond>, 
             _ => format!("({})", value.split(',').map(test).collect::<Vec<_>>().join(" or ")),
         })
     };
-    let decoded = SELECTORS.iter().filter_map(part).collect::<Vec<_>>().join(" and ");
+    let decoded = CONDITION_ATTRIBUTES
+        .iter()
+        .filter_map(part)
+        .collect::<Vec<_>>()
+        .join(" and ");
     let text = decoded.replace(AMPERSAND_MARKER, "&");
     if text.is_empty() {
         return Ok(None);

@@ -74,7 +74,7 @@ impl Value {
     /// the same object only if Python keeps a single copy of them. It does so for `None`, booleans, small integers, and
     /// string literals that look like identifiers. Stacki passes attribute values to Python as literals too. For other
     /// equal values, returns an error.
-    fn is_identical(&self, other: &Self) -> Result<bool> {
+    fn is_same_object(&self, other: &Self) -> Result<bool> {
         let is_name =
             |text: &str| !text.contains(DOT_PLACEHOLDER) && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         match self {
@@ -259,8 +259,8 @@ impl Interpreter<'_> {
                 "is" | "is not" if has_computed && left == right && matches!(left, Value::Text(_)) => {
                     return Err(CondError::unsupported("the identity of a computed text"));
                 }
-                "is" => left.is_identical(&right)?,
-                "is not" => !left.is_identical(&right)?,
+                "is" => left.is_same_object(&right)?,
+                "is not" => !left.is_same_object(&right)?,
                 _ => self.compare_values(&left, &right)?.is_some_and(|order| match order {
                     Ordering::Less => operator.contains('<'),
                     Ordering::Equal => operator.contains('='),

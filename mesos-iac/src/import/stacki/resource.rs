@@ -3,17 +3,17 @@
 use super::cond::Cond;
 use super::database::host_template_variable;
 use super::syntax::Expr;
-use super::xml::{Piece, entity_names, split_entities};
-use crate::import::code::{Built, Chain, built, call, format_as_comment, format_call, indent};
+use super::xml::{TextPiece, entity_names, split_entities};
+use crate::import::code::{Built, MethodChain, built, call, format_as_comment, format_call, indent};
 use crate::import::passwords::is_secret_name;
-use crate::import::site::{Site, Type};
+use crate::import::site::{AttributeType, Site};
 use crate::kinds::{FileBuilder, ServiceBuilder, file, package, service};
 use crate::model::{Cx, Declares, Result};
 use mesos_iac_macros::Role;
 use std::ops::Range;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Spec {
+pub(super) enum ResourceSpec {
     Package(String),
     /// A service, and whether it starts at boot.
     Service(String, bool),
@@ -62,7 +62,7 @@ fn build_service(name: &str, is_enabled: bool) -> Built<ServiceBuilder> {
     }
 }
 
-impl Spec {
+impl ResourceSpec {
     const fn is_package(&self) -> bool {
         matches!(self, Self::Package(_))
     }
@@ -92,7 +92,7 @@ impl Spec {
 
     /// Returns whether this declaration overrides every property that `earlier` sets. `earlier` is a previous
     /// declaration of the same resource.
-    pub(super) fn replaces(&self, earlier: &Self) -> bool {
+    pub(super) fn fully_overrides(&self, earlier: &Self) -> bool {
         let (Self::File(new), Self::File(old)) = (self, earlier) else {
             return true;
         };
@@ -110,7 +110,7 @@ impl Spec {
 /// code.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "imported")]
-pub(super) struct ValidationRole(pub(super) Vec<Spec>);
+pub(super) struct ValidationRole(pub(super) Vec<ResourceSpec>);
 
 impl Declares for ValidationRole {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
@@ -159,7 +159,7 @@ pub(super) fn generate_role_body(declarations: &[&Declaration], site: &Site) -> 
 /// A resource that a node file declares, with its location and its conditions.
 #[derive(Debug)]
 pub(super) struct Declaration {
-    pub(super) spec: Spec,
+    pub(super) spec: ResourceSpec,
     pub(super) range: Range<usize>,
     /// Location of the declaration, as `FILE:LINE`.
     pub(super) place: String,
@@ -176,9 +176,9 @@ impl Declaration {
     /// Generates the Rust statement that declares the resource.
     fn generate_statement(&self, site: &Site) -> String {
         let resource = match &self.spec {
-            Spec::Package(name) => built!(package(name.as_str())).code,
-            Spec::Service(name, is_enabled) => build_service(name, *is_enabled).code,
-            Spec::File(file) => file.build(|text| translate_file_content(text, site)).code,
+            ResourceSpec::Package(name) => built!(package(name.as_str())).code,
+            ResourceSpec::Service(name, is_enabled) => build_service(name, *is_enabled).code,
+            ResourceSpec::File(file) => file.build(|text| translate_file_content(text, site)).code,
         };
         let all = |conds: &[Cond]| {
             conds
@@ -251,33 +251,37 @@ fn translate_boolean_condition(cond: &Cond, flag: &dyn Fn(&str) -> Option<String
 
 fn translate_condition(cond: &Cond, site: &Site) -> String {
     translate_boolean_condition(cond, &|name| {
-        (site.type_of(name) == Some(Type::Flag)).then(|| site.key_code(name))
+        (site.type_of(name) == Some(AttributeType::Flag)).then(|| site.attribute_key_expression(name))
     })
     .unwrap_or_else(|| {
-        let start = Chain::new(format!("cond({:?}, Release::{:?})", cond.text, cond.release));
+        let start = MethodChain::new(format!("cond({:?}, Release::{:?})", cond.text, cond.release));
         let names = cond
             .attributes()
             .into_iter()
             .filter(|name| host_template_variable(name).is_none());
         names
-            .fold(start, |code, name| code.call("with", &[site.key_code(&name)]))
-            .call("build", &[])
+            .fold(start, |code, name| {
+                code.append_call("with", &[site.attribute_key_expression(&name)])
+            })
+            .append_call("build", &[])
             .to_string()
     })
 }
 
 fn translate_file_content(text: &str, site: &Site) -> String {
     let pieces = split_entities(text);
-    if let [Piece::Text(text)] = pieces.as_slice() {
+    if let [TextPiece::Text(text)] = pieces.as_slice() {
         return format!("{text:?}");
     }
     let mut source = String::new();
     for piece in &pieces {
         match piece {
-            Piece::Entity(name) => {
-                source.extend(["{{ ", host_template_variable(name).unwrap_or(site.field(name)), " }}"])
-            }
-            Piece::Text(text) => {
+            TextPiece::Entity(name) => source.extend([
+                "{{ ",
+                host_template_variable(name).unwrap_or(site.field_name(name)),
+                " }}",
+            ]),
+            TextPiece::Text(text) => {
                 for (position, character) in text.char_indices() {
                     let starts_tag = character == '{'
                         && matches!(text.as_bytes().get(position + 1), None | Some(b'{' | b'%' | b'#'));

@@ -66,7 +66,7 @@ fn strip_quotes_and_comments(line: &str) -> Option<String> {
 
 /// Parses a `chkconfig` or `systemctl` command that enables or disables services. Returns the service names and a
 /// boolean: `true` for enabling, `false` for disabling.
-pub(super) fn parse_enable_command(line: &str) -> Option<(Vec<&str>, bool)> {
+pub(super) fn parse_enable_or_disable_command(line: &str) -> Option<(Vec<&str>, bool)> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let (program, arguments) = words.split_first()?;
     let program = program

@@ -86,7 +86,7 @@ pub(super) fn parse(text: &str, release: Release) -> Result<ParsedExpr> {
         names: Vec::new(),
         has_call: false,
     };
-    let expr = parser.parse_tuple()?;
+    let expr = parser.parse_expression_or_tuple()?;
     match parser.tokens.is_empty() {
         true => Ok(ParsedExpr {
             expr,
@@ -228,7 +228,7 @@ impl Parser {
     }
 
     /// Parses one expression, or a tuple without brackets.
-    fn parse_tuple(&mut self) -> Result<Expr> {
+    fn parse_expression_or_tuple(&mut self) -> Result<Expr> {
         let first = self.parse_expression()?;
         match self.accept(",") {
             true => Ok(Expr::Tuple([vec![first], self.parse_items()?].concat())),
@@ -337,9 +337,9 @@ impl Parser {
     }
 
     fn parse_subscript(&mut self, sequence: Expr) -> Result<Expr> {
-        let start = self.parse_bound(&[":"])?;
+        let start = self.parse_slice_index(&[":"])?;
         let expr = match self.accept(":") {
-            true => Expr::Slice(Box::new([sequence, start, self.parse_bound(&[":", ",", "]"])?])),
+            true => Expr::Slice(Box::new([sequence, start, self.parse_slice_index(&[":", ",", "]"])?])),
             false => Expr::Index(Box::new([sequence, start])),
         };
         if self.peek(&[":", ","]).is_some() {
@@ -350,7 +350,7 @@ impl Parser {
 
     /// Parses the start or end index of a slice. A slice may omit an index, as in `[:2]`. If one of `symbols` comes
     /// next instead of an index, returns Python's `None`.
-    fn parse_bound(&mut self, symbols: &[&str]) -> Result<Expr> {
+    fn parse_slice_index(&mut self, symbols: &[&str]) -> Result<Expr> {
         match self.peek(symbols) {
             Some(_) => Ok(Expr::Constant(Value::None)),
             None => self.parse_expression(),
@@ -373,7 +373,7 @@ impl Parser {
             }
             Token::Symbol("(") if self.accept(")") => Expr::Tuple(Vec::new()),
             Token::Symbol("(") => {
-                let inner = self.parse_tuple()?;
+                let inner = self.parse_expression_or_tuple()?;
                 self.require(")")?;
                 inner
             }

@@ -15,13 +15,13 @@ const INVALID_XML_HINT: &str = "correct the file; write `&amp;` for `&` and `&lt
 pub(super) const AMPERSAND_MARKER: &str = "\0";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Piece {
+pub(super) enum TextPiece {
     Text(String),
     Entity(String),
 }
 
-impl Piece {
-    pub(super) const fn entity(&self) -> Option<&String> {
+impl TextPiece {
+    pub(super) const fn entity_name(&self) -> Option<&String> {
         match self {
             Self::Entity(name) => Some(name),
             Self::Text(_) => None,
@@ -37,13 +37,13 @@ fn is_entity_name(name: &str) -> bool {
 }
 
 /// Splits decoded text into literal pieces and entity references such as `&hostname;`.
-pub(super) fn split_entities(text: &str) -> Vec<Piece> {
-    let literal = |text: &str| Piece::Text(text.replace(AMPERSAND_MARKER, "&"));
+pub(super) fn split_entities(text: &str) -> Vec<TextPiece> {
+    let literal = |text: &str| TextPiece::Text(text.replace(AMPERSAND_MARKER, "&"));
     let mut parts = text.split('&');
     let mut pieces = Vec::from_iter(parts.next().map(literal));
     for part in parts {
         match part.split_once(';').filter(|(name, _)| is_entity_name(name)) {
-            Some((name, rest)) => pieces.extend([Piece::Entity(name.to_owned()), literal(rest)]),
+            Some((name, rest)) => pieces.extend([TextPiece::Entity(name.to_owned()), literal(rest)]),
             None => pieces.push(literal(&format!("&{part}"))),
         }
     }
@@ -52,7 +52,11 @@ pub(super) fn split_entities(text: &str) -> Vec<Piece> {
 
 /// Returns the names of the entities in decoded text.
 pub(super) fn entity_names(text: &str) -> Vec<String> {
-    split_entities(text).iter().filter_map(Piece::entity).cloned().collect()
+    split_entities(text)
+        .iter()
+        .filter_map(TextPiece::entity_name)
+        .cloned()
+        .collect()
 }
 
 /// Decodes XML's predefined entities and character references, such as `&lt;`. Leaves all other entities unchanged.

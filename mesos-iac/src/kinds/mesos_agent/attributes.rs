@@ -25,8 +25,8 @@ impl Attributes {
         Self(Vec::new())
     }
 
-    /// Adds an attribute without validating it. Call [`check`](Self::check) afterwards to make sure that Mesos parses
-    /// the attribute as intended.
+    /// Adds an attribute without validating it. Call [`Self::check_round_trip`] afterwards to make sure that Mesos
+    /// parses the attribute as intended.
     #[must_use]
     pub fn with(mut self, key: impl Into<String>, value: impl Into<Value>) -> Self {
         self.0.push((key.into(), value.into()));
@@ -68,7 +68,7 @@ impl Attributes {
             if matches!(value, Value::Set(_)) {
                 return invalid("attributes cannot be sets; use ranges, or give each item its own attribute");
             }
-            value.check().or_else(|error| invalid(&error.to_string()))?;
+            value.check_round_trip().or_else(|error| invalid(&error.to_string()))?;
         }
         Ok(())
     }
@@ -77,7 +77,7 @@ impl Attributes {
     /// `/etc/mesos-slave/attributes`, where the init scripts of the Mesos packages read them.
     ///
     /// # Errors
-    /// [`check`](Self::check) fails. It is also an error if a key contains `/` or starts with `.`, because the init
+    /// [`Self::check_round_trip`] fails. It is also an error if a key contains `/` or starts with `.`, because the init
     /// scripts would not find that key's file.
     pub fn files(&self) -> Result<Vec<(String, String)>, GrammarError> {
         self.check()?;

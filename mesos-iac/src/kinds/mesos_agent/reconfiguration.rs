@@ -169,7 +169,7 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
     for key in keys {
         let (old, new) = (old.attributes.get(key), new.attributes.get(key));
         let subject = Subject::Attribute(key.to_owned());
-        add(subject, text(old), text(new), verdict(is_addition(old, new)));
+        add(subject, text(old), text(new), verdict(includes_old_value(old, new)));
     }
 
     let (old, new) = (sum_resources_by_pool(old), sum_resources_by_pool(new));
@@ -182,7 +182,7 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
         let verdict = if is_detected {
             Verdict::Unknown
         } else {
-            verdict(is_addition(old_value, new_value))
+            verdict(includes_old_value(old_value, new_value))
         };
         add(
             Subject::Resource(key.to_string()),
@@ -200,7 +200,7 @@ const DETECTED_RESOURCES: [&str; 5] = ["cpus", "mem", "disk", "gpus", "ports"];
 
 /// Returns whether `new` includes everything in `old`. For example, `new` may be a larger number, or a set with
 /// additional items.
-fn is_addition(old: Option<&Value>, new: Option<&Value>) -> bool {
+fn includes_old_value(old: Option<&Value>, new: Option<&Value>) -> bool {
     match (old, new) {
         (None, _) => true,
         (Some(_), None) => false,

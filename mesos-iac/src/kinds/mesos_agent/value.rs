@@ -165,7 +165,7 @@ impl Value {
     }
 
     /// Checks that Mesos would parse the formatted value back to the same value.
-    pub(super) fn check(&self) -> Result<(), GrammarError> {
+    pub(super) fn check_round_trip(&self) -> Result<(), GrammarError> {
         let formatted = self.to_string();
         let parsed = Self::read(&formatted)?;
         if parsed == *self && !formatted.contains([';', '\n', '\r', '\t']) {
@@ -273,8 +273,8 @@ impl From<Scalar> for Value {
 }
 
 impl From<RangeInclusive<u64>> for Value {
-    /// Creates a list that contains only `range`. If the range starts after its end, `Attributes::check` or
-    /// `Resources::check` reports the error later.
+    /// Creates a list that contains only `range`. If the range starts after its end, `Attributes::check_round_trip` or
+    /// `Resources::check_round_trip` reports the error later.
     fn from(range: RangeInclusive<u64>) -> Self {
         Self::Ranges(vec![(*range.start(), *range.end())])
     }
@@ -319,14 +319,14 @@ mod tests {
     #[test]
     fn check_rejects_values_that_mesos_would_misread() {
         for text in ["12", "1.5", "a b", "a;b", "a\nb", "[1-2]", ""] {
-            assert!(Value::from(text).check().is_err(), "{text:?}");
+            assert!(Value::from(text).check_round_trip().is_err(), "{text:?}");
         }
-        assert!(Value::Ranges(vec![(3, 1)]).check().is_err());
+        assert!(Value::Ranges(vec![(3, 1)]).check_round_trip().is_err());
         for ranges in [vec![(1, 2), (3, 4)], vec![(3, 4), (1, 2)], vec![(1, 3), (2, 4)]] {
-            let error = Value::Ranges(ranges).check().unwrap_err().to_string();
+            let error = Value::Ranges(ranges).check_round_trip().unwrap_err().to_string();
             assert!(error.contains("Mesos merges them; write `[1-4]`"), "{error}");
         }
-        assert!(Value::from("r1").check().is_ok());
-        assert!(Value::from(31_000..=32_000).check().is_ok());
+        assert!(Value::from("r1").check_round_trip().is_ok());
+        assert!(Value::from(31_000..=32_000).check_round_trip().is_ok());
     }
 }

@@ -9,7 +9,7 @@ use crate::roles::common::{
 use crate::roles::flags::{CheckedFlag, Chronos as Program, Flag, FlagText, FlagValue, Flags, chronos};
 use crate::roles::framework::{Framework, HasJava, LaunchSettings};
 use crate::roles::mesos::Mesos;
-use crate::roles::updates::FrameworkUpdate;
+use crate::roles::updates::FrameworkUpdateSettings;
 use crate::words::Secret;
 use mesos_iac_macros::Role;
 use std::net::{IpAddr, SocketAddr};
@@ -145,7 +145,7 @@ impl Declares for Chronos {
             program: self.layout.executable_path(),
             port: self.port,
         };
-        framework.check()?;
+        framework.check_settings()?;
         let mut changes = RestartTriggers::default();
         framework.declare_software(cx, &mut changes, |package| package.provides_path("/etc/chronos"))?;
         let flags = self.build_flags(cx, &mut changes)?;
@@ -167,7 +167,7 @@ impl Declares for Chronos {
     }
 
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
-        let update = FrameworkUpdate {
+        let update = FrameworkUpdateSettings {
             name: "chronos",
             mesos: &self.mesos,
             flags: &self.flags,
@@ -175,7 +175,7 @@ impl Declares for Chronos {
             state_path: &self.path,
             leader_path: "/leader",
         };
-        update.build(cx).map(Some)
+        update.build_update(cx).map(Some)
     }
 
     fn rollout(&self) -> Option<Rollout> {

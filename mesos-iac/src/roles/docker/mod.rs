@@ -1,7 +1,7 @@
 //! The role for the Docker engine, and a compatibility check between versions of Mesos and Docker.
 
-mod defaults;
 mod matrix;
+mod options_file;
 mod role;
 
 pub use matrix::{DOCKER_VERSION, clash};

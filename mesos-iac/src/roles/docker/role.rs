@@ -1,4 +1,4 @@
-use super::defaults;
+use super::options_file;
 use crate::kinds::{directory, file, service};
 use crate::model::{
     Cx, Declare as _, Declares, Endpoint, Error, ExposeCx, Family, Gate, MaxDown, Result, Rollout, RolloutOrder,
@@ -112,9 +112,9 @@ impl Declares for Docker {
         self.source.hold_against(cx, "Docker", self.version);
         let is_rpm = self.source.installs_rpms(cx);
         let options_file = if is_rpm {
-            defaults::RED_HAT_OPTIONS_FILE
+            options_file::RED_HAT_OPTIONS_FILE
         } else {
-            defaults::DEBIAN_OPTIONS_FILE
+            options_file::DEBIAN_OPTIONS_FILE
         };
         changes.add(self.source.declare(cx, |package| {
             let package = package.provides_unit("docker").provides_path(options_file.path);
@@ -133,7 +133,7 @@ impl Declares for Docker {
                 // so keep the option unless the user has set it.
                 options.entry("selinux-enabled").or_insert(Json::Bool(true));
             }
-            let text = defaults::render_options_file(options_file, &options)
+            let text = options_file::render_options_file(options_file, &options)
                 .map_err(|reason| Error::message(format!("invalid options for Docker {}: {reason}", self.version)))?;
             changes.add(cx.add(file(options_file.path).content(text)));
         } else if !options.is_empty() {

@@ -39,13 +39,13 @@ use std::marker::PhantomData;
 /// ```
 #[must_use = "flags have no effect until they are checked and written"]
 pub struct Flags<P> {
-    pub(super) entries: Vec<Entry>,
+    pub(super) entries: Vec<UnvalidatedFlag>,
     program: PhantomData<fn() -> P>,
 }
 
 /// One flag as the user set it, before validation: its name, its value and the source location of the call.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Entry {
+pub(super) struct UnvalidatedFlag {
     pub(super) named: FlagName,
     /// Value of the flag, or `None` if the flag was unset with [`Flags::unset`].
     pub(super) value: Option<Written>,
@@ -113,7 +113,7 @@ impl<P> PartialEq for Flags<P> {
     /// Returns whether `self` and `other` contain the same flags and values in the same order. Source locations are
     /// ignored.
     fn eq(&self, other: &Self) -> bool {
-        let is_same = |(a, b): (&Entry, &Entry)| a.named == b.named && a.value == b.value;
+        let is_same = |(a, b): (&UnvalidatedFlag, &UnvalidatedFlag)| a.named == b.named && a.value == b.value;
         self.entries.len() == other.entries.len() && self.entries.iter().zip(&other.entries).all(is_same)
     }
 }
@@ -168,7 +168,7 @@ impl<P: Program> Flags<P> {
     /// Adds each flag of `defaults` that `self` does not already contain. The old and the new name of a renamed flag
     /// count as the same flag.
     pub fn with_defaults(mut self, defaults: Self) -> Self {
-        let identity = |entry: &Entry| entry.named.newest_name(&mut P::KNOWN.flags()).to_owned();
+        let identity = |entry: &UnvalidatedFlag| entry.named.newest_name(&mut P::KNOWN.flags()).to_owned();
         let present: Vec<String> = self.entries.iter().map(identity).collect();
         let defaults = defaults.entries.into_iter();
         self.entries
@@ -234,7 +234,7 @@ impl<P: Program> Flags<P> {
     }
 
     fn add(mut self, named: FlagName, value: Option<Written>, location: Location) -> Self {
-        self.entries.push(Entry { named, value, location });
+        self.entries.push(UnvalidatedFlag { named, value, location });
         self
     }
 }

@@ -1,10 +1,10 @@
 //! Validates flags against a specific version of their program.
 
-use super::builder::{Entry, FlagName};
+use super::builder::{FlagName, UnvalidatedFlag};
 use super::facts::{Presence, Spans};
 use super::form::{self, find_closest_word};
 use super::program::{Dialect, Known};
-use super::rules::{Setting, Settings};
+use super::rules::{FlagSetting, FlagSettings};
 use super::{Basis, CheckedFlag, Facts, FlagText, Form, FormError, Program, Written};
 use crate::model::{Code, Problem, Problems};
 use crate::roles::Version;
@@ -22,7 +22,7 @@ struct ResolvedFlag {
 
 pub(super) fn validate_flags(
     known: &'static Known,
-    entries: &[Entry],
+    entries: &[UnvalidatedFlag],
     version: Version,
 ) -> Result<Vec<CheckedFlag>, Problems> {
     let mut problems = Problems::new();
@@ -31,12 +31,12 @@ pub(super) fn validate_flags(
     let mut flags = Vec::new();
     for entry in entries {
         let Some(written) = &entry.value else { continue };
-        let checked = resolve(known, &entry.named, version)
+        let checked = resolve_flag(known, &entry.named, version)
             .and_then(|flag| Ok((check_value(known, &flag, written, version)?, flag)))
             .map_err(|problem| problem.at("set here", entry.location.clone()));
         match checked {
             Ok((value, flag)) => {
-                settings.push(Setting {
+                settings.push(FlagSetting {
                     identity: flag
                         .facts
                         .map_or_else(|| flag.name.clone(), |facts| facts.name.to_owned()),
@@ -57,19 +57,19 @@ pub(super) fn validate_flags(
             Err(problem) => problems.push(problem),
         }
     }
-    (known.rules.forbidden)(&Settings::new(known, version, &settings), &mut problems);
+    (known.rules.forbidden)(&FlagSettings::new(known, version, &settings), &mut problems);
     flags.sort_by(|a, b| a.name().cmp(b.name()));
     problems.into_result(flags)
 }
 
-pub(super) fn find_missing_flags(known: &'static Known, entries: &[Entry], version: Version) -> Problems {
+pub(super) fn find_missing_flags(known: &'static Known, entries: &[UnvalidatedFlag], version: Version) -> Problems {
     // Treat a flag with an invalid value as set, so that it is not also reported as missing. `validate_flags` reports
     // the invalid value.
-    let settings: Vec<Setting> = entries
+    let settings: Vec<FlagSetting> = entries
         .iter()
         .filter_map(|entry| {
             let identity = entry.named.newest_name(&mut known.flags()).to_owned();
-            Some(Setting {
+            Some(FlagSetting {
                 name: identity.clone(),
                 identity,
                 value: convert_without_validation(entry.value.as_ref()?),
@@ -78,7 +78,7 @@ pub(super) fn find_missing_flags(known: &'static Known, entries: &[Entry], versi
         })
         .collect();
     let mut problems = Problems::new();
-    (known.rules.missing)(&Settings::new(known, version, &settings), &mut problems);
+    (known.rules.missing)(&FlagSettings::new(known, version, &settings), &mut problems);
     problems
 }
 
@@ -120,8 +120,8 @@ fn invalid_flag_error(message: String) -> Problem {
 }
 
 /// Reports flags that are set twice, even under different names.
-fn reject_duplicates(known: &Known, entries: &[Entry], problems: &mut Problems) {
-    let mut seen: BTreeMap<&str, &Entry> = BTreeMap::new();
+fn reject_duplicates(known: &Known, entries: &[UnvalidatedFlag], problems: &mut Problems) {
+    let mut seen: BTreeMap<&str, &UnvalidatedFlag> = BTreeMap::new();
     for entry in entries {
         let identity = entry.named.newest_name(&mut known.flags());
         let Some(first) = seen.insert(identity, entry) else {
@@ -144,7 +144,7 @@ fn reject_duplicates(known: &Known, entries: &[Entry], problems: &mut Problems) 
 }
 
 /// Looks up a flag in the program's flag table, and determines the name that `version` uses for the flag.
-fn resolve(known: &Known, named: &FlagName, version: Version) -> Result<ResolvedFlag, Problem> {
+fn resolve_flag(known: &Known, named: &FlagName, version: Version) -> Result<ResolvedFlag, Problem> {
     match named {
         FlagName::Typed(facts) => match facts.name_in_version(version, known.versions) {
             Some((name, presence)) => Ok(resolve_known_flag(facts, name, presence)),

@@ -10,13 +10,13 @@ use crate::words::Location;
 #[derive(Debug)]
 pub(super) struct Rules {
     /// Reports combinations that the program rejects.
-    pub(super) forbidden: fn(&Settings<'_>, &mut Problems),
+    pub(super) forbidden: fn(&FlagSettings<'_>, &mut Problems),
     /// Reports missing flags that the program needs in order to start.
-    pub(super) missing: fn(&Settings<'_>, &mut Problems),
+    pub(super) missing: fn(&FlagSettings<'_>, &mut Problems),
 }
 
 /// A flag that is set, with its value and the source location that set it.
-pub(super) struct Setting {
+pub(super) struct FlagSetting {
     /// Name of the flag in the program's latest version. Rules look up flags by this name.
     pub(super) identity: String,
     /// Name of the flag in the version that is being validated.
@@ -26,14 +26,14 @@ pub(super) struct Setting {
 }
 
 /// Input of the validation rules: all flags that are set, with the program and its version.
-pub(super) struct Settings<'a> {
+pub(super) struct FlagSettings<'a> {
     known: &'a Known,
     version: Version,
-    settings: &'a [Setting],
+    settings: &'a [FlagSetting],
 }
 
-impl<'a> Settings<'a> {
-    pub(super) const fn new(known: &'a Known, version: Version, settings: &'a [Setting]) -> Self {
+impl<'a> FlagSettings<'a> {
+    pub(super) const fn new(known: &'a Known, version: Version, settings: &'a [FlagSetting]) -> Self {
         Self {
             known,
             version,
@@ -41,7 +41,7 @@ impl<'a> Settings<'a> {
         }
     }
 
-    fn get(&self, identity: &str) -> Option<&'a Setting> {
+    fn get(&self, identity: &str) -> Option<&'a FlagSetting> {
         self.settings.iter().find(|setting| setting.identity == identity)
     }
 
@@ -63,7 +63,7 @@ impl<'a> Settings<'a> {
         }
     }
 
-    fn problem(&self, message: String) -> Problem {
+    fn invalid_flag_problem(&self, message: String) -> Problem {
         Problem::new(
             Code::InvalidFlag,
             format!("{} {}: {message}", self.known.name, self.version),
@@ -73,7 +73,8 @@ impl<'a> Settings<'a> {
     /// Reports an error if the flags `a` and `b` are both set.
     fn reject_combination(&self, a: &str, b: &str, problems: &mut Problems) {
         if let (Some(a), Some(b)) = (self.get(a), self.get(b)) {
-            let problem = self.problem(format!("`--{}` and `--{}` cannot be used together", a.name, b.name));
+            let problem =
+                self.invalid_flag_problem(format!("`--{}` and `--{}` cannot be used together", a.name, b.name));
             problems.push(
                 problem
                     .at("set here", a.location.clone())
@@ -86,7 +87,7 @@ impl<'a> Settings<'a> {
     /// Reports an error if `flag` is set but `other` is not.
     fn require_other_flag(&self, flag: &str, other: &str, problems: &mut Problems) {
         if let (Some(flag), None) = (self.get(flag), self.get(other)) {
-            let problem = self.problem(format!("`--{}` requires `--{other}`", flag.name));
+            let problem = self.invalid_flag_problem(format!("`--{}` requires `--{other}`", flag.name));
             problems.push(
                 problem
                     .at("set here", flag.location.clone())
@@ -98,7 +99,7 @@ impl<'a> Settings<'a> {
     /// Reports an error with `reason` and `hint` if `flag` is set.
     fn reject_if_set(&self, flag: &str, reason: &str, hint: &str, problems: &mut Problems) {
         if let Some(flag) = self.get(flag) {
-            let problem = self.problem(format!("`--{}` {reason}", flag.name));
+            let problem = self.invalid_flag_problem(format!("`--{}` {reason}", flag.name));
             problems.push(problem.at("set here", flag.location.clone()).hint(hint));
         }
     }
@@ -106,7 +107,7 @@ impl<'a> Settings<'a> {
     /// Reports an error if a required flag is not set.
     fn require_flag(&self, flag: &str, reason: &str, problems: &mut Problems) {
         if self.get(flag).is_none() {
-            let problem = self.problem(format!("missing flag `--{flag}`: {reason}"));
+            let problem = self.invalid_flag_problem(format!("missing flag `--{flag}`: {reason}"));
             problems.push(problem.hint(format!("set `--{flag}`")));
         }
     }
@@ -147,7 +148,7 @@ pub(super) const MASTER_RULES: Rules = Rules {
 
 /// Reports an error if `--role_sorter` and `--framework_sorter` have different values. Older Mesos versions call the
 /// first flag `--user_sorter` and accept only `drf` for it, so any other value is an error there.
-fn reject_different_sorters(flags: &Settings<'_>, problems: &mut Problems) {
+fn reject_different_sorters(flags: &FlagSettings<'_>, problems: &mut Problems) {
     let roles = flags.text_or_default("role_sorter");
     let frameworks = flags.text_or_default("framework_sorter");
     if let Some(setting) = flags.get("role_sorter")
@@ -160,7 +161,7 @@ fn reject_different_sorters(flags: &Settings<'_>, problems: &mut Problems) {
     if roles == frameworks {
         return;
     }
-    let mut problem = flags.problem(format!(
+    let mut problem = flags.invalid_flag_problem(format!(
         "roles are sorted by `{}`, but frameworks by `{}`",
         roles.unwrap_or("drf"),
         frameworks.unwrap_or("drf")
@@ -220,7 +221,7 @@ pub(super) const AGENT_RULES: Rules = Rules {
 };
 
 /// Reports the flag combinations that both masters and agents reject.
-fn reject_common_conflicts(flags: &Settings<'_>, problems: &mut Problems) {
+fn reject_common_conflicts(flags: &FlagSettings<'_>, problems: &mut Problems) {
     flags.reject_combination("modules", "modules_dir", problems);
     flags.reject_combination("ip", "ip_discovery_command", problems);
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 /// The Marathon instances that the HAProxy bridge queries for apps, with their credentials.
-pub(super) struct Marathons {
+pub(super) struct MarathonInstances {
     /// Addresses of the instances, in the order in which the bridge tries them.
     pub(super) addresses: Vec<SocketAddr>,
     /// Credentials file of each Marathon that requires a login.
@@ -17,7 +17,7 @@ pub(super) struct Marathons {
     pub(super) files: Vec<(AbsPath, Secret<String>)>,
 }
 
-impl Marathons {
+impl MarathonInstances {
     /// Selects the Marathon instances at `addresses`, or all instances of the cluster if the list is empty. Each
     /// instance uses the credentials from its role, or `credentials` if there are none.
     pub(super) fn select(cx: &Cx<'_>, addresses: &[String], credentials: Option<&Secret<String>>) -> Result<Self> {

@@ -1,19 +1,19 @@
 //! Handles the differences between the HAProxy packages of Linux distributions.
 
-use super::role::{GENERATED_DIRECTORY, HAPROXY_CONFIG};
+use super::role::{GENERATED_CONFIG_DIRECTORY, HAPROXY_CONFIG};
 use crate::kinds::{File, command, directory, file, group, unit_file, user};
 use crate::model::{Cx, Declare as _, Dependencies as _, Dependency, Error, Family, Handle, HostView, Result, probe};
-use crate::roles::common::{os_release, uses_rpm};
+use crate::roles::common::{os_id_and_major_version, uses_rpm};
 use crate::roles::{Installed, Source};
 
 /// Returns whether the host runs Enterprise Linux 7 or Amazon Linux 2, which ship HAProxy 1.5 and systemd 219.
 pub(super) fn is_enterprise_linux_7_based(host: &HostView<'_>) -> bool {
-    matches!(os_release(host), Some(("rhel", 7) | ("amzn", 2)))
+    matches!(os_id_and_major_version(host), Some(("rhel", 7) | ("amzn", 2)))
 }
 
 /// Returns the path of HAProxy's admin socket. On rpm hosts the socket is in `/var/lib/haproxy`, because only Debian's
 /// package creates `/run/haproxy`.
-pub(super) fn admin_socket(host: &HostView<'_>) -> &'static str {
+pub(super) fn admin_socket_path(host: &HostView<'_>) -> &'static str {
     if uses_rpm(host) {
         "/var/lib/haproxy/stats"
     } else {
@@ -64,13 +64,14 @@ pub(super) fn declare_prerequisites(cx: &mut Cx<'_>, installed: &Installed) -> R
 pub(super) fn declare_start_options(cx: &mut Cx<'_>, installed: &Installed) -> Handle<File> {
     if !uses_rpm(cx) {
         // The package passes `-S …` by default. Setting `EXTRAOPTS` replaces that default, so include `-S …` here too.
-        let options = format!("EXTRAOPTS=\"-S /run/haproxy-master.sock -f {GENERATED_DIRECTORY}\"\n");
+        let options = format!("EXTRAOPTS=\"-S /run/haproxy-master.sock -f {GENERATED_CONFIG_DIRECTORY}\"\n");
         return cx.add(file("/etc/default/haproxy").content(options).after(installed.clone()));
     }
     // On rpm hosts, no single options file works for all HAProxy packages: their systemd units read different files and
     // variables, or none at all. Replace the whole `ExecStart` command in a drop-in instead.
     cx.add(directory("/etc/systemd/system/haproxy.service.d"));
-    let start = format!("/usr/sbin/haproxy -Ws -f {HAPROXY_CONFIG} -f {GENERATED_DIRECTORY} -p /run/haproxy.pid");
+    let start =
+        format!("/usr/sbin/haproxy -Ws -f {HAPROXY_CONFIG} -f {GENERATED_CONFIG_DIRECTORY} -p /run/haproxy.pid");
     let unit = unit_file("haproxy")
         .drop_in("marathon")
         .service("ExecStart", "")

@@ -1,4 +1,4 @@
-use super::marathons::Marathons;
+use super::marathons::MarathonInstances;
 use super::packaging;
 use crate::bridge::{BRIDGE_FORMAT, BridgeConfig, HaProxyVersion, Options, Routing, Timeout};
 use crate::kinds::{TimerBuilder, UnitFileBuilder, directory, file, installed_agent, service, timer, unit_file};
@@ -21,7 +21,7 @@ const AGENT_PATH: &str = "/usr/local/lib/mesos-iac/agent";
 pub(in crate::roles) const BRIDGE_CONFIG: &str = "/etc/mesos-iac/haproxy-bridge.json";
 
 /// Directory into which the bridge writes the HAProxy configuration for Marathon's apps.
-pub(super) const GENERATED_DIRECTORY: &str = "/etc/haproxy/marathon";
+pub(super) const GENERATED_CONFIG_DIRECTORY: &str = "/etc/haproxy/marathon";
 
 /// Directory in which the Marathon-to-HAProxy bridge keeps its state between runs.
 const STATE_DIRECTORY: &str = "/var/lib/mesos-iac-haproxy-bridge";
@@ -30,7 +30,7 @@ const STATE_DIRECTORY: &str = "/var/lib/mesos-iac-haproxy-bridge";
 pub(super) const HAPROXY_CONFIG: &str = "/etc/haproxy/haproxy.cfg";
 
 /// Name of the systemd service and timer that run the Marathon-to-HAProxy bridge.
-const UNIT_NAME: &str = "mesos-iac-haproxy-bridge";
+const BRIDGE_UNIT_NAME: &str = "mesos-iac-haproxy-bridge";
 
 /// Oldest supported HAProxy version. Older versions lack the master-worker mode that the systemd unit requires.
 const OLDEST_SUPPORTED_VERSION: HaProxyVersion = HaProxyVersion::new(1, 8);
@@ -211,7 +211,7 @@ impl HaProxy {
     }
 
     /// Checks the settings and creates the configuration of the bridge.
-    fn build_bridge_config(&self, marathons: &Marathons, has_old_systemd: bool) -> Result<BridgeConfig> {
+    fn build_bridge_config(&self, marathons: &MarathonInstances, has_old_systemd: bool) -> Result<BridgeConfig> {
         if self.version < OLDEST_SUPPORTED_VERSION {
             return Err(Error::message(format!(
                 "unsupported HAProxy {}: expected {OLDEST_SUPPORTED_VERSION} or later, because older versions can't run under systemd",
@@ -248,7 +248,7 @@ impl HaProxy {
             bind: self.bind,
             haproxy: self.version,
             reserved_ports,
-            output: AbsPath::new(format!("{GENERATED_DIRECTORY}/marathon.cfg"))?,
+            output: AbsPath::new(format!("{GENERATED_CONFIG_DIRECTORY}/marathon.cfg"))?,
             validate: CommandLine::new(["/usr/sbin/haproxy", "-c", "-f", HAPROXY_CONFIG, "-f", "{}"])?,
             // The `try` in this `systemctl` command makes it do nothing if HAProxy is stopped. An administrator may
             // have stopped HAProxy on purpose, so the bridge must not start it.
@@ -285,7 +285,7 @@ impl Declares for HaProxy {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let marathons = Marathons::select(cx, &self.marathons, self.credentials.as_ref())?;
+        let marathons = MarathonInstances::select(cx, &self.marathons, self.credentials.as_ref())?;
         let has_old_systemd = packaging::is_enterprise_linux_7_based(cx);
         let bridge_config = self.build_bridge_config(&marathons, has_old_systemd)?;
         if let Some((user, _)) = &self.stats
@@ -300,8 +300,8 @@ impl Declares for HaProxy {
         let prerequisites = packaging::declare_prerequisites(cx, &haproxy)?;
         let (stats_user, stats_password) = self.stats.clone().unzip();
         let config = ConfigTemplate {
-            generated: GENERATED_DIRECTORY,
-            socket: packaging::admin_socket(cx),
+            generated: GENERATED_CONFIG_DIRECTORY,
+            socket: packaging::admin_socket_path(cx),
             health_port: HEALTH_PORT,
             has_stats: self.stats.is_some(),
             stats_port: STATS_PORT,
@@ -314,7 +314,7 @@ impl Declares for HaProxy {
                 .verify(["/usr/sbin/haproxy", "-c", "-f", "{}"])
                 .after((haproxy.clone(), prerequisites)),
         );
-        let generated = cx.add(directory(GENERATED_DIRECTORY).after(haproxy.clone()));
+        let generated = cx.add(directory(GENERATED_CONFIG_DIRECTORY).after(haproxy.clone()));
         let options = packaging::declare_start_options(cx, &haproxy);
         let mut running = service("haproxy").enabled().running().listens_on(HEALTH_PORT);
         if self.stats.is_some() {
@@ -350,7 +350,7 @@ impl Declares for HaProxy {
         let bridge_service = cx.add(bridge_service(has_old_systemd));
         let bridge_timer = cx.add(bridge_timer(self.every.0));
         cx.add(
-            service(format!("{UNIT_NAME}.timer"))
+            service(format!("{BRIDGE_UNIT_NAME}.timer"))
                 .enabled()
                 .running()
                 .after((bridge_config, credentials, agent, running))
@@ -373,7 +373,7 @@ fn bridge_service(has_old_systemd: bool) -> UnitFileBuilder {
         true => ("MemoryLimit", "ReadWriteDirectories"),
         false => ("MemoryMax", "ReadWritePaths"),
     };
-    unit_file(UNIT_NAME)
+    unit_file(BRIDGE_UNIT_NAME)
         .unit("Description", "Update of HAProxy's configuration from Marathon")
         .unit("After", "network-online.target haproxy.service")
         .service("Type", "oneshot")
@@ -390,13 +390,13 @@ fn bridge_service(has_old_systemd: bool) -> UnitFileBuilder {
         .service("NoNewPrivileges", "true")
         .service("ProtectHome", "true")
         .service("ProtectSystem", "full")
-        .service(writable, GENERATED_DIRECTORY)
+        .service(writable, GENERATED_CONFIG_DIRECTORY)
 }
 
 /// Returns the timer that runs the bridge repeatedly. The pause starts at the end of each run, so that runs never
 /// overlap.
 fn bridge_timer(pause: Duration) -> TimerBuilder {
-    timer(UNIT_NAME)
+    timer(BRIDGE_UNIT_NAME)
         .on_active(Duration::ZERO)
         .on_unit_inactive(pause)
         .accuracy(Duration::from_millis(500))

@@ -1,6 +1,6 @@
 use super::finding;
-use super::read::commands::{CommandRunner, HostCommand, commands};
-use super::read::mesos::{Daemon, Mesos, read_mesos};
+use super::read::commands::{CommandRunner, HostCommand, read_commands};
+use super::read::mesos::{Daemon, MesosDaemonConfig, read_mesos};
 use super::read::release::{self, Release};
 use super::read::shell;
 use crate::kinds::{Package, Service};
@@ -39,18 +39,18 @@ pub(super) const DOCKER_PACKAGES: [&str; 8] = [
 
 fn check_mesos_hosts(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        for command in commands(host)
+        for command in read_commands(host)
             .iter()
             .filter(|command| command.runner != CommandRunner::Definition)
         {
             check_metadata_deletion(cx, host, command);
         }
         for mesos in Daemon::BOTH.into_iter().filter_map(|daemon| read_mesos(host, daemon)) {
-            check_work_dir(cx, host, &mesos);
+            check_temporary_work_dir(cx, host, &mesos);
             check_undeclared_daemon(cx, host, mesos.daemon);
             if mesos.daemon == Daemon::Agent {
-                check_control_groups(cx, host, &mesos);
-                check_docker(cx, host, &mesos);
+                check_cgroup_version(cx, host, &mesos);
+                check_docker_containerizer(cx, host, &mesos);
             }
         }
     }
@@ -76,7 +76,7 @@ fn check_metadata_deletion(cx: &LintCx<'_>, host: &LintHost<'_>, command: &HostC
     }
 }
 
-fn check_work_dir(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
+fn check_temporary_work_dir(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
     let is_temporary =
         |path: &str| ["/tmp/", "/run/", "/dev/shm/"].iter().any(|tmp| path.starts_with(tmp)) || path == "/tmp";
     match mesos.get("work_dir") {
@@ -116,7 +116,7 @@ fn check_undeclared_daemon(cx: &LintCx<'_>, host: &LintHost<'_>, daemon: Daemon)
     }
 }
 
-fn check_control_groups(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>) {
+fn check_cgroup_version(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &MesosDaemonConfig<'_>) {
     let Some(isolation) = agent
         .get("isolation")
         .filter(|setting| setting.value.contains("cgroups/"))
@@ -156,7 +156,7 @@ fn check_control_groups(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>)
     }
 }
 
-fn check_docker(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>) {
+fn check_docker_containerizer(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &MesosDaemonConfig<'_>) {
     if !agent.has_containerizer("docker") {
         return;
     }
@@ -184,7 +184,7 @@ fn check_docker(cx: &LintCx<'_>, host: &LintHost<'_>, agent: &Mesos<'_>) {
         );
     }
     let has_service = host.get::<Service>("docker").is_some();
-    if !has_service && release::find_package(host, &DOCKER_PACKAGES).is_none() {
+    if !has_service && release::find_installed_package(host, &DOCKER_PACKAGES).is_none() {
         let message = "the Mesos agent has the containerizer `docker`, but nothing installs Docker on this host";
         cx.report(
             finding(&NO_DOCKER, host, containerizers, message).hint(

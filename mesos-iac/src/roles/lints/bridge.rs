@@ -1,7 +1,7 @@
 //! Lints for the bridge that generates HAProxy's configuration from Marathon's apps.
 
 use super::finding;
-use super::read::commands::{CommandRunner, commands};
+use super::read::commands::{CommandRunner, read_commands};
 use crate::bridge::{BridgeConfig, HostNames, Routing, label_value_enables_port, own_host_name, parse_labels};
 use crate::lint::{Finding, LintCx, LintHost};
 use crate::lint_rule;
@@ -24,7 +24,7 @@ lint_rule!(check_app_conflicts => [&SERVICE_PORT_TWICE, &HOST_NAME_TWICE]);
 fn check_bridge_commands(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         check_marathon_list_comments(cx, host);
-        for command in commands(host) {
+        for command in read_commands(host) {
             let redirect_target = command.words.windows(2).find_map(|pair| match pair {
                 [operator, target] if matches!(operator.as_str(), ">" | "1>" | ">|") => Some(target),
                 _ => None,
@@ -92,13 +92,13 @@ fn check_app_conflicts(cx: &LintCx<'_>) {
     // same way, so that the checks below pick the same app.
     apps.sort_by(|one, other| one.joined_path.cmp(&other.joined_path));
     if let Some(lowest) = lowest_ports.first() {
-        check_service_ports(cx, &apps, *lowest);
+        check_service_port_conflicts(cx, &apps, *lowest);
     }
     let json: Vec<&Value> = apps.iter().map(|app| &app.workload.json).collect();
     let labels =
         parse_labels(&json!({ "apps": json }).to_string()).map_or_else(|_| HostNames::new(), |(names, _)| names);
     for domain in domains {
-        check_host_names(cx, &apps, &labels, &domain);
+        check_host_name_conflicts(cx, &apps, &labels, &domain);
     }
 }
 
@@ -158,7 +158,7 @@ fn service_ports(app: &Value) -> Vec<Option<u16>> {
     }
 }
 
-fn check_service_ports(cx: &LintCx<'_>, apps: &[App<'_>], lowest: u16) {
+fn check_service_port_conflicts(cx: &LintCx<'_>, apps: &[App<'_>], lowest: u16) {
     let mut owners: BTreeMap<u16, &App<'_>> = BTreeMap::new();
     for app in apps {
         for port in app.ports.iter().flatten().filter(|port| **port >= lowest) {
@@ -184,7 +184,7 @@ fn check_service_ports(cx: &LintCx<'_>, apps: &[App<'_>], lowest: u16) {
     }
 }
 
-fn check_host_names(cx: &LintCx<'_>, apps: &[App<'_>], labels: &HostNames, domain: &str) {
+fn check_host_name_conflicts(cx: &LintCx<'_>, apps: &[App<'_>], labels: &HostNames, domain: &str) {
     let mut names_by_path: BTreeMap<String, &App<'_>> = BTreeMap::new();
     let mut names_by_label: BTreeMap<&str, Vec<&App<'_>>> = BTreeMap::new();
     for app in apps {

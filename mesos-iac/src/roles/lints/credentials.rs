@@ -1,6 +1,6 @@
 use super::finding;
 use super::masters::ClusterDaemons;
-use super::read::mesos::{Daemon, Mesos, Setting, read_mesos};
+use super::read::mesos::{Daemon, MesosDaemonConfig, Setting, read_mesos};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use serde_json::Value;
@@ -21,7 +21,7 @@ fn check_credential_files(cx: &LintCx<'_>) {
     }
 }
 
-fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
+fn check_credential_file(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
     let flag = match mesos.daemon {
         Daemon::Master => "credentials",
         Daemon::Agent => "credential",
@@ -88,7 +88,7 @@ pub(super) fn check_agent_credentials(cx: &LintCx<'_>, group: &ClusterDaemons<'_
 /// If `master` would reject an agent that logs in as `principal`, returns the message and the hint for the finding.
 fn explain_rejected_principal(
     host: &LintHost<'_>,
-    master: &Mesos<'_>,
+    master: &MesosDaemonConfig<'_>,
     principal: &str,
 ) -> Option<(String, &'static str)> {
     match read_accepted_agents(host, master)? {
@@ -119,7 +119,7 @@ fn explain_rejected_principal(
 }
 
 /// If `master` rejects agents that have no credential, returns the message and the hint for the finding.
-fn explain_missing_credential(host: &LintHost<'_>, master: &Mesos<'_>) -> Option<(String, &'static str)> {
+fn explain_missing_credential(host: &LintHost<'_>, master: &MesosDaemonConfig<'_>) -> Option<(String, &'static str)> {
     let setting = master.get("authenticate_agents")?;
     matches!(setting.value.trim(), "true" | "1").then(|| {
         let message = format!(
@@ -136,11 +136,11 @@ fn explain_missing_credential(host: &LintHost<'_>, master: &Mesos<'_>) -> Option
 
 /// Reads a master's `--credentials` file to determine which agents the master accepts. Returns `None` if the content of
 /// the file is unknown or invalid.
-fn read_accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<AcceptedAgents<'c>> {
+fn read_accepted_agents<'c>(host: &LintHost<'c>, master: &MesosDaemonConfig<'c>) -> Option<AcceptedAgents<'c>> {
     let Some(setting) = master.get("credentials") else {
         return Some(AcceptedAgents::Anonymous);
     };
-    let text = file_content(host, setting)?;
+    let text = referenced_file_content(host, setting)?;
     let principals = match text.trim_start().starts_with('{') {
         true => {
             let json: Value = serde_json::from_str(text).ok()?;
@@ -155,7 +155,7 @@ fn read_accepted_agents<'c>(host: &LintHost<'c>, master: &Mesos<'c>) -> Option<A
 /// Reads an agent's principal from its `--credential` file. Returns `None` if the content of the file is unknown or
 /// invalid.
 fn read_principal(host: &LintHost<'_>, credential: &Setting<'_>) -> Option<String> {
-    let text = file_content(host, credential)?;
+    let text = referenced_file_content(host, credential)?;
     match text.trim_start().starts_with('{') {
         true => principal_from_json(&serde_json::from_str(text).ok()?),
         false => first_word(text),
@@ -164,7 +164,7 @@ fn read_principal(host: &LintHost<'_>, credential: &Setting<'_>) -> Option<Strin
 
 /// Returns the content of the file that `setting` points to. Returns `None` if the definition does not contain the
 /// file, or if the file is secret.
-fn file_content<'a>(host: &'a LintHost<'_>, setting: &Setting<'_>) -> Option<&'a str> {
+fn referenced_file_content<'a>(host: &'a LintHost<'_>, setting: &Setting<'_>) -> Option<&'a str> {
     let path = setting.value.trim();
     let file = host.file(path.strip_prefix("file://").unwrap_or(path))?;
     (!file.text.trim_start().starts_with('«')).then_some(file.text.as_str())

@@ -1,7 +1,7 @@
 use super::finding;
-use super::read::commands::{CommandRunner, commands};
+use super::read::commands::{CommandRunner, read_commands};
 use super::read::release;
-use super::read::shell::{self, variables};
+use super::read::shell::{self, parse_variables};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::words::ResourceId;
@@ -65,7 +65,7 @@ fn check_other_args_variable(cx: &LintCx<'_>, host: &LintHost<'_>) {
             .iter()
             .any(|other| other.path != PATH && other.text.contains("other_args"))
     };
-    if !may_be_6 && variables(&file.text).any(|variable| variable.name == "other_args") && !is_read_elsewhere() {
+    if !may_be_6 && parse_variables(&file.text).any(|variable| variable.name == "other_args") && !is_read_elsewhere() {
         let message = format!(
             "`other_args` in {PATH} has no effect on {os}: only the start script of Enterprise Linux 6 reads it"
         );
@@ -107,12 +107,12 @@ fn read_daemon_options<'c>(host: &LintHost<'c>) -> Vec<DaemonOptions<'c>> {
     }
     for path in ["/etc/default/docker", "/etc/sysconfig/docker", "/etc/conf.d/docker"] {
         let Some(file) = host.file(path) else { continue };
-        for variable in variables(&file.text) {
+        for variable in parse_variables(&file.text) {
             let source = format!("`{}` in {path}", variable.name);
-            result.push(parse_arguments(file.id, source, &shell::words(&variable.value)));
+            result.push(parse_arguments(file.id, source, &shell::split_words(&variable.value)));
         }
     }
-    for command in commands(host)
+    for command in read_commands(host)
         .iter()
         .filter(|command| command.runner == CommandRunner::Init)
     {

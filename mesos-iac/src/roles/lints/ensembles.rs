@@ -1,5 +1,5 @@
-use super::read::commands::commands;
-use super::read::zoo_cfg::{Server, ZooCfg, configs};
+use super::read::commands::read_commands;
+use super::read::zoo_cfg::{Server, ZooCfg, read_configs};
 use super::{add_host_locations, finding};
 use crate::kinds::File;
 use crate::lint::{LintCx, LintHost};
@@ -29,7 +29,7 @@ fn check_ensembles(cx: &LintCx<'_>) {
     let members: Vec<EnsembleMember<'_, '_>> = cx
         .hosts()
         .iter()
-        .flat_map(|host| configs(host).map(move |config| (host, config)))
+        .flat_map(|host| read_configs(host).map(move |config| (host, config)))
         .collect();
     for (host, config) in &members {
         check_server_lines(cx, host, config);
@@ -151,7 +151,7 @@ fn check_myid_file(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, '_>
             let data = config.get("dataDir").map_or("", |(data, _)| data);
             let is_declared = host.get::<File>(&format!("{data}/myid")).is_some();
             if !is_declared
-                && !commands(host)
+                && !read_commands(host)
                     .iter()
                     .any(|command| command.words.iter().any(|word| word.contains("myid")))
             {

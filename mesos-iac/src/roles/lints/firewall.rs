@@ -1,5 +1,5 @@
 use super::finding;
-use super::read::commands::{CommandRunner, HostCommand, commands};
+use super::read::commands::{CommandRunner, HostCommand, read_commands};
 use super::read::shell;
 use crate::kinds::{NftablesTable, Service, Ufw};
 use crate::lint::{LintCx, LintHost};
@@ -28,12 +28,14 @@ const FIREWALL_HINT: &str = "open only the necessary ports, for the hosts that n
 
 fn check_firewalls(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        let commands = commands(host);
+        let commands = read_commands(host);
         for command in &commands {
             let is_refilled = || {
                 let mut others = commands.iter().filter(|other| is_in_same_job(command, other));
                 flushes_rules(command.program_and_arguments())
-                    && others.any(|other| adds_rules(command.program_and_arguments(), other.program_and_arguments()))
+                    && others.any(|other| {
+                        adds_rules_to_flushed_firewall(command.program_and_arguments(), other.program_and_arguments())
+                    })
             };
             if opens_all_ports(command.program_and_arguments()) && !is_refilled() {
                 let message = format!("{} opens all ports of the host", command.location);
@@ -90,7 +92,7 @@ fn flushes_rules(words: &[String]) -> bool {
 
 /// Returns whether the command in `words` adds filtering rules to the same firewall that the command in `flush`
 /// cleared.
-fn adds_rules(flush: &[String], words: &[String]) -> bool {
+fn adds_rules_to_flushed_firewall(flush: &[String], words: &[String]) -> bool {
     let ([flushed, ..], [program, arguments @ ..]) = (flush, words) else {
         return false;
     };
@@ -139,7 +141,9 @@ mod tests {
 
     #[test]
     fn recognizes_commands_that_add_rules() {
-        let adds_rules = |flush: &str, line: &str| adds_rules(&shell::words(flush), &shell::words(line));
+        let adds_rules = |flush: &str, line: &str| {
+            adds_rules_to_flushed_firewall(&shell::split_words(flush), &shell::split_words(line))
+        };
         for line in [
             "/sbin/iptables -P INPUT DROP",
             "iptables -A INPUT -p tcp --dport 22 -j ACCEPT",
@@ -162,7 +166,7 @@ mod tests {
 
     #[test]
     fn recognizes_commands_that_open_all_ports() {
-        let opens_all_ports = |line: &str| opens_all_ports(&shell::words(line));
+        let opens_all_ports = |line: &str| opens_all_ports(&shell::split_words(line));
         for line in [
             "iptables -F",
             "/sbin/iptables --flush",

@@ -1,5 +1,5 @@
 use super::finding;
-use super::read::mesos::{Daemon, FlagChannel, Mesos, read_mesos};
+use super::read::mesos::{Daemon, FlagChannel, MesosDaemonConfig, read_mesos};
 use crate::kinds::{Directory, File};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -37,23 +37,23 @@ fn check_flag_files(cx: &LintCx<'_>) {
             check_unread_files(cx, host, &mesos);
         }
         check_subdirectories(cx, host);
-        check_host_lists(cx, host);
+        check_host_list_comments(cx, host);
     }
 }
 
 /// Reports trailing comments in the host lists of `mesos-start-cluster.sh` and similar scripts. These scripts treat the
 /// words of a trailing comment as host names.
-fn check_host_lists(cx: &LintCx<'_>, host: &LintHost<'_>) {
+fn check_host_list_comments(cx: &LintCx<'_>, host: &LintHost<'_>) {
     /// Directories that may contain the host lists. The first three are configuration directories of Mesos 0.21 and
     /// later. The others are state directories of older releases.
-    const DIRECTORIES: [&str; 5] = [
+    const HOST_LIST_DIRECTORIES: [&str; 5] = [
         "/usr/etc/mesos",
         "/usr/local/etc/mesos",
         "/etc/mesos",
         "/usr/var/mesos/deploy",
         "/usr/local/var/mesos/deploy",
     ];
-    for directory in DIRECTORIES {
+    for directory in HOST_LIST_DIRECTORIES {
         for (_, file) in host
             .files_in(directory)
             .filter(|(name, _)| matches!(*name, "masters" | "agents" | "slaves"))
@@ -74,11 +74,11 @@ fn check_host_lists(cx: &LintCx<'_>, host: &LintHost<'_>) {
     }
 }
 
-fn check_duplicate_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
+fn check_duplicate_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
     let mut settings_by_name: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     for setting in &mesos.settings {
         settings_by_name
-            .entry(mesos.daemon.current_name(&setting.name))
+            .entry(mesos.daemon.current_flag_name(&setting.name))
             .or_default()
             .push(setting);
     }
@@ -179,7 +179,7 @@ fn check_stray_backup_files(cx: &LintCx<'_>, host: &LintHost<'_>, directory: &st
     }
 }
 
-fn check_unread_files(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>) {
+fn check_unread_files(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>) {
     let read_directory = mesos.flag_directory();
     for directory in mesos
         .daemon

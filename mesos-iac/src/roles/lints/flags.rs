@@ -2,7 +2,7 @@
 
 use super::finding;
 use super::read::marathon::read_marathon;
-use super::read::mesos::{Daemon, FlagChannel, Mesos, Setting, read_mesos};
+use super::read::mesos::{Daemon, FlagChannel, MesosDaemonConfig, Setting, read_mesos};
 use super::read::release::{self, Release};
 use super::read::zk_url;
 use crate::kinds::Package;
@@ -48,7 +48,7 @@ fn check_flags(cx: &LintCx<'_>) {
             if let Some(release) = mesos.release {
                 check_mesos_flags(cx, host, &mesos, release);
                 check_deprecated_names(cx, host, &mesos, release);
-                check_work_dir(cx, host, &mesos, release);
+                check_missing_work_dir(cx, host, &mesos, release);
                 check_tls_variables(cx, host, &mesos, release);
                 if mesos.daemon == Daemon::Master {
                     check_master_flags(cx, host, &mesos, release);
@@ -70,7 +70,7 @@ fn check_flags(cx: &LintCx<'_>) {
     }
 }
 
-fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, release: Release) {
+fn check_mesos_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>, release: Release) {
     let check = match mesos.daemon {
         Daemon::Master => check_manual_flag::<Master>,
         Daemon::Agent => check_manual_flag::<Agent>,
@@ -140,7 +140,7 @@ fn check_flag(
     });
 }
 
-fn check_deprecated_names(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, release: Release) {
+fn check_deprecated_names(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>, release: Release) {
     for setting in &mesos.settings {
         let old = &setting.name;
         if let Some((new, since)) = mesos.daemon.find_replacement_name(old, release) {
@@ -153,7 +153,7 @@ fn check_deprecated_names(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_
     }
 }
 
-fn check_work_dir(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, release: Release) {
+fn check_missing_work_dir(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>, release: Release) {
     let is_required = match mesos.daemon {
         Daemon::Master => release.is_at_least(0, 19) && mesos.get("zk").is_some(),
         Daemon::Agent => release.is_at_least(1, 0),
@@ -169,7 +169,7 @@ fn check_work_dir(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, relea
     }
 }
 
-fn check_master_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, release: Release) {
+fn check_master_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>, release: Release) {
     if let Some(setting) = mesos.get("registry_strict")
         && release.is_at_least(1, 0)
         && matches!(setting.value.trim(), "true" | "1")
@@ -192,7 +192,7 @@ fn check_master_flags(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, r
     }
 }
 
-fn check_tls_variables(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &Mesos<'_>, release: Release) {
+fn check_tls_variables(cx: &LintCx<'_>, host: &LintHost<'_>, mesos: &MesosDaemonConfig<'_>, release: Release) {
     for variable in &mesos.variables {
         let (problem, hint) = match tls_variable_support(&variable.name, release.version()) {
             None | Some(TlsVariableSupport::Reads) => continue,
@@ -226,7 +226,7 @@ fn check_unknown_release(cx: &LintCx<'_>, host: &LintHost<'_>) {
         let Some(message) = describe_unknown_release(release.version()) else {
             continue;
         };
-        let pinned = release::find_package(host, &["mesos"]).and_then(Package::version);
+        let pinned = release::find_installed_package(host, &["mesos"]).and_then(Package::version);
         let is_pinned = pinned.and_then(Release::parse) == Some(release);
         let id = ResourceId::new("core.package", "mesos").ok().filter(|_| is_pinned);
         let finding = finding(&UNKNOWN_RELEASE, host, id.as_ref(), message).hint(
@@ -267,7 +267,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_release_is_shown_with_nearest_ones() {
+    fn message_contains_nearest_known_releases() {
         let message = |text: &str| describe_unknown_release(text.parse().unwrap());
         for known in ["0.19", "0.22.1", "1.2.3", "1.11.0"] {
             assert_eq!(message(known), None, "{known}");

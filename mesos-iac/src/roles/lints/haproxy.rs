@@ -1,5 +1,5 @@
 use super::finding;
-use super::read::haproxy::{Section, configs};
+use super::read::haproxy::{Section, read_configs};
 use super::read::release::{self, Release};
 use crate::lint::{Lint, LintCx, LintHost, RenderedFile};
 use crate::lint_rule;
@@ -50,14 +50,14 @@ const REQUIRED_TIMEOUTS: [(&str, &str); 3] = [
 
 fn check_haproxy(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        for (file, sections) in configs(host) {
+        for (file, sections) in read_configs(host) {
             let config = ConfigChecker {
                 cx,
                 host,
                 file,
                 sections,
             };
-            config.check_keywords();
+            config.check_removed_keywords();
             config.check_duplicate_section_names();
             for section in &config.sections {
                 config.check_section(section);
@@ -107,7 +107,7 @@ impl ConfigChecker<'_, '_> {
             .report(finding(lint, self.host, Some(self.file.id), message).hint(hint));
     }
 
-    fn check_keywords(&self) {
+    fn check_removed_keywords(&self) {
         if rejects_old_keywords(self.host) != Some(true) {
             return;
         }

@@ -32,10 +32,10 @@ fn check_missing_java(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let package = PACKAGES_NEEDING_JAVA
             .iter()
-            .find(|name| release::find_package(host, &[name]).is_some());
+            .find(|name| release::find_installed_package(host, &[name]).is_some());
         let service = started_programs(host)
             .into_iter()
-            .find(|service| matches!(service.program(), "java" | "zkServer.sh" | "marathon" | "chronos"));
+            .find(|service| matches!(service.program_name(), "java" | "zkServer.sh" | "marathon" | "chronos"));
         let dependent = match (package, &service) {
             (Some(package), _) => format!("the package `{package}`"),
             (None, Some(service)) => service.source.clone(),
@@ -83,9 +83,10 @@ fn check_java_versions(cx: &LintCx<'_>) {
         let versions: Vec<(&str, u32)> = installed
             .filter_map(|(name, _)| Some((name, java_version(name, host.view().os())?)))
             .collect();
-        let marathon = release::marathon_release(host).filter(|_| release::find_package(host, &["marathon"]).is_some());
+        let marathon =
+            release::marathon_release(host).filter(|_| release::find_installed_package(host, &["marathon"]).is_some());
         let is_java_8_required = marathon.is_some_and(|release| release.is_at_least(0, 11));
-        let daemon = match (marathon, release::find_package(host, &["chronos"])) {
+        let daemon = match (marathon, release::find_installed_package(host, &["chronos"])) {
             (Some(release), _) => format!("Marathon {release}"),
             (None, Some(_)) => "Chronos".to_owned(),
             (None, None) => continue,

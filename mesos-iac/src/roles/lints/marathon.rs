@@ -1,7 +1,7 @@
 use super::finding;
-use super::read::marathon::{Marathon, read_marathon};
+use super::read::marathon::{MarathonConfig, read_marathon};
 use super::read::mesos::FlagChannel;
-use super::read::shell::variables;
+use super::read::shell::parse_variables;
 use super::read::{release, zk_url};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -57,7 +57,7 @@ fn check_unread_variables(cx: &LintCx<'_>, host: &LintHost<'_>) {
         .files()
         .iter()
         .any(|other| starts_services(other.path) && other.text.contains(PATH));
-    if !is_read && variables(&file.text).next().is_some() {
+    if !is_read && parse_variables(&file.text).next().is_some() {
         let message = format!("the start script of Marathon {release} doesn't read {PATH}");
         cx.report(
             finding(&MARATHON_VARIABLES_UNREAD, host, Some(file.id), message)
@@ -68,7 +68,7 @@ fn check_unread_variables(cx: &LintCx<'_>, host: &LintHost<'_>) {
 
 /// Reports a missing `MARATHON_MASTER` or `MARATHON_MESOS_USER`. The packages of Marathon 1.5 and later need both
 /// variables.
-fn check_required_variables(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) {
+fn check_required_variables(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &MarathonConfig<'_>) {
     let Some(release) = marathon.release.filter(|release| release.is_at_least(1, 5)) else {
         return;
     };
@@ -102,7 +102,7 @@ fn check_required_variables(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Mar
     }
 }
 
-fn check_zk_path(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) {
+fn check_zk_path(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &MarathonConfig<'_>) {
     let get_url = |name| {
         let setting = marathon.get(name)?;
         Some((setting, zk_url::parse(&setting.resolve_file_url(host).value)?.ok()?))
@@ -131,7 +131,7 @@ fn check_zk_path(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) 
     cx.report(finding(&MARATHON_ZK_PATH, host, setting.id, message).hint("use the path `/marathon`"));
 }
 
-fn check_duplicate_flags(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) {
+fn check_duplicate_flags(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &MarathonConfig<'_>) {
     for variable in marathon
         .settings
         .iter()

@@ -1,5 +1,5 @@
 use super::credentials::{self, CREDENTIALS_MISMATCH};
-use super::read::mesos::{Daemon, Mesos, read_mesos};
+use super::read::mesos::{Daemon, MesosDaemonConfig, read_mesos};
 use super::read::zk_url;
 use super::{add_host_locations, finding};
 use crate::lint::{LintCx, LintHost};
@@ -21,8 +21,8 @@ lint_rule!(check_clusters => [
 /// with its host.
 #[derive(Default)]
 pub(super) struct ClusterDaemons<'a, 'c> {
-    pub(super) masters: Vec<(&'a LintHost<'c>, Mesos<'c>)>,
-    pub(super) agents: Vec<(&'a LintHost<'c>, Mesos<'c>)>,
+    pub(super) masters: Vec<(&'a LintHost<'c>, MesosDaemonConfig<'c>)>,
+    pub(super) agents: Vec<(&'a LintHost<'c>, MesosDaemonConfig<'c>)>,
 }
 
 fn check_clusters(cx: &LintCx<'_>) {

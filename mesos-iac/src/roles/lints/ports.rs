@@ -1,5 +1,5 @@
 use super::finding;
-use super::read::listeners::{Listener, listeners};
+use super::read::listeners::{Listener, read_listeners};
 use super::read::mesos::{Daemon, read_mesos};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -19,7 +19,7 @@ const DEFAULT_TASK_PORTS: RangeInclusive<u16> = 31_000..=32_000;
 
 fn check_ports(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        let listeners = listeners(host);
+        let listeners = read_listeners(host);
         check_port_conflicts(cx, host, &listeners);
         let task_ports = task_ports(host);
         for listener in &listeners {

@@ -2,13 +2,13 @@
 //! address to the masters, which then open connections to that address.
 
 use super::finding;
-use super::read::commands::commands;
+use super::read::commands::read_commands;
 use super::read::firewall::Firewall;
-use super::read::listeners::listeners;
+use super::read::listeners::read_listeners;
 use super::read::marathon::read_marathon;
 use super::read::mesos::{Daemon, read_mesos};
 use super::read::release;
-use super::read::shell::variables;
+use super::read::shell::parse_variables;
 use crate::kinds::Service;
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
@@ -38,7 +38,7 @@ fn check_scheduler_reachability(cx: &LintCx<'_>) {
 fn scheduler_names(host: &LintHost<'_>) -> Vec<&'static str> {
     let has_chronos = match host.get::<Service>("chronos") {
         Some(service) => service.is_running() == Some(true),
-        None => release::find_package(host, &["chronos"]).is_some(),
+        None => release::find_installed_package(host, &["chronos"]).is_some(),
     };
     let marathon = read_marathon(host).map(|_| "Marathon");
     marathon.into_iter().chain(has_chronos.then_some("Chronos")).collect()
@@ -49,7 +49,7 @@ fn scheduler_names(host: &LintHost<'_>) -> Vec<&'static str> {
 fn find_variable(host: &LintHost<'_>, name: &str) -> Option<String> {
     let files = host.files().iter().filter(|file| file.text.contains(name));
     files
-        .flat_map(|file| variables(&file.text))
+        .flat_map(|file| parse_variables(&file.text))
         // Match both `NAME=VALUE` and the form in systemd units, `Environment=NAME=VALUE`.
         .find_map(|variable| match variable.value.split_once('=') {
             _ if variable.name == name => Some(variable.value.clone()),
@@ -94,9 +94,9 @@ fn check_loopback_host_name(cx: &LintCx<'_>, host: &LintHost<'_>) {
 
 fn check_firewall(cx: &LintCx<'_>, host: &LintHost<'_>) {
     // Check the ports against each of the host's firewalls separately, because any one firewall can block a connection.
-    let commands = commands(host);
+    let commands = read_commands(host);
     let firewalls = [
-        Firewall::read(host, &commands),
+        Firewall::read_iptables_and_ufw(host, &commands),
         Firewall::read_firewalld(host, &commands),
     ];
     for firewall in firewalls.iter().flatten() {
@@ -106,7 +106,7 @@ fn check_firewall(cx: &LintCx<'_>, host: &LintHost<'_>) {
 
 fn check_blocked_ports(cx: &LintCx<'_>, host: &LintHost<'_>, firewall: &Firewall<'_>) {
     let mut blocked: Vec<(String, &str)> = Vec::new();
-    for listener in listeners(host) {
+    for listener in read_listeners(host) {
         let is_needed = listener.description.starts_with("the Mesos")
             || listener.description.starts_with("ZooKeeper") && !listener.description.contains("AdminServer");
         if is_needed && !firewall.allows_ports(&listener.ports) {

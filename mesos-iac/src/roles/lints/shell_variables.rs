@@ -1,5 +1,5 @@
 use super::finding;
-use super::read::unit::units;
+use super::read::unit::read_units;
 use crate::lint::{LintCx, LintHost, RenderedFile};
 use crate::lint_rule;
 
@@ -45,7 +45,7 @@ fn check_unquoted_variables(cx: &LintCx<'_>) {
 /// in that case, because systemd does not run the file as shell code.
 fn is_read_by_systemd(host: &LintHost<'_>, file: &RenderedFile<'_>) -> bool {
     let reads = |value: &str| value.trim_start_matches('-') == file.path;
-    units(host).iter().any(|unit| {
+    read_units(host).iter().any(|unit| {
         unit.service_lines("EnvironmentFile")
             .iter()
             .any(|line| reads(&line.value))

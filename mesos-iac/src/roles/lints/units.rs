@@ -2,7 +2,7 @@ use super::finding;
 use super::read::mesos::Daemon;
 use super::read::release;
 use super::read::shell;
-use super::read::unit::{Unit, units};
+use super::read::unit::{Unit, read_units};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 
@@ -16,8 +16,8 @@ lint_rule!(check_units => [&AGENT_UNIT_KILLS_TASKS, &UNIT_WITHOUT_RESTART, &INIT
 
 fn check_units(cx: &LintCx<'_>) {
     for host in cx.hosts() {
-        for unit in units(host).iter().filter(|unit| unit.is_complete) {
-            if let Some(daemon) = find_daemon(unit) {
+        for unit in read_units(host).iter().filter(|unit| unit.is_complete) {
+            if let Some(daemon) = daemon_display_name(unit) {
                 if daemon == MESOS_AGENT_DISPLAY_NAME {
                     check_kill_mode(cx, host, unit);
                 }
@@ -65,7 +65,7 @@ const MESOS_AGENT_DISPLAY_NAME: &str = "the Mesos agent";
 
 /// Returns the display name of the daemon that a unit starts, if it is Mesos, Marathon, Chronos or ZooKeeper. The lint
 /// checks only these daemons, because they sometimes exit on purpose and rely on systemd to restart them.
-fn find_daemon(unit: &Unit<'_, '_>) -> Option<&'static str> {
+fn daemon_display_name(unit: &Unit<'_, '_>) -> Option<&'static str> {
     unit.start_commands().iter().find_map(|words| {
         let words = shell::skip_wrappers(words);
         let argument = words.get(1).map(String::as_str);

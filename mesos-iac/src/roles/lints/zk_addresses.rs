@@ -1,5 +1,5 @@
-use super::read::chronos::read_chronos;
-use super::read::marathon::{Marathon, read_marathon};
+use super::read::chronos::read_chronos_flags;
+use super::read::marathon::{MarathonConfig, read_marathon};
 use super::read::mesos::{Daemon, FlagChannel, Setting, read_mesos};
 use super::read::zk_url::{self, ZkUrl};
 use super::read::{release, zoo_cfg};
@@ -135,7 +135,7 @@ fn report_visible_password(
     cx.report(finding(&ZK_PASSWORD_SHOWN, host, setting.id, message).hint(hint));
 }
 
-fn check_marathon_passwords(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &Marathon<'_>) {
+fn check_marathon_passwords(cx: &LintCx<'_>, host: &LintHost<'_>, marathon: &MarathonConfig<'_>) {
     for flag in ["master", "zk"] {
         let setting = marathon.get_from_command_line(host, flag);
         if let Some(setting) = setting.filter(|setting| zk_url::has_password(&setting.value)) {
@@ -157,7 +157,7 @@ fn check_chronos_passwords(cx: &LintCx<'_>, host: &LintHost<'_>) {
     let is_secret = |name: &str| facts::<Chronos>().any(|flag| flag.name() == name && flag.form() == Form::Secret);
     let proc_hint = "Chronos has no other way to read it: if people log in or tasks run on this host, mount `/proc` with \
                      `hidepid=2` and allow the lint";
-    for setting in read_chronos(host) {
+    for setting in read_chronos_flags(host) {
         let (password, hint) = match setting.name.as_str() {
             "master" if zk_url::has_password(&setting.value) => {
                 ("the ZooKeeper password".to_owned(), PASSWORD_FILE_HINT)
@@ -269,7 +269,7 @@ fn check_missing_ensemble_servers(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_
     let resolve = |name: &str| addresses.get(name).map_or(name, |address| *address).to_owned();
     let mut ensembles: BTreeSet<BTreeSet<String>> = BTreeSet::new();
     for host in cx.hosts() {
-        for config in zoo_cfg::configs(host).filter(|config| config.voter_count() > 1) {
+        for config in zoo_cfg::read_configs(host).filter(|config| config.voter_count() > 1) {
             let voters = config.servers.iter().filter(|server| !server.is_observer);
             let address = |server: &zoo_cfg::Server<'_>| match (server.address, host.view().addr()) {
                 ("0.0.0.0" | "::", Ok(own)) => own.to_owned(),
@@ -306,7 +306,8 @@ fn check_missing_local_zookeeper(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_,
     for client in clients {
         // The ZooKeeper address comes either from the definition or from the Mesos package's default, `localhost`. Rely
         // on that default only if the definition installs the package. Otherwise the address on the host is unknown.
-        let is_declared = client.setting.id.is_some() || release::find_package(client.host, &["mesos"]).is_some();
+        let is_declared =
+            client.setting.id.is_some() || release::find_installed_package(client.host, &["mesos"]).is_some();
         if client.url.is_loopback() && is_declared && cx.hosts().len() > 1 && !has_zookeeper(client.host) {
             let message = format!(
                 "{} looks for ZooKeeper on its own host, which has none (set by {})",
@@ -323,8 +324,8 @@ fn check_missing_local_zookeeper(cx: &LintCx<'_>, clients: &[ZooKeeperClient<'_,
 fn has_zookeeper(host: &LintHost<'_>) -> bool {
     let packages = ["zookeeper", "zookeeperd", "zookeeper-server", "mesosphere-zookeeper"];
     let services = ["zookeeper", "zookeeper-server"];
-    zoo_cfg::configs(host).next().is_some()
-        || release::find_package(host, &packages).is_some()
+    zoo_cfg::read_configs(host).next().is_some()
+        || release::find_installed_package(host, &packages).is_some()
         || services.iter().any(|name| host.get::<Service>(name).is_some())
 }
 

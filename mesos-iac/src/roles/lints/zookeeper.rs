@@ -1,10 +1,10 @@
 use super::finding;
-use super::read::listeners::listeners;
+use super::read::listeners::read_listeners;
 use super::read::marathon::read_marathon;
 use super::read::mesos::{Daemon, Setting, read_mesos};
 use super::read::release;
 use super::read::zk_url;
-use super::read::zoo_cfg::{ZooCfg, configs};
+use super::read::zoo_cfg::{ZooCfg, read_configs};
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
 use crate::roles::common::uses_rpm;
@@ -27,7 +27,7 @@ lint_rule!(check_zookeeper => [
 ]);
 
 /// Range of session timeouts that a ZooKeeper server accepts, in milliseconds.
-struct SessionLimits<'a> {
+struct SessionTimeoutLimits<'a> {
     minimum: u64,
     maximum: u64,
     /// Name of the server's host.
@@ -35,12 +35,12 @@ struct SessionLimits<'a> {
 }
 
 /// Session timeout limits of each ZooKeeper server, keyed by `host:port`.
-type LimitsByServer<'a> = HashMap<String, SessionLimits<'a>>;
+type LimitsByServer<'a> = HashMap<String, SessionTimeoutLimits<'a>>;
 
 fn check_zookeeper(cx: &LintCx<'_>) {
     let mut limits = LimitsByServer::new();
     for host in cx.hosts() {
-        for config in configs(host) {
+        for config in read_configs(host) {
             check_autopurge(cx, host, &config);
             check_four_letter_words(cx, host, &config);
             check_required_settings(cx, host, &config);
@@ -52,7 +52,7 @@ fn check_zookeeper(cx: &LintCx<'_>) {
                 .into_iter()
                 .flatten()
             {
-                let server_limits = SessionLimits {
+                let server_limits = SessionTimeoutLimits {
                     minimum: config.get_number("minSessionTimeout").unwrap_or(tick * 2),
                     maximum: config.get_number("maxSessionTimeout").unwrap_or(tick * 20),
                     host: host.name().as_str(),
@@ -202,13 +202,17 @@ fn check_admin_server(cx: &LintCx<'_>, host: &LintHost<'_>, config: &ZooCfg<'_, 
             .get("admin.enableServer")
             .is_some_and(|(value, _)| value == "false");
     // Skip Debian's packages. They lack the libraries that ZooKeeper's AdminServer needs, so it never opens a port.
-    let is_debian = !uses_rpm(&host.view()) && release::find_package(host, &["zookeeperd", "zookeeper"]).is_some();
+    let is_debian =
+        !uses_rpm(&host.view()) && release::find_installed_package(host, &["zookeeperd", "zookeeper"]).is_some();
     let has_no_admin_server = release::pinned_release(host, &["mesosphere-zookeeper", "zookeeper-server"])
         .is_some_and(|release| !release.is_at_least(3, 5));
     if is_configured || is_debian || has_no_admin_server {
         return;
     }
-    if let Some(other) = listeners(host).iter().find(|listener| listener.ports.contains(&8080)) {
+    if let Some(other) = read_listeners(host)
+        .iter()
+        .find(|listener| listener.ports.contains(&8080))
+    {
         let message = format!(
             "port 8080 is used by {} and by ZooKeeper's AdminServer (default port)",
             other.description

@@ -9,7 +9,7 @@ use crate::roles::common::{
 use crate::roles::flags::{CheckedFlag, Flag, FlagValue, Flags, Marathon as Program, marathon};
 use crate::roles::framework::{Framework, HasJava, LaunchSettings};
 use crate::roles::mesos::{Mesos, invalid_value};
-use crate::roles::updates::FrameworkUpdate;
+use crate::roles::updates::FrameworkUpdateSettings;
 use crate::words::Secret;
 use mesos_iac_macros::Role;
 use std::net::IpAddr;
@@ -180,7 +180,7 @@ impl Declares for Marathon {
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let framework = self.framework();
-        framework.check()?;
+        framework.check_settings()?;
         let mut changes = RestartTriggers::default();
         framework.declare_software(cx, &mut changes, |package| match self.runs_as_service_user() {
             true => package.provides_user(SERVICE_USER),
@@ -208,7 +208,7 @@ impl Declares for Marathon {
     }
 
     fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
-        let update = FrameworkUpdate {
+        let update = FrameworkUpdateSettings {
             name: "marathon",
             mesos: &self.mesos,
             flags: &self.flags.clone().with_defaults(self.http_credentials_flag()),
@@ -216,7 +216,7 @@ impl Declares for Marathon {
             state_path: &self.path,
             leader_path: "/v2/leader",
         };
-        update.build(cx).map(Some)
+        update.build_update(cx).map(Some)
     }
 
     fn rollout(&self) -> Option<Rollout> {

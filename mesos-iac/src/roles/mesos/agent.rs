@@ -430,7 +430,7 @@ impl Declares for MesosAgent {
         }
         .declare(cx)?;
         if !cx.has_role::<MesosMaster>() {
-            daemon::disable(cx, mesos, Daemon::Master);
+            daemon::disable_daemon(cx, mesos, Daemon::Master);
         }
         Ok(())
     }
@@ -444,7 +444,7 @@ impl Declares for MesosAgent {
             api.addresses = vec![DaemonAddress::PrintedBy(render_address_script(pattern)?)];
         }
         let mut update = DaemonChecks::mesos_agent()
-            .use_api_if(self.mesos.local_api_obstacle(&self.flags).is_none())
+            .keep_api_checks_if(self.mesos.local_api_obstacle(&self.flags).is_none())
             .into_update(&api, self.max_unavailable)
             .group(self.mesos.update_group_name())
             .after::<ZooKeeper>()

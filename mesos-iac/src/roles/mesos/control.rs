@@ -31,7 +31,7 @@ impl Declares for MesosControl {
         let agents = cx.endpoints::<MesosAgentAt>();
         let agents = agents.into_iter().filter(|(_, agent)| agent.election == election);
         let agents = lines(agents.map(|(_, agent)| agent.hostname).collect());
-        let path = self.mesos.layout.deploy_directory(self.mesos.version);
+        let path = self.mesos.layout.host_list_directory(self.mesos.version);
         let list = if self.mesos.version < layout::FIRST_VERSION_WITH_AGENT_NAME {
             "slaves"
         } else {

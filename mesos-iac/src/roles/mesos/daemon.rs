@@ -7,8 +7,8 @@ use crate::kinds::{UnitFileBuilder, directory, file, service, unit_file};
 use crate::model::{Content, Cx, Declare as _, Dependency, Error, Problems, Result};
 use crate::roles::Version;
 use crate::roles::common::{
-    RestartTriggers, check_plain_path, check_port_flag, declare_flag_directory, declare_manual_upstart_job,
-    declare_upstart_job, render_environment, render_flag_variables,
+    RestartTriggers, check_path_needs_no_quoting, check_port_flag, declare_disabled_upstart_job,
+    declare_flag_directory, declare_upstart_job, render_environment, render_flag_variables,
 };
 use crate::roles::flags::{CheckedFlag, EnvironmentLine, FlagText};
 
@@ -84,10 +84,10 @@ impl DaemonSetup<'_> {
             package.provides_path("/etc/mesos")
         }));
         match layout.flags {
-            FlagStorage::Wrapper | FlagStorage::ApacheWrapper => self.declare_flag_files(cx, changes),
-            FlagStorage::DefaultFiles => self.declare_etc_default_files(cx, changes),
-            FlagStorage::EnvironmentFile => self.declare_environment_file(cx, changes),
-            FlagStorage::CommandLine => self.declare_command_line(cx, changes),
+            FlagStorage::Wrapper | FlagStorage::ApacheWrapper => self.declare_with_flag_files(cx, changes),
+            FlagStorage::DefaultFiles => self.declare_with_etc_default_files(cx, changes),
+            FlagStorage::EnvironmentFile => self.declare_with_environment_file(cx, changes),
+            FlagStorage::CommandLine => self.declare_with_command_line(cx, changes),
         }
     }
 
@@ -108,8 +108,8 @@ impl DaemonSetup<'_> {
                 self.config_name()
             )));
         }
-        check_plain_path("log directory", self.log_directory())?;
-        check_plain_path("prefix of Mesos", layout.install_prefix(self.mesos.version))?;
+        check_path_needs_no_quoting("log directory", self.log_directory())?;
+        check_path_needs_no_quoting("prefix of Mesos", layout.install_prefix(self.mesos.version))?;
         let is_option = |c: char| c.is_ascii_alphanumeric() || "- ".contains(c);
         if self.mesos.ulimit == "-n 0" {
             return Err(Error::message(format!(
@@ -189,7 +189,7 @@ impl DaemonSetup<'_> {
         changes.add(cx.add(file("/etc/default/mesos").content(text)));
     }
 
-    fn declare_flag_files(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
+    fn declare_with_flag_files(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
         let directory_path = format!("/etc/{}", self.config_name());
         self.declare_common_variables(cx, &mut changes);
         self.declare_wrapper_variables(cx, &mut changes);
@@ -239,7 +239,7 @@ impl DaemonSetup<'_> {
         Ok(())
     }
 
-    fn declare_etc_default_files(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
+    fn declare_with_etc_default_files(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
         let mut content = self.render_variables()?;
         if let Some(program) = self.address_program {
             content = content.and(Content::text(format!("MESOS_IP=`{program}`\n")));
@@ -260,7 +260,7 @@ impl DaemonSetup<'_> {
         Ok(())
     }
 
-    fn declare_environment_file(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
+    fn declare_with_environment_file(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
         let content = self.render_variables()?;
         let path = format!("/etc/default/{}", self.config_name());
         changes.add(cx.add(file(&path).content(content).after(self.gate.clone())));
@@ -269,7 +269,7 @@ impl DaemonSetup<'_> {
         Ok(())
     }
 
-    fn declare_command_line(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
+    fn declare_with_command_line(self, cx: &mut Cx<'_>, mut changes: RestartTriggers) -> Result<()> {
         let mut problems = Problems::new();
         let mut arguments = Vec::new();
         for flag in &self.flags {
@@ -390,7 +390,7 @@ impl DaemonSetup<'_> {
 
 /// Stops and disables a daemon that this host must not run. This is necessary because the package installs both the
 /// master and the agent.
-pub(super) fn disable(cx: &mut Cx<'_>, mesos: &Mesos, daemon: Daemon) {
+pub(super) fn disable_daemon(cx: &mut Cx<'_>, mesos: &Mesos, daemon: Daemon) {
     let name = mesos.layout.service_name(daemon, mesos.version);
     if !mesos.layout.package_provides_units() {
         return;
@@ -401,7 +401,7 @@ pub(super) fn disable(cx: &mut Cx<'_>, mesos: &Mesos, daemon: Daemon) {
         }
         Init::Upstart => {
             let wrapper = wrapper_command(&mesos.layout, mesos.version, daemon);
-            declare_manual_upstart_job(cx, name, daemon.description(), &wrapper);
+            declare_disabled_upstart_job(cx, name, daemon.description(), &wrapper);
         }
     }
 }

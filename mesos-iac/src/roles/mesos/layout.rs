@@ -179,7 +179,7 @@ impl MesosLayout {
     }
 
     /// Returns the directory from which scripts such as `mesos-start-cluster.sh` read their lists of hosts.
-    pub(super) fn deploy_directory(&self, version: Version) -> String {
+    pub(super) fn host_list_directory(&self, version: Version) -> String {
         let prefix = self.install_prefix(version);
         match version < Version::new(0, 21, 0) {
             true => format!("{prefix}/var/mesos/deploy"),

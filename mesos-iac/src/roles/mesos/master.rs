@@ -160,7 +160,7 @@ impl Declares for MesosMaster {
         }
         .declare(cx)?;
         if !cx.has_role::<MesosAgent>() {
-            daemon::disable(cx, &self.mesos, Daemon::Agent);
+            daemon::disable_daemon(cx, &self.mesos, Daemon::Agent);
         }
         Ok(())
     }
@@ -182,7 +182,7 @@ impl Declares for MesosMaster {
         };
         let api = mesos.local_api(cx, &self.flags, self.port)?;
         let update = checks
-            .use_api_if(mesos.local_api_obstacle(&self.flags).is_none())
+            .keep_api_checks_if(mesos.local_api_obstacle(&self.flags).is_none())
             .into_update(&api, MaxUnavailable::OneWithQuorum);
         Ok(Some(update.group(mesos.update_group_name()).after::<ZooKeeper>()))
     }

@@ -19,7 +19,7 @@ pub(super) const FIRST_VERSION_WITH_TLS: Version = Version::new(0, 23, 0);
 
 /// Names of the TLS variables before Mesos 1.10, without their prefix. The release that added each variable is unknown,
 /// so all of them count as supported in every release with TLS.
-const VARIABLE_NAMES: [&str; 18] = [
+const VARIABLE_NAMES_BEFORE_1_10: [&str; 18] = [
     "ENABLED",
     "SUPPORT_DOWNGRADE",
     "CERT_FILE",
@@ -69,8 +69,9 @@ pub(in crate::roles) fn tls_variable_support(variable_name: &str, version: Versi
         .find(|(older, _)| *older == name)
         .map_or(name, |(_, newer)| newer);
     let is_newer = RENAMED_VARIABLES.iter().any(|(_, newer)| *newer == name);
-    let is_known =
-        is_newer || VARIABLE_NAMES.contains(&name) || (name == "ENABLE_SSL_V2" && version < Version::new(1, 0, 0));
+    let is_known = is_newer
+        || VARIABLE_NAMES_BEFORE_1_10.contains(&name)
+        || (name == "ENABLE_SSL_V2" && version < Version::new(1, 0, 0));
     // Other programs also use variables that start with `SSL_`. Such a variable may belong to another program if Mesos
     // does not know its name, or if it is `SSL_CERT_FILE`, which OpenSSL reads too.
     let is_foreign = !is_known || name == "CERT_FILE";

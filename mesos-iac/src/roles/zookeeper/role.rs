@@ -341,7 +341,7 @@ impl ZooKeeper {
         Ok(problems.into_result(servers)?)
     }
 
-    fn zoo_cfg<'a>(
+    fn build_zoo_cfg<'a>(
         &'a self,
         layout: &'a ZooKeeperLayout,
         servers: &[ZooKeeperServer],
@@ -571,7 +571,7 @@ impl Declares for ZooKeeper {
             .map(|path| cx.add(directory(path).owner(user).group(group).mode(0o750)))
             .collect();
         let mut config =
-            file(format!("{}/zoo.cfg", layout.config)).content(self.zoo_cfg(layout, &servers, server.observer));
+            file(format!("{}/zoo.cfg", layout.config)).content(self.build_zoo_cfg(layout, &servers, server.observer));
         if self.super_digest.is_some() {
             // Allow only root and the service's group to read `zoo.cfg`, because the file contains a password digest.
             config = config.owner("root").group(group).mode(0o640);

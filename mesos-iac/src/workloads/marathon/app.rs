@@ -152,7 +152,7 @@ impl App {
     }
 
     /// Returns the ports that must be free on an agent for an instance to run there.
-    pub(super) fn fixed_ports(&self) -> Vec<u16> {
+    pub(super) fn fixed_host_ports(&self) -> Vec<u16> {
         let required = self
             .ports
             .iter()

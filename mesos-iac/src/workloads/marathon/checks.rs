@@ -174,7 +174,7 @@ impl AppChecker<'_> {
 
     fn check_resources(&mut self) {
         let app = self.app;
-        let min_cpus = if self.version.has_networks() { 0.001 } else { 0.0 };
+        let min_cpus = if self.version.has_networks_field() { 0.001 } else { 0.0 };
         for (name, value, minimum) in [
             ("cpus", app.cpus, min_cpus),
             ("mem", app.mem, 0.0),
@@ -302,7 +302,11 @@ impl AppChecker<'_> {
                 }
             }
             Network::Bridge => {
-                self.require_feature(Feature::NETWORKS, is_mesos, "bridge networks for Mesos containers");
+                self.require_feature(
+                    Feature::NETWORKS_FIELD,
+                    is_mesos,
+                    "bridge networks for Mesos containers",
+                );
             }
             Network::Host => {}
         }
@@ -313,14 +317,14 @@ impl AppChecker<'_> {
             );
         }
         self.require_feature(
-            Feature::NETWORKS,
+            Feature::NETWORKS_FIELD,
             is_mesos && !container.mappings.is_empty(),
             "port mappings for Mesos containers",
         );
         let (mut names, mut host_ports, mut service_ports) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for mapping in &container.mappings {
             self.check_port_name(mapping.name.as_ref(), &mut names);
-            self.check_mapping(mapping, &container.network);
+            self.check_port_mapping(mapping, &container.network);
             let is_new = host_ports.insert((mapping.host, mapping.protocol.as_str()));
             self.check_duplicate_port("host", mapping.host, is_new);
             let is_new = service_ports.insert(mapping.service);
@@ -328,7 +332,7 @@ impl AppChecker<'_> {
         }
     }
 
-    fn check_mapping(&mut self, mapping: &PortMapping, network: &Network) {
+    fn check_port_mapping(&mut self, mapping: &PortMapping, network: &Network) {
         self.require_feature(
             Feature::PORT_MAPPING_NAMES,
             mapping.name.is_some() || !mapping.labels.is_empty() || mapping.protocol == Protocol::UdpAndTcp,

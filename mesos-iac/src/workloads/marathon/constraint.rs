@@ -257,7 +257,7 @@ impl Constraint {
                 Ok(_) => Ok(()),
                 Err(error) => Err(ConstraintError::Pattern(operator, error)),
             },
-            (Operator::Is, Some(value)) if !value.chars().all(is_value_char) => {
+            (Operator::Is, Some(value)) if !value.chars().all(is_allowed_value_char) => {
                 Err(ConstraintError::Characters(value.to_owned()))
             }
             (Operator::Like | Operator::Unlike | Operator::MaxPer | Operator::Is, None) => {
@@ -314,7 +314,7 @@ impl fmt::Display for Constraint {
     }
 }
 
-const fn is_value_char(c: char) -> bool {
+const fn is_allowed_value_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, '_' | '/' | '.' | '-')
 }
 

@@ -29,7 +29,7 @@ pub struct AppGroup {
 }
 
 /// ID of the root group, which contains all other groups.
-const ROOT: &str = "/";
+const ROOT_GROUP_ID: &str = "/";
 
 /// Creates a group of apps. `id` is an absolute path such as `/shop`, or a name relative to the parent group. The root
 /// group has the ID `/`.
@@ -126,7 +126,7 @@ impl AppGroup {
             let problem = Problem::new(Code::InvalidWorkload, format!("group `{id}`: {message}"));
             problems.push(problem.at("declared", self.location.clone()).hint(hint));
         };
-        if let Some(reason) = id_error(&id).filter(|_| id != ROOT) {
+        if let Some(reason) = id_error(&id).filter(|_| id != ROOT_GROUP_ID) {
             report(format!("invalid ID: {reason}"), "use a path such as `/shop`");
         }
         for dependency in &self.dependencies {
@@ -194,7 +194,7 @@ fn absolute_id(group: &str, id: &str) -> String {
 
 /// Returns whether `id` is equal to `group` or below it.
 pub(crate) fn is_within(id: &str, group: &str) -> bool {
-    let group = if group == ROOT { "" } else { group };
+    let group = if group == ROOT_GROUP_ID { "" } else { group };
     id.strip_prefix(group)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }

@@ -62,7 +62,7 @@ pub fn placement(constraints: &[Constraint], agents: &[AgentView]) -> Placement 
     for agent in agents {
         let results: Vec<Evaluation> = constraints
             .iter()
-            .map(|constraint| evaluate(constraint, agent))
+            .map(|constraint| evaluate_constraint(constraint, agent))
             .collect();
         let is_checked = !results.contains(&Evaluation::NotChecked);
         let violations: Vec<String> = results
@@ -126,7 +126,7 @@ enum Evaluation {
     NotChecked,
 }
 
-fn evaluate(constraint: &Constraint, agent: &AgentView) -> Evaluation {
+fn evaluate_constraint(constraint: &Constraint, agent: &AgentView) -> Evaluation {
     let field = constraint.field();
     let operator = constraint.operator();
     let Some(actual) = agent.field(field) else {

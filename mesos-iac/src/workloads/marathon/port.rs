@@ -1,4 +1,4 @@
-use crate::workloads::json::{ObjectBuilder, string_map};
+use crate::workloads::json::{ObjectBuilder, string_pairs_to_json};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
@@ -80,7 +80,7 @@ impl Port {
         object.set("port", self.number).set("protocol", self.protocol.as_str());
         object.set_if_some("name", self.name.as_deref());
         if !self.labels.is_empty() {
-            object.set("labels", string_map(&self.labels));
+            object.set("labels", string_pairs_to_json(&self.labels));
         }
         object.build()
     }
@@ -167,7 +167,7 @@ impl PortMapping {
         object.set("protocol", self.protocol.as_str());
         object.set_if_some("name", self.name.as_deref());
         if !self.labels.is_empty() {
-            object.set("labels", string_map(&self.labels));
+            object.set("labels", string_pairs_to_json(&self.labels));
         }
         object.build()
     }

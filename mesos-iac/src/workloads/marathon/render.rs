@@ -6,7 +6,7 @@ use super::port::Port;
 use super::version::{Feature, MarathonVersion as _};
 use crate::model::Problems;
 use crate::roles::Version;
-use crate::workloads::json::{ObjectBuilder, json_number, string_map};
+use crate::workloads::json::{ObjectBuilder, json_number, string_pairs_to_json};
 use serde_json::{Value as Json, json};
 
 impl App {
@@ -51,7 +51,7 @@ impl App {
             .iter()
             .map(|(name, value)| (name.clone(), env_value_to_json(value)));
         object.set("env", Json::Object(env.collect()));
-        object.set("labels", string_map(&self.labels));
+        object.set("labels", string_pairs_to_json(&self.labels));
         if version.has(Feature::FETCH) {
             object.set(
                 "fetch",
@@ -71,20 +71,20 @@ impl App {
         let network = network.unwrap_or(&Network::Host);
         // If an app is not on the host network, Marathon 1.5 and later always report `requirePorts: false`. Send
         // `false` for such an app, because `true` would show up as a difference in every plan.
-        let is_supported = !version.has_networks() || *network == Network::Host;
+        let is_supported = !version.has_networks_field() || *network == Network::Host;
         object.set("requirePorts", self.require_ports && is_supported);
         object.set_if_some(
             "container",
             self.container.as_ref().map(|container| container.to_json(version)),
         );
         match network {
-            Network::Host if version.has_networks() => {
+            Network::Host if version.has_networks_field() => {
                 object.set("networks", json!([{ "mode": "host" }]));
             }
-            Network::Bridge if version.has_networks() => {
+            Network::Bridge if version.has_networks_field() => {
                 object.set("networks", json!([{ "mode": "container/bridge" }]));
             }
-            Network::Named(name) if version.has_networks() => {
+            Network::Named(name) if version.has_networks_field() => {
                 object.set("networks", json!([{ "mode": "container", "name": name }]));
             }
             Network::Host | Network::Bridge => {}
@@ -174,7 +174,7 @@ impl Container {
         if let Some(image) = &self.image {
             let mut docker = ObjectBuilder::new();
             docker.set("image", image.as_str());
-            if !version.has_networks() && self.runtime == Runtime::Docker {
+            if !version.has_networks_field() && self.runtime == Runtime::Docker {
                 docker.set(
                     "network",
                     match self.network {
@@ -206,7 +206,7 @@ impl Container {
             }
             object.set("docker", docker.build());
         }
-        if version.has_networks() {
+        if version.has_networks_field() {
             object.set_if_some("portMappings", mappings());
         }
         object.set("volumes", self.volumes.iter().map(Volume::to_json).collect::<Vec<_>>());

@@ -24,11 +24,11 @@ use std::time::Duration;
 pub const CLUSTER_LABEL: &str = "mesos-iac.cluster";
 
 /// Deployment timeout for apps that do not set their own.
-const DEPLOY_TIMEOUT: Duration = Duration::from_secs(600);
+const DEFAULT_DEPLOY_TIMEOUT: Duration = Duration::from_secs(600);
 
-struct Marathon;
+struct MarathonScheduler;
 
-static MARATHON: Marathon = Marathon;
+static MARATHON: MarathonScheduler = MarathonScheduler;
 
 impl Workload for App {
     fn scheduler(&self) -> &'static dyn Scheduler {
@@ -50,7 +50,7 @@ impl Workload for AppGroup {
     }
 }
 
-impl Scheduler for Marathon {
+impl Scheduler for MarathonScheduler {
     fn name(&self) -> &'static str {
         "marathon"
     }
@@ -94,7 +94,7 @@ impl Scheduler for Marathon {
             problems.extend(check_offered_ports(app, &agents));
         }
         problems.extend(check_port_conflicts(&apps, &agents));
-        let items: Vec<DependencyNode<'_>> = apps.iter().map(to_dependency_item).collect();
+        let items: Vec<DependencyNode<'_>> = apps.iter().map(to_dependency_node).collect();
         let dependencies = resolve_dependencies("app", &items, |item, name| is_within(item.name, name), &mut problems);
         let order = sort_by_dependencies("app", &items, &dependencies, &mut problems);
         problems.into_result(())?;
@@ -110,7 +110,7 @@ impl Scheduler for Marathon {
             for index in &order {
                 let app = &apps[*index];
                 let json = with_cluster_label(app, cx.cluster_name()).to_json(api.version);
-                let timeout = app.deploy_timeout.unwrap_or(DEPLOY_TIMEOUT);
+                let timeout = app.deploy_timeout.unwrap_or(DEFAULT_DEPLOY_TIMEOUT);
                 let resource = MarathonApp::new(&*app.id, http.clone(), json.clone(), timeout);
                 let after = dependencies[*index].iter().map(|dependency| &*apps[*dependency].id);
                 let entry = catalog_entry(resource, "core.marathon-app", after)?;
@@ -125,7 +125,7 @@ impl Scheduler for Marathon {
             }
             let declared: BTreeSet<String> = apps.iter().map(|app| app.id.clone()).collect();
             let label = (CLUSTER_LABEL, cx.cluster_name());
-            let leftovers = MarathonLeftovers::new(label, http, declared, DEPLOY_TIMEOUT);
+            let leftovers = MarathonLeftovers::new(label, http, declared, DEFAULT_DEPLOY_TIMEOUT);
             scheduled.hosts.push(ScheduledHost {
                 host: host.index(),
                 entries,
@@ -139,7 +139,7 @@ impl Scheduler for Marathon {
     }
 }
 
-fn to_dependency_item(app: &App) -> DependencyNode<'_> {
+fn to_dependency_node(app: &App) -> DependencyNode<'_> {
     DependencyNode {
         name: &app.id,
         location: &app.location,
@@ -168,7 +168,7 @@ fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, Mara
     }
     // Marathon 1.5 changed the JSON format of apps. The JSON goes to the current leader, which can be any of these
     // hosts. So their versions must be either all older than 1.5, or all 1.5 or later.
-    let formats: BTreeSet<_> = versions.iter().map(|version| version.has_networks()).collect();
+    let formats: BTreeSet<_> = versions.iter().map(|version| version.has_networks_field()).collect();
     if formats.len() > 1 {
         let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
         let message = format!(
@@ -207,10 +207,10 @@ fn reject_nested_apps(apps: &[App], problems: &mut Problems) {
 
 /// Returns a problem if the app needs specific host ports and no declared Mesos agent offers all of them.
 fn check_offered_ports(app: &App, agents: &[AgentView]) -> Option<Problem> {
-    let fixed = app.fixed_ports();
+    let fixed = app.fixed_host_ports();
     let first = agents.first().filter(|_| !fixed.is_empty())?;
-    // `offers_port` also returns `true` if the agent's ports are unknown.
-    let may_offer = |agent: &AgentView| fixed.iter().all(|port| offers_port(agent, *port));
+    // `may_offer_port` also returns `true` if the agent's ports are unknown.
+    let may_offer = |agent: &AgentView| fixed.iter().all(|port| may_offer_port(agent, *port));
     if agents.iter().any(may_offer) {
         return None;
     }
@@ -231,7 +231,7 @@ fn check_offered_ports(app: &App, agents: &[AgentView]) -> Option<Problem> {
 }
 
 /// Returns whether an agent offers the port. Returns `true` if the ports of the agent are unknown.
-pub(super) fn offers_port(agent: &AgentView, port: u16) -> bool {
+pub(super) fn may_offer_port(agent: &AgentView, port: u16) -> bool {
     agent
         .offered_ports()
         .is_none_or(|ranges| ranges.iter().any(|range| range.contains(&port)))
@@ -243,9 +243,9 @@ fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
     let mut users = BTreeMap::<u16, Vec<(&App, BTreeSet<&str>)>>::new();
     for app in apps {
         let placement = placement(&app.constraints, agents);
-        for port in app.fixed_ports() {
+        for port in app.fixed_host_ports() {
             let hosts: BTreeSet<&str> = candidate_agents(&placement, agents)
-                .filter(|agent| offers_port(agent, port))
+                .filter(|agent| may_offer_port(agent, port))
                 .map(|agent| agent.host.as_str())
                 .collect();
             // Skip an app that no agent can run, because `check_app_placement` or `check_offered_ports` already reports

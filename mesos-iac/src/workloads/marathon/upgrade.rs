@@ -4,7 +4,7 @@ use super::app::App;
 use super::container::VolumeSource;
 use super::group::AppGroup;
 use super::placement::placement;
-use super::scheduler::offers_port;
+use super::scheduler::may_offer_port;
 use crate::model::Cluster;
 use crate::words::Location;
 use crate::workloads::agent::AgentView;
@@ -32,10 +32,10 @@ pub(crate) fn find_stuck_apps(cluster: &Cluster, agents: &[AgentView]) -> Vec<St
         apps.extend(any.downcast_ref::<App>().cloned());
         apps.extend(any.downcast_ref::<AppGroup>().into_iter().flat_map(AppGroup::apps));
     }
-    apps.iter().filter_map(|app| find_stuck_app(app, agents)).collect()
+    apps.iter().filter_map(|app| to_stuck_app(app, agents)).collect()
 }
 
-fn find_stuck_app(app: &App, agents: &[AgentView]) -> Option<StuckApp> {
+fn to_stuck_app(app: &App, agents: &[AgentView]) -> Option<StuckApp> {
     let volumes = app.container.iter().flat_map(|container| &container.volumes);
     let has_persistent_volumes = volumes
         .into_iter()
@@ -48,13 +48,13 @@ fn find_stuck_app(app: &App, agents: &[AgentView]) -> Option<StuckApp> {
     }
     let placement = placement(&app.constraints, agents);
     let is_occupied = |port: &u16| {
-        let hosts = candidate_agents(&placement, agents).filter(|agent| offers_port(agent, *port));
+        let hosts = candidate_agents(&placement, agents).filter(|agent| may_offer_port(agent, *port));
         (1..=instances as usize).contains(&hosts.count())
     };
     Some(StuckApp {
         id: app.id.clone(),
         location: app.location.clone(),
-        port: app.fixed_ports().into_iter().find(is_occupied)?,
+        port: app.fixed_host_ports().into_iter().find(is_occupied)?,
         instances,
         working_capacity: if instances == 1 { 0.0 } else { 0.5 },
     })

@@ -31,7 +31,7 @@ impl Feature {
     pub(super) const MESOS_CONTAINERS: Self = Self::new((0, 15), (1, 1));
     pub(super) const MESOS_HEALTH_CHECKS: Self = Self::new((1, 3), (1, 4));
     pub(super) const NAMED_NETWORKS: Self = Self::new((1, 1), (1, 3));
-    pub(super) const NETWORKS: Self = Self::new((1, 4), (1, 5));
+    pub(super) const NETWORKS_FIELD: Self = Self::new((1, 4), (1, 5));
     pub(super) const OVER_CAPACITY: Self = Self::new((0, 8), (0, 11));
     pub(super) const PERSISTENT_VOLUMES: Self = Self::new((0, 15), (1, 1));
     pub(super) const PORT_DEFINITIONS: Self = Self::new((0, 15), (1, 1));
@@ -68,7 +68,7 @@ pub(super) trait MarathonVersion {
 
     /// Returns whether this version uses the JSON format of Marathon 1.5 and later, in which `networks` is a field of
     /// the app and `portMappings` is a field of the container.
-    fn has_networks(self) -> bool;
+    fn has_networks_field(self) -> bool;
 
     /// Returns whether this version is known to lack the feature.
     fn lacks(self, feature: Feature) -> bool;
@@ -86,8 +86,8 @@ impl MarathonVersion for Version {
         ((0, 7)..=(1, 11)).contains(&major_and_minor(self))
     }
 
-    fn has_networks(self) -> bool {
-        self.has(Feature::NETWORKS)
+    fn has_networks_field(self) -> bool {
+        self.has(Feature::NETWORKS_FIELD)
     }
 
     fn lacks(self, feature: Feature) -> bool {

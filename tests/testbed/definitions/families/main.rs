@@ -74,7 +74,7 @@ fn cluster() -> Result<Cluster> {
         let (name, system) = entry.split_once(':').unwrap_or((entry, "debian12"));
         let host = host(name).os(os::os_of(system));
         cluster = cluster.hosts(match std::env::var("TESTBED_PACKAGES") {
-            Ok(directory) => host.role(mirror::Mirrored::new(&directory)?),
+            Ok(directory) => host.role(mirror::MirrorRole::new(&directory)?),
             Err(_) => host.role(SelectedCase),
         });
     }

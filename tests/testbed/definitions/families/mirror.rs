@@ -8,16 +8,16 @@ use mesos_iac::roles::Source;
 
 #[derive(Role, Clone)]
 #[role(name = "mirrored")]
-pub(crate) struct Mirrored(Mirror);
+pub(crate) struct MirrorRole(Mirror);
 
-impl Mirrored {
+impl MirrorRole {
     pub(crate) fn new(directory: &str) -> Result<Self> {
         let lock = std::fs::read_to_string(format!("{directory}.lock")).unwrap_or_default();
         Mirror::new("site", directory, &lock).map(Self)
     }
 }
 
-impl Declares for Mirrored {
+impl Declares for MirrorRole {
     fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
         if cx.name().as_str().ends_with("depot") {
             let server = MirrorServer::new([&self.0]);

@@ -64,7 +64,7 @@ pub(super) fn cluster(area: &str) -> Option<Result<Cluster>> {
         "roles" => Os::rocky("9"),
         "suse-roles" => Os::opensuse_leap("15"),
         "photon-roles" => Os::photon("5"),
-        "stacki-example" => return Some(stacki_mesos::cluster_on(Os::centos("7"))),
+        "stacki-example" => return Some(stacki_mesos::cluster_with_os(Os::centos("7"))),
         "photon-example" => return Some(photon_agents::cluster_with_packages()),
         _ => return None,
     };

@@ -4,42 +4,42 @@ use super::Case;
 use mesos_iac::prelude::*;
 use std::time::Duration;
 
-const SERVER: &str = "http://127.0.0.1:8080";
+const SERVER_URL: &str = "http://127.0.0.1:8080";
 
 pub(super) const CASES: &[Case] = &[
     ("request", |cx| {
-        let object = || http_request(format!("{SERVER}/object"));
-        let ready = cx.add(http_request(format!("{SERVER}/ready")).until(Duration::from_secs(20)));
+        let object = || http_request(format!("{SERVER_URL}/object"));
+        let ready = cx.add(http_request(format!("{SERVER_URL}/ready")).until(Duration::from_secs(20)));
         let put = object().method("PUT").body("one").unless(object().containing("one"));
         cx.add(put.undo(object().method("DELETE")).after(ready));
         Ok(())
     }),
     ("login", |cx| {
         let password: Secret = Secret::from_env("HTTP_PASSWORD");
-        let request = http_request(format!("{SERVER}/private")).header("X-Tenant", "shop");
+        let request = http_request(format!("{SERVER_URL}/private")).header("X-Tenant", "shop");
         cx.add(request.basic_auth("anna", password));
         Ok(())
     }),
     ("login-without-header", |cx| {
         let password: Secret = Secret::from_env("HTTP_PASSWORD");
-        cx.add(http_request(format!("{SERVER}/private")).basic_auth("anna", password));
+        cx.add(http_request(format!("{SERVER_URL}/private")).basic_auth("anna", password));
         Ok(())
     }),
     ("status", |cx| {
-        cx.add(http_request(format!("{SERVER}/retired")).status(404));
+        cx.add(http_request(format!("{SERVER_URL}/retired")).status(404));
         Ok(())
     }),
     ("once", |cx| {
         cx.add(
             download("/srv/once")
-                .url(&format!("{SERVER}/file"))
+                .url(&format!("{SERVER_URL}/file"))
                 .without_digest()
                 .mode(0o600),
         );
         Ok(())
     }),
     ("current", |cx| {
-        let current = download("/srv/current").url(&format!("{SERVER}/file"));
+        let current = download("/srv/current").url(&format!("{SERVER_URL}/file"));
         cx.add(current.without_digest().update_when_modified());
         Ok(())
     }),

@@ -58,7 +58,10 @@ fn cluster() -> Result<Cluster> {
         cluster.hosts(host(area).os(Os::debian("12")).role(SelectedCase))
     };
     let cluster = CASES_BY_HOST.iter().fold(Cluster::new("ordinary"), add);
-    cluster.hosts(exchange::peers()).hosts(reboots::nodes()).build()
+    cluster
+        .hosts(exchange::peers())
+        .hosts(reboots::rebooting_hosts())
+        .build()
 }
 
 fn main() -> ExitCode {

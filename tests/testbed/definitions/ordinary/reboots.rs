@@ -72,7 +72,7 @@ impl Declares for Rebooter {
     }
 }
 
-pub(super) fn nodes() -> Hosts {
+pub(super) fn rebooting_hosts() -> Hosts {
     hosts("node-[1-2]")
         .os(Os::debian("12"))
         .role(RollingMember)

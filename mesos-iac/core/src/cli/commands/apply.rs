@@ -1,11 +1,11 @@
 use crate::agent::{Confirm, Mode, RunOptions};
 use crate::cli::args::{ApplyArguments, ExitCodeArguments, TakeoverArguments, TargetArguments};
 use crate::cli::error::CliError;
+use crate::cli::host_run::{RunRequest, execute};
 use crate::cli::plan_file::{PlanFileUsage, load};
-use crate::cli::run_over::{RunRequest, execute};
-use crate::cli::session::Terminal;
-use crate::cli::{limited, selection};
-use crate::coordinator::{RunSettings, TurnOptions};
+use crate::cli::session::OutputSettings;
+use crate::cli::{limited_compile, selection};
+use crate::coordinator::{RollingUpdateOptions, RunSettings};
 use crate::model::Cluster;
 use crate::report::View;
 use crate::words::HumanDuration;
@@ -18,7 +18,7 @@ use std::time::Duration;
 
 /// Runs `apply`: changes the hosts to match the definition.
 pub(in super::super) fn apply(
-    terminal: Terminal<'_>,
+    terminal: OutputSettings<'_>,
     cluster: Cluster,
     target: &TargetArguments,
     takeover: &TakeoverArguments,
@@ -41,7 +41,7 @@ pub(in super::super) fn apply(
         Some(saved) => saved.hosts.keys().cloned().collect(),
         None => selection::selected_names(&cluster, target.selection.limit.as_deref())?,
     };
-    let session = limited::compile_session(cluster, &selected, terminal, true)?;
+    let session = limited_compile::compile_session(cluster, &selected, terminal, true)?;
     let request = RunRequest {
         command: "apply",
         mode: Mode::Apply,
@@ -55,7 +55,7 @@ pub(in super::super) fn apply(
         },
         view: View::Changes,
         settings: RunSettings {
-            turns: TurnOptions {
+            turns: RollingUpdateOptions {
                 is_disabled: arguments.rolling.no_rolling,
                 max_failures: arguments.rolling.max_failures,
                 allowed_down: arguments.rolling.allow_down,
@@ -74,11 +74,11 @@ pub(in super::super) fn apply(
 /// Builds the settings for `--confirm` and generates their random token. A host reverts the run unless it receives that
 /// token in time.
 fn confirmation_settings(within: HumanDuration) -> Result<Confirm, CliError> {
-    const MIN: HumanDuration = HumanDuration(Duration::from_secs(5));
-    const MAX: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
-    if !(MIN..=MAX).contains(&within) {
+    const MIN_TIME_LIMIT: HumanDuration = HumanDuration(Duration::from_secs(5));
+    const MAX_TIME_LIMIT: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
+    if !(MIN_TIME_LIMIT..=MAX_TIME_LIMIT).contains(&within) {
         let error = CliError::usage(format!(
-            "invalid time limit --confirm {within}: expected {MIN} to {MAX}"
+            "invalid time limit --confirm {within}: expected {MIN_TIME_LIMIT} to {MAX_TIME_LIMIT}"
         ));
         return Err(error.with_hint("use `--confirm 60s`, which is enough for a slow host"));
     }

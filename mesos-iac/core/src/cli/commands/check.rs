@@ -52,7 +52,7 @@ fn workload_count(session: &Session<'_>) -> usize {
 }
 
 fn print_findings(session: &Session<'_>, errors: &Problems, warnings: &Problems) -> Result<(), CliError> {
-    let paint = session.terminal.paint();
+    let paint = session.terminal.stdout_style();
     let mut out = std::io::stdout().lock();
     let marks = [(errors, paint.red("error:")), (warnings, paint.yellow("warning:"))];
     for (problems, mark) in marks {

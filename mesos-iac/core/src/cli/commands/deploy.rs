@@ -3,9 +3,9 @@ use crate::cli::args::{DeployArguments, ExitCodeArguments, Format, TargetArgumen
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
+use crate::cli::host_run::{HostRun, RunOutput, RunRequest, Secrets, load_secrets, stop_on_interrupt};
 use crate::cli::plan_file::PlanFileUsage;
-use crate::cli::run_over::{HostRun, RunOutput, RunRequest, Secrets, load_secrets, stop_on_interrupt};
-use crate::cli::selection::select;
+use crate::cli::selection::select_compiled_hosts;
 use crate::cli::session::Session;
 use crate::compile::CompiledHost;
 use crate::coordinator::RunSettings;
@@ -27,20 +27,20 @@ pub(in super::super) fn deploy(
     exit_code: &ExitCodeArguments,
 ) -> Result<ExitCode, CliError> {
     let mut verdict = Verdict::new();
-    let selected = select(session, target.selection.limit.as_deref())?;
+    let selected = select_compiled_hosts(session, target.selection.limit.as_deref())?;
     let mode = if arguments.plan { Mode::Plan } else { Mode::Apply };
     let stop = stop_on_interrupt(mode);
     if session.compiled.deployments.is_empty() {
         let hint = "add an app or a job, for example with `.workload(app(\"/web\"))`";
         return Err(CliError::usage("cannot deploy: the definition has no apps or jobs".to_owned()).with_hint(hint));
     }
-    let chosen = choose_hosts(session, &selected)?;
+    let chosen = pair_deployments_with_hosts(session, &selected)?;
     // Read the secrets of all schedulers first, so that a missing secret doesn't leave the deployment half done.
     let hosts: Vec<CompiledHost> = chosen
         .iter()
         .flat_map(|(_, hosts)| hosts)
         .copied()
-        .map(with_prune_resource)
+        .map(to_host_with_prune_resource)
         .collect();
     let secrets = load_secrets(&hosts.iter().collect::<Vec<_>>(), mode)?;
     for (deployment, candidates) in &chosen {
@@ -59,7 +59,7 @@ pub(in super::super) fn deploy(
 
 /// Pairs each scheduler's deployment with the selected hosts that can reach that scheduler. Fails if a scheduler has no
 /// such host.
-fn choose_hosts<'s>(
+fn pair_deployments_with_hosts<'s>(
     session: &'s Session<'_>,
     selected: &[&CompiledHost],
 ) -> Result<Vec<(&'s Deployment, Vec<&'s DeploymentCatalog>)>, CliError> {
@@ -114,10 +114,10 @@ impl DeployRun<'_> {
         verdict: &mut Verdict,
     ) -> Result<(), CliError> {
         for (index, candidate) in candidates.iter().enumerate() {
-            let host = with_prune_resource(candidate);
+            let host = to_host_with_prune_resource(candidate);
             let events = self
                 .build_host_run(&[&host], &deploy_request(Mode::Plan))
-                .collect_events()?;
+                .run_and_collect_events()?;
             let is_last = index + 1 == candidates.len();
             match find_connection_error(&events) {
                 // This host cannot reach the scheduler, so warn and try the next host. A connection error is fatal only
@@ -126,7 +126,7 @@ impl DeployRun<'_> {
                     let name = &candidate.catalog.host;
                     let scheduler = &self.deployment.scheduler;
                     let next = &candidates[index + 1].catalog.host;
-                    Environment::print_error(&format!(
+                    Environment::print_to_stderr(&format!(
                         "{name}: cannot reach {scheduler} ({}); trying {next}\n",
                         visible(&error)
                     ));
@@ -153,7 +153,7 @@ impl DeployRun<'_> {
             .map(|plan| orphaned_workloads(plan, leftovers))
             .unwrap_or_default();
         let host = if prune {
-            with_prune_resource(candidate)
+            to_host_with_prune_resource(candidate)
         } else {
             to_compiled_host(candidate)
         };
@@ -161,10 +161,10 @@ impl DeployRun<'_> {
             let mut output = RunOutput::new(self.session, &[&host], &deploy_request(Mode::Plan));
             for event in events {
                 let event = match (prune, leftovers) {
-                    (false, Some(id)) => without_resource(event, id),
+                    (false, Some(id)) => remove_resource_from_plan(event, id),
                     _ => event,
                 };
-                output.handle(&event);
+                output.count_and_print(&event);
             }
             let (planned, written) = output.finish();
             written?;
@@ -232,7 +232,7 @@ fn to_compiled_host(candidate: &DeploymentCatalog) -> CompiledHost {
 }
 
 /// Converts the catalog to a compiled host, and appends a resource that removes orphaned workloads.
-fn with_prune_resource(candidate: &DeploymentCatalog) -> CompiledHost {
+fn to_host_with_prune_resource(candidate: &DeploymentCatalog) -> CompiledHost {
     let mut host = to_compiled_host(candidate);
     if let Some(leftovers) = &candidate.leftovers {
         let mut entry = leftovers.clone();
@@ -296,7 +296,7 @@ fn orphaned_workloads(plan: &Plan, leftovers: Option<&ResourceId>) -> Vec<String
 }
 
 /// Removes the resource `id` from the plan that `event` contains. Events that contain no plan are returned unchanged.
-fn without_resource(event: FleetEvent, id: &ResourceId) -> FleetEvent {
+fn remove_resource_from_plan(event: FleetEvent, id: &ResourceId) -> FleetEvent {
     match event {
         FleetEvent::HostFinished {
             host,
@@ -318,7 +318,7 @@ fn without_resource(event: FleetEvent, id: &ResourceId) -> FleetEvent {
 mod tests {
     use super::*;
     use crate::cli::args::{Cli, Command};
-    use crate::cli::session::Terminal;
+    use crate::cli::session::OutputSettings;
     use crate::kinds::file;
     use crate::lint::Findings;
     use crate::model::{Entry, Problems, Scheduled, ScheduledHost, Scheduler, Workload, WorkloadCx, host};
@@ -427,7 +427,7 @@ mod tests {
             cluster,
             compiled,
             findings: Findings::default(),
-            terminal: Terminal {
+            terminal: OutputSettings {
                 format: Format::Human,
                 verbose: false,
                 environment: &environment,

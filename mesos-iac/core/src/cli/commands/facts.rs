@@ -26,7 +26,7 @@ pub(in super::super) fn show_facts(
 ) -> Result<ExitCode, CliError> {
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
     let mut names = Vec::new();
-    for compiled in selection::select(session, selected.limit.as_deref())? {
+    for compiled in selection::select_compiled_hosts(session, selected.limit.as_deref())? {
         let (host, _) = selection::find_host(session, compiled.name().as_str())?;
         names.push(compiled.name().clone());
         hosts.push(host);
@@ -75,7 +75,7 @@ pub(in super::super) fn show_facts(
             false => ("REFUSED", Grade::Failed),
         };
         let error = visible(&error.to_string());
-        Environment::print_error(&format!(
+        Environment::print_to_stderr(&format!(
             "{host}  {} {error}{}\n",
             paint.red(label),
             hint.unwrap_or_default()

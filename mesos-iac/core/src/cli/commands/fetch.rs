@@ -15,7 +15,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 /// Maximum size of a fetched file. The limit is needed because the files of all hosts are in memory at the same time.
-const MAX_BYTES: usize = 16 * 1024 * 1024;
+const MAX_FILE_BYTES: usize = 16 * 1024 * 1024;
 
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
@@ -35,19 +35,19 @@ pub(in super::super) fn fetch(
         "[ -f \"$1\" ] || {{ echo 'it does not exist or is not a regular file' >&2; exit 1; }}; \
          echo {}; exec head -c {} \"$1\"",
         CONTENT_MARKER.trim_end(),
-        MAX_BYTES + 1
+        MAX_FILE_BYTES + 1
     );
     let command = CommandLine::new(["sh", "-c", &script, "sh", path.as_str()]);
     let command = command.map_err(|error| CliError::usage(error.to_string()))?;
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
-    for compiled in selection::select(session, selected.limit.as_deref())? {
+    for compiled in selection::select_compiled_hosts(session, selected.limit.as_deref())? {
         let (host, _) = selection::find_host(session, compiled.name().as_str())?;
         hosts.push(host);
         tasks.push(host_task(host, connection));
     }
     let options = fleet_options(session.terminal.environment, connection);
     let access = prepare_access(session.terminal.environment, connection, &hosts)?;
-    let results = run_command_with_output_limit(tasks, &command, &options, access, TIME_LIMIT, 2 * MAX_BYTES)?;
+    let results = run_command_with_output_limit(tasks, &command, &options, access, TIME_LIMIT, 2 * MAX_FILE_BYTES)?;
     // Collect the output lines and print them only after all files are saved. If standard output is closed, printing
     // fails and ends the command, which would leave the remaining files unsaved.
     let (mut verdict, mut lines) = (Verdict::new(), Vec::new());
@@ -70,7 +70,10 @@ pub(in super::super) fn fetch(
                     Err(error) => (Grade::Unreachable, "UNREACHABLE", error.hint()),
                 };
                 verdict.add(grade);
-                let (error, paint) = (format!("cannot fetch {path}: {reason}"), session.terminal.paint());
+                let (error, paint) = (
+                    format!("cannot fetch {path}: {reason}"),
+                    session.terminal.stdout_style(),
+                );
                 let advice = hint.as_ref().map(|hint| format!("\n{host}  hint: {}", visible(hint)));
                 (
                     format!("{} {}{}", paint.red(label), visible(&error), advice.unwrap_or_default()),
@@ -102,7 +105,7 @@ fn extract_content(result: &CommandResult) -> Result<&[u8], String> {
     let mut windows = captured.stdout.windows(CONTENT_MARKER.len());
     let start = windows.position(|window| window == CONTENT_MARKER.as_bytes());
     let content = &captured.stdout[start.ok_or("the host sent no content")? + CONTENT_MARKER.len()..];
-    match captured.truncated || content.len() > MAX_BYTES {
+    match captured.truncated || content.len() > MAX_FILE_BYTES {
         true => Err("it exceeds the limit of 16 MiB".to_owned()),
         false => Ok(content),
     }

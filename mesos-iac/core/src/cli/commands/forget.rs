@@ -1,8 +1,8 @@
 use crate::agent::{Mode, RunOptions};
 use crate::cli::args::TargetArguments;
 use crate::cli::error::CliError;
+use crate::cli::host_run::{HostRun, RunRequest, execute, load_secrets};
 use crate::cli::plan_file::PlanFileUsage;
-use crate::cli::run_over::{HostRun, RunRequest, execute, load_secrets};
 use crate::cli::selection;
 use crate::cli::session::Session;
 use crate::compile::CompiledHost;
@@ -24,7 +24,7 @@ pub(in super::super) fn forget(
     resources: Vec<ResourceId>,
 ) -> Result<ExitCode, CliError> {
     let (mut orphans, mut unavailable) = (BTreeSet::new(), Vec::new());
-    let hosts = selection::select(session, target.selection.limit.as_deref())?;
+    let hosts = selection::select_compiled_hosts(session, target.selection.limit.as_deref())?;
     let request = RunRequest {
         command: "forget",
         mode: Mode::Orphans,
@@ -42,7 +42,7 @@ pub(in super::super) fn forget(
         request: &request,
         secrets: &load_secrets(&hosts, request.mode)?,
     };
-    for event in run.collect_events()? {
+    for event in run.run_and_collect_events()? {
         match event {
             FleetEvent::HostFinished {
                 result: HostResult::Planned(plan),

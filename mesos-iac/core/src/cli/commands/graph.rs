@@ -1,6 +1,6 @@
 use crate::cli::args::{Format, GraphLanguage, Selection};
 use crate::cli::error::CliError;
-use crate::cli::selection::select;
+use crate::cli::selection::select_compiled_hosts;
 use crate::cli::session::Session;
 use crate::report::{dot, mermaid};
 use std::io::Write as _;
@@ -17,7 +17,7 @@ pub(in super::super) fn print_graphs(
         let error = CliError::usage("graphs cannot be printed as JSON");
         return Err(error.with_hint("use `--as dot` or `--as mermaid`"));
     }
-    let hosts = select(session, selection.limit.as_deref())?;
+    let hosts = select_compiled_hosts(session, selection.limit.as_deref())?;
     let text = match language {
         GraphLanguage::Dot => dot(&hosts, session.terminal.verbose),
         GraphLanguage::Mermaid => mermaid(&hosts, session.terminal.verbose),

@@ -4,7 +4,7 @@ use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::in_lab::{lab_members, labs_directory, non_empty_variable};
 use crate::cli::selection;
-use crate::cli::session::Terminal;
+use crate::cli::session::OutputSettings;
 use crate::cli::table::{self, Cell, Row};
 use crate::lab::{Destination, HostSpec, Image, Lab, LabError, Recipe, Upstream};
 use crate::model::{Cluster, Host, Os};
@@ -71,7 +71,7 @@ pub(in super::super) struct UpArguments {
 
 /// Runs a subcommand of `lab`.
 pub(in super::super) fn run_lab_command(
-    terminal: &Terminal<'_>,
+    terminal: &OutputSettings<'_>,
     cluster: &Cluster,
     command: LabCommand,
 ) -> Result<ExitCode, CliError> {
@@ -81,7 +81,7 @@ pub(in super::super) fn run_lab_command(
             let lab = lab.boot_timeout(arguments.boot_timeout.0);
             start_hosts(&lab, cluster, &arguments)?;
             print_hosts(terminal, &lab)?;
-            Environment::print_error("the lab is running; `apply --lab` applies the definition to it\n");
+            Environment::print_to_stderr("the lab is running; `apply --lab` applies the definition to it\n");
         }
         LabCommand::Down(patterns) if patterns.hosts.is_empty() => {
             lab.destroy()?;
@@ -154,7 +154,7 @@ fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<
             ImageSource::Ready(image) => image,
             ImageSource::Recipe(recipe) => {
                 if !recipe.cache_directory(&labs_directory()).exists() {
-                    Environment::print_error(&format!("building the image of {recipe}; later labs reuse it\n"));
+                    Environment::print_to_stderr(&format!("building the image of {recipe}; later labs reuse it\n"));
                 }
                 recipe.upstream(upstream.clone()).cached(&labs_directory())?
             }
@@ -169,7 +169,7 @@ fn start_hosts(lab: &Lab, cluster: &Cluster, arguments: &UpArguments) -> Result<
     }
     lab.reserve(&members)?;
     lab.allow_downloads(servers, Some(upstream))?;
-    Environment::print_error(&format!(
+    Environment::print_to_stderr(&format!(
         "starting {}\n",
         fold_names(hosts.iter().map(|host| host.name()))
     ));
@@ -233,7 +233,7 @@ fn choose_images(lab: &Lab, hosts: &[&Host], supplied: Option<Image>) -> Result<
     hosts.iter().map(source).collect()
 }
 
-fn print_hosts(terminal: &Terminal<'_>, lab: &Lab) -> Result<(), CliError> {
+fn print_hosts(terminal: &OutputSettings<'_>, lab: &Lab) -> Result<(), CliError> {
     let rows = lab.hosts()?.into_iter().map(|host| {
         Row(vec![
             ("host", Cell::text(host.name)),

@@ -1,6 +1,6 @@
 use crate::cli::args::Format;
 use crate::cli::error::CliError;
-use crate::cli::session::Terminal;
+use crate::cli::session::OutputSettings;
 use crate::cli::table::{self, Cell, Row};
 use crate::lint;
 use crate::model::nearest;
@@ -9,7 +9,7 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 /// Runs `lints`: lists all lints, or explains one. Does not need a cluster definition.
-pub(in super::super) fn show_lints(terminal: &Terminal<'_>, name: Option<&str>) -> Result<ExitCode, CliError> {
+pub(in super::super) fn show_lints(terminal: &OutputSettings<'_>, name: Option<&str>) -> Result<ExitCode, CliError> {
     let all = lint::all();
     let Some(name) = name else {
         let row = |lint: &&lint::Lint| {

@@ -1,7 +1,7 @@
 use crate::cli::args::{Format, ListSubject, Selection};
 use crate::cli::error::CliError;
-use crate::cli::selection::{matching_hosts, select};
-use crate::cli::session::{Session, Terminal};
+use crate::cli::selection::{matching_hosts, select_compiled_hosts};
+use crate::cli::session::{OutputSettings, Session};
 use crate::cli::table::{self, Cell, Row};
 use crate::compile::CompiledHost;
 use crate::model::updates::RoleUpdate;
@@ -14,7 +14,7 @@ use std::process::ExitCode;
 ///
 /// Omits the role library's unused attributes, unless `all` is set.
 pub(in super::super) fn list_attributes(
-    terminal: &Terminal<'_>,
+    terminal: &OutputSettings<'_>,
     cluster: &Cluster,
     all: bool,
     selection: &Selection,
@@ -35,7 +35,7 @@ pub(in super::super) fn list(
         let error = CliError::usage("invalid option --all: only `list attributes` supports it");
         return Err(error.with_hint("omit `--all`: the other lists are always complete"));
     }
-    let hosts = select(session, selection.limit.as_deref())?;
+    let hosts = select_compiled_hosts(session, selection.limit.as_deref())?;
     let rows = match subject {
         ListSubject::Hosts => host_rows(session, &hosts),
         ListSubject::Roles => role_rows(session, &hosts),
@@ -89,7 +89,7 @@ fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
         let updates = session.compiled.updates.get(host.name());
         for update in updates.into_iter().flat_map(|updates| &updates.roles) {
             let summary = roles.entry(&update.role).or_default();
-            summary.updates.insert(describe_update(update));
+            summary.updates.insert(describe_rolling_update(update));
         }
     }
     let joined =
@@ -111,7 +111,7 @@ fn role_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
     rows.collect()
 }
 
-fn describe_update(update: &RoleUpdate) -> String {
+fn describe_rolling_update(update: &RoleUpdate) -> String {
     let rules = &update.rules;
     let limits = rules.limits.iter().map(|limit| match limit {
         MaxUnavailable::Count(count) => format!("{count} at a time"),

@@ -6,12 +6,12 @@ use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::in_lab;
-use crate::cli::selection::split;
-use crate::cli::session::Terminal;
+use crate::cli::selection::split_patterns;
+use crate::cli::session::OutputSettings;
 use crate::fleet::quote;
 use crate::lab::Lab;
 use crate::machines::{
-    Action, Change, FirstContact, MachineSpec, ProgramInvocation, Provider, Store, hosts_to_launch, providers,
+    Action, Change, HostKeyReplacement, MachineSpec, ProgramInvocation, Provider, Store, hosts_to_launch, providers,
     with_launched_machines,
 };
 use crate::model::{Cluster, Host, HostView};
@@ -25,8 +25,8 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 /// Initial pause between login attempts. The pause grows, because sshd blocks clients that fail too often.
-const FIRST_PAUSE: Duration = Duration::from_millis(200);
-const MAX_PAUSE: Duration = Duration::from_secs(10);
+const FIRST_LOGIN_PAUSE: Duration = Duration::from_millis(200);
+const MAX_LOGIN_PAUSE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 pub(in super::super) struct LaunchArguments {
@@ -66,7 +66,7 @@ struct ApprovalArguments {
 
 /// Runs `launch`: creates the machines of the hosts through their providers, and waits until logins succeed.
 pub(in super::super) fn launch(
-    terminal: &Terminal<'_>,
+    terminal: &OutputSettings<'_>,
     cluster: &Cluster,
     global: &GlobalArguments,
     mut arguments: LaunchArguments,
@@ -77,7 +77,7 @@ pub(in super::super) fn launch(
         .then(|| open_lab(cluster, &mut arguments.connection))
         .transpose()?;
     let desired = desired_machines(terminal, selected, &arguments.connection)?;
-    let mut store = Store::open(&describe_caller(global)?, cluster)?;
+    let mut store = Store::open(&current_invocation(global)?, cluster)?;
     let changes = Change::plan_launch(cluster, &store, desired)?;
     if arguments.write_only {
         for change in &changes {
@@ -103,7 +103,7 @@ pub(in super::super) fn launch(
     };
     for container in lab.hosts()? {
         if let Some(index) = cluster.host_index(container.name.as_str()) {
-            cluster.hosts_mut()[index].redirect(container.address);
+            cluster.hosts_mut()[index].redirect_connections(container.address);
         }
     }
     lab.within(|| wait_for_logins(terminal, &cluster, &mut store, &arguments))?
@@ -111,13 +111,13 @@ pub(in super::super) fn launch(
 
 /// Runs `terminate`: destroys launched machines and their disks.
 pub(in super::super) fn terminate(
-    terminal: &Terminal<'_>,
+    terminal: &OutputSettings<'_>,
     cluster: &Cluster,
     global: &GlobalArguments,
     arguments: &TerminateArguments,
 ) -> Result<ExitCode, CliError> {
     providers(cluster)?;
-    let (caller, parent) = (describe_caller(global)?, &global.machines);
+    let (caller, parent) = (current_invocation(global)?, &global.machines);
     let store = Store::exists(parent, cluster)
         .then(|| Store::open(&caller, cluster))
         .transpose()?;
@@ -135,7 +135,7 @@ pub(in super::super) fn terminate(
     Ok(ExitCode::SUCCESS)
 }
 
-fn describe_caller(global: &GlobalArguments) -> Result<ProgramInvocation<'_>, CliError> {
+fn current_invocation(global: &GlobalArguments) -> Result<ProgramInvocation<'_>, CliError> {
     let failed = |error| CliError::failed(format!("cannot find this program or its working directory: {error}"));
     let (directory, program) = (
         std::env::current_dir().map_err(failed)?,
@@ -163,7 +163,7 @@ fn open_lab(cluster: &Cluster, connection: &mut ConnectionArguments) -> Result<L
 }
 
 fn desired_machines(
-    terminal: &Terminal<'_>,
+    terminal: &OutputSettings<'_>,
     selected: Vec<(HostView<'_>, &dyn Provider)>,
     connection: &ConnectionArguments,
 ) -> Result<Vec<MachineSpec>, CliError> {
@@ -183,7 +183,7 @@ fn desired_machines(
 /// Returns the launched machines that match the patterns, even if a machine is no longer in the definition.
 fn select_machines(store: &Store, patterns: Option<&str>) -> Result<BTreeSet<HostName>, CliError> {
     let mut selected = BTreeSet::new();
-    for text in split(patterns.unwrap_or("*")) {
+    for text in split_patterns(patterns.unwrap_or("*")) {
         let pattern = HostPattern::new(text).map_err(|error| CliError::usage(error.to_string()))?;
         let mut matches = store.records.keys().filter(|name| pattern.matches(name)).peekable();
         if matches.peek().is_none() {
@@ -197,7 +197,7 @@ fn select_machines(store: &Store, patterns: Option<&str>) -> Result<BTreeSet<Hos
 
 /// Shows the changes and asks for confirmation. Returns whether to apply them.
 fn review_changes(
-    terminal: &Terminal<'_>,
+    terminal: &OutputSettings<'_>,
     changes: &[Change<'_>],
     approval: &ApprovalArguments,
 ) -> Result<bool, CliError> {
@@ -239,8 +239,8 @@ fn review_changes(
 
 fn ask_for_confirmation() -> Result<(), CliError> {
     let mut answer = String::new();
-    if Environment::can_ask() {
-        Environment::print_error("Make these changes? [y/N] ");
+    if Environment::can_prompt_user() {
+        Environment::print_to_stderr("Make these changes? [y/N] ");
         let read = std::io::stdin().read_line(&mut answer);
         read.map_err(|error| CliError::failed(format!("cannot read the answer: {error}")))?;
     }
@@ -253,7 +253,7 @@ fn ask_for_confirmation() -> Result<(), CliError> {
     )
 }
 
-fn apply_changes(terminal: &Terminal<'_>, changes: &[Change<'_>], store: &mut Store) -> Result<(), CliError> {
+fn apply_changes(terminal: &OutputSettings<'_>, changes: &[Change<'_>], store: &mut Store) -> Result<(), CliError> {
     for change in changes {
         let (provider, directory) = (change.provider.name(), change.request.directory.display().to_string());
         let event = json!({ "event": "applying", "provider": provider, "directory": directory });
@@ -274,7 +274,7 @@ fn apply_changes(terminal: &Terminal<'_>, changes: &[Change<'_>], store: &mut St
 }
 
 fn wait_for_logins(
-    terminal: &Terminal<'_>,
+    terminal: &OutputSettings<'_>,
     cluster: &Cluster,
     store: &mut Store,
     arguments: &LaunchArguments,
@@ -285,13 +285,13 @@ fn wait_for_logins(
         .iter()
         .filter(|host| store.records.contains_key(host.name()))
         .collect();
-    let mut contact = FirstContact {
+    let mut contact = HostKeyReplacement {
         tasks: hosts.iter().map(|host| host_task(host, connection)).collect(),
         options: fleet_options(terminal.environment, connection),
         access: prepare_access_unchecked(terminal.environment, connection, &hosts)?,
         installed: BTreeSet::new(),
     };
-    let (started, mut pause) = (Instant::now(), FIRST_PAUSE);
+    let (started, mut pause) = (Instant::now(), FIRST_LOGIN_PAUSE);
     let (mut verdict, mut shown) = (Verdict::new(), BTreeSet::new());
     loop {
         let outcomes = contact.try_replace_host_keys(store)?;
@@ -320,13 +320,13 @@ fn wait_for_logins(
             return Ok(verdict.exit(false));
         }
         std::thread::sleep(pause.min(remaining));
-        pause = MAX_PAUSE.min(pause * 2);
+        pause = MAX_LOGIN_PAUSE.min(pause * 2);
     }
 }
 
 /// Prints `text` or `event`, depending on the output format. Ignores a broken pipe, so that the command continues.
 /// Returning that error would stop the command halfway, yet with exit code 0.
-fn print_event(terminal: &Terminal<'_>, text: &str, event: Json) -> Result<(), CliError> {
+fn print_event(terminal: &OutputSettings<'_>, text: &str, event: Json) -> Result<(), CliError> {
     let written = match terminal.format {
         Format::Human => writeln!(std::io::stdout(), "{}", visible(text)),
         Format::Json => writeln!(std::io::stdout(), "{event}"),

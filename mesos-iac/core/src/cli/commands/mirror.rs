@@ -1,6 +1,6 @@
 use crate::cli::args::Format;
 use crate::cli::error::CliError;
-use crate::cli::session::Terminal;
+use crate::cli::session::OutputSettings;
 use crate::mirror::directory::{self, DirectoryError};
 use crate::mirror::lock::Lock;
 use crate::words::visible;
@@ -45,7 +45,7 @@ pub(in super::super) struct PackageArguments {
 }
 
 impl PackageArguments {
-    fn lock_file(&self) -> Result<PathBuf, CliError> {
+    fn lock_file_path(&self) -> Result<PathBuf, CliError> {
         let default = || {
             let mut name = self.directory.file_name()?.to_owned();
             name.push(".lock");
@@ -63,13 +63,13 @@ impl PackageArguments {
 
 /// Packages that differ between two lock files.
 #[derive(Default)]
-struct Changes {
+struct PackageChanges {
     removed: Vec<String>,
     added: Vec<String>,
     changed: Vec<String>,
 }
 
-impl Changes {
+impl PackageChanges {
     fn between(old: Option<&Lock>, new: &Lock) -> Self {
         let old = old.into_iter().flat_map(|lock| &lock.packages);
         let mut old: BTreeMap<_, _> = old.map(|package| (package.identity(), package)).collect();
@@ -89,13 +89,13 @@ impl Changes {
 /// Runs `mirror`: writes the lock file for a directory of packages, verifies the packages against that file, or builds
 /// a repository from them. Needs no cluster definition.
 pub(in super::super) fn run_mirror_command(
-    terminal: &Terminal<'_>,
+    terminal: &OutputSettings<'_>,
     command: &MirrorCommand,
 ) -> Result<ExitCode, CliError> {
     let (MirrorCommand::Lock { packages, .. }
     | MirrorCommand::Verify(packages)
     | MirrorCommand::Build { packages, .. }) = command;
-    let (directory, file) = (&packages.directory, packages.lock_file()?);
+    let (directory, file) = (&packages.directory, packages.lock_file_path()?);
     let (lock, changes, result) = match command {
         MirrorCommand::Lock { accept_changed, .. } => {
             let (lock, changes) = update_lock_file(directory, &file, *accept_changed)?;
@@ -104,16 +104,24 @@ pub(in super::super) fn run_mirror_command(
         MirrorCommand::Verify(_) => {
             let lock = read_lock_file(&file)?;
             directory::verify(directory, &lock)?;
-            (lock, Changes::default(), format!("verified against {}", file.display()))
+            (
+                lock,
+                PackageChanges::default(),
+                format!("verified against {}", file.display()),
+            )
         }
         MirrorCommand::Build { output, .. } => {
             let lock = read_lock_file(&file)?;
             directory::build_repository(directory, &lock, output)?;
-            (lock, Changes::default(), format!("written to {}", output.display()))
+            (
+                lock,
+                PackageChanges::default(),
+                format!("written to {}", output.display()),
+            )
         }
     };
     let (
-        Changes {
+        PackageChanges {
             removed,
             added,
             changed,
@@ -151,13 +159,13 @@ fn read_lock_file(file: &Path) -> Result<Lock, CliError> {
     })
 }
 
-fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Result<(Lock, Changes), CliError> {
+fn update_lock_file(directory: &Path, file: &Path, accept_changed: bool) -> Result<(Lock, PackageChanges), CliError> {
     // A program that embeds the lock file with `include_str!` compiles only if the file exists. Before the first
     // `mirror lock`, the user therefore creates an empty file. Treat that placeholder as a missing file.
     let has_content = fs::metadata(file).is_ok_and(|metadata| metadata.len() > 0 || !metadata.is_file());
     let old = has_content.then(|| read_lock_file(file)).transpose()?;
     let new = directory::create_lock(directory)?;
-    let changes = Changes::between(old.as_ref(), &new);
+    let changes = PackageChanges::between(old.as_ref(), &new);
     if !changes.changed.is_empty() && !accept_changed {
         return Err(CliError::usage(format!(
             "packages in {} have changed without a new version",

@@ -33,7 +33,7 @@ pub(super) use lints::show_lints;
 pub(super) use list::{list, list_attributes};
 pub(super) use machines::{LaunchArguments, TerminateArguments, launch, terminate};
 pub(super) use mirror::{MirrorCommand, run_mirror_command};
-pub(super) use plan::plan;
+pub(super) use plan::run_read_only_command;
 pub(super) use render::render;
 pub(super) use run::run;
 pub(super) use show::show;

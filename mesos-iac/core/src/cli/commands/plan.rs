@@ -1,16 +1,16 @@
 use crate::agent::{Mode, RunOptions};
 use crate::cli::args::InspectArguments;
 use crate::cli::error::CliError;
+use crate::cli::host_run::{RunRequest, execute};
 use crate::cli::plan_file::PlanFileUsage;
-use crate::cli::run_over::{RunRequest, execute};
 use crate::cli::session::Session;
-use crate::coordinator::{RunSettings, TurnOptions};
+use crate::coordinator::{RollingUpdateOptions, RunSettings};
 use crate::report::View;
 use std::path::Path;
 use std::process::ExitCode;
 
 /// Runs one of the read-only commands `plan`, `status`, `pending` and `orphans`.
-pub(in super::super) fn plan(
+pub(in super::super) fn run_read_only_command(
     session: &Session<'_>,
     arguments: &InspectArguments,
     view: View,
@@ -35,9 +35,9 @@ pub(in super::super) fn plan(
         },
         view,
         settings: RunSettings {
-            turns: TurnOptions {
+            turns: RollingUpdateOptions {
                 is_disabled: view != View::Changes,
-                ..TurnOptions::default()
+                ..RollingUpdateOptions::default()
             },
             ..RunSettings::default()
         },

@@ -1,6 +1,6 @@
 use crate::cli::args::{Format, Selection};
 use crate::cli::error::CliError;
-use crate::cli::selection::select;
+use crate::cli::selection::select_compiled_hosts;
 use crate::cli::session::Session;
 use crate::kinds::File;
 use crate::model::{Catalog, Content, DeployedWorkload};
@@ -81,7 +81,7 @@ pub(in super::super) fn render(
     selection: &Selection,
 ) -> Result<ExitCode, CliError> {
     let mut files = Vec::new();
-    for host in select(session, selection.limit.as_deref())? {
+    for host in select_compiled_hosts(session, selection.limit.as_deref())? {
         files.extend(RenderedFile::all_in_catalog(&host.catalog));
     }
     let mut workloads = Vec::new();
@@ -132,7 +132,7 @@ fn print_rendered(
             .map(|condition| format!(" if {condition}"))
             .unwrap_or_default();
         let heading = format!("==> {}:{}{mode}{condition}", rendered.host, rendered.file.path());
-        writeln!(out, "{}", session.terminal.paint().bold(&heading))?;
+        writeln!(out, "{}", session.terminal.stdout_style().bold(&heading))?;
         out.write_all(escape_each_line(&rendered.text).as_bytes())?;
         if !rendered.text.ends_with('\n') && !rendered.text.is_empty() {
             writeln!(out, "\n(no newline at the end)")?;
@@ -140,7 +140,7 @@ fn print_rendered(
     }
     for sent in workloads {
         let heading = format!("==> {}:{}", sent.scheduler, sent.workload.name);
-        writeln!(out, "{}", session.terminal.paint().bold(&heading))?;
+        writeln!(out, "{}", session.terminal.stdout_style().bold(&heading))?;
         out.write_all(escape_each_line(&sent.to_pretty_json()?).as_bytes())?;
     }
     Ok(())

@@ -20,7 +20,7 @@ pub(in super::super) fn run(
 ) -> Result<ExitCode, CliError> {
     let command = CommandLine::new(command).map_err(|error| CliError::usage(error.to_string()))?;
     let (mut tasks, mut hosts) = (Vec::new(), Vec::new());
-    for compiled in selection::select(session, selected.limit.as_deref())? {
+    for compiled in selection::select_compiled_hosts(session, selected.limit.as_deref())? {
         let (host, _) = selection::find_host(session, compiled.name().as_str())?;
         hosts.push(host);
         tasks.push(host_task(host, connection));
@@ -54,7 +54,7 @@ fn print_result(
     result: &CommandResult,
     time_out: HumanDuration,
 ) -> Result<(), CliError> {
-    let (host, paint) = (&result.host, session.terminal.paint());
+    let (host, paint) = (&result.host, session.terminal.stdout_style());
     match &result.result {
         Ok(captured) => {
             for line in String::from_utf8_lossy(&captured.stdout).lines() {

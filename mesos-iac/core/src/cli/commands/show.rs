@@ -1,7 +1,7 @@
 use crate::cli::args::{Format, PlanLanguage};
 use crate::cli::error::CliError;
 use crate::cli::plan_file::load;
-use crate::cli::session::Terminal;
+use crate::cli::session::OutputSettings;
 use crate::plan::Plan;
 use crate::report::{Overview, write_markdown, write_plans};
 use crate::words::HostName;
@@ -11,7 +11,7 @@ use std::process::ExitCode;
 
 /// Runs `show`: prints a saved plan. Needs neither hosts nor a definition.
 pub(in super::super) fn show(
-    terminal: &Terminal<'_>,
+    terminal: &OutputSettings<'_>,
     file: &Path,
     language: PlanLanguage,
 ) -> Result<ExitCode, CliError> {
@@ -30,8 +30,8 @@ pub(in super::super) fn show(
             overview.write_markdown(&mut out)?;
         }
         (Format::Human, PlanLanguage::Text) => {
-            write_plans(&mut out, terminal.paint(), &plans, terminal.verbose)?;
-            overview.write_text(&mut out, terminal.paint())?;
+            write_plans(&mut out, terminal.stdout_style(), &plans, terminal.verbose)?;
+            overview.write_text(&mut out, terminal.stdout_style())?;
         }
     }
     out.flush()?;

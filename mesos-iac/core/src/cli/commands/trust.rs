@@ -4,7 +4,7 @@ use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
 use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::selection::matching_hosts;
-use crate::cli::session::Terminal;
+use crate::cli::session::OutputSettings;
 use crate::model::Cluster;
 use crate::transport::{HostKey, KnownHosts, Route, Target, TransportError, append, run_on_ssh_thread};
 use crate::words::visible;
@@ -13,7 +13,7 @@ use std::process::ExitCode;
 
 /// Runs `trust`: prints each SSH host key, and adds it to the known-hosts file if the user accepts it.
 pub(in super::super) fn trust(
-    terminal: &Terminal<'_>,
+    terminal: &OutputSettings<'_>,
     cluster: &Cluster,
     selected: &Selection,
     connection: &ConnectionArguments,
@@ -112,7 +112,7 @@ fn review_key(out: &mut impl Write, route: &Route, key: &HostKey, yes: bool) -> 
         }
         Err(_) => {}
     }
-    let is_accepted = yes || (Environment::can_ask() && ask_to_add_key(out, &target.host)?);
+    let is_accepted = yes || (Environment::can_prompt_user() && ask_to_add_key(out, &target.host)?);
     if !is_accepted {
         writeln!(
             out,

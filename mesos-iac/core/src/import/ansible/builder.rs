@@ -3,7 +3,7 @@
 
 use super::inventory::{ALL_GROUP, UNGROUPED};
 use super::{Inventory, InventoryGroup, InventoryHost, ranges};
-use crate::import::source::{MAX_HOSTS, MAX_VALUES, check_depth, check_limit, invalid, report};
+use crate::import::source::{MAX_HOSTS, MAX_VALUES, add_problem_within_limit, check_depth, check_limit, error_at};
 use crate::import::{Data, Variable};
 use crate::model::{Code, Problem, Problems};
 use crate::words::Location;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 pub(super) const PRIORITY_VARIABLE: &str = "ansible_group_priority";
 
-pub(super) struct Builder {
+pub(super) struct InventoryBuilder {
     /// Hosts found so far. Each host lists only its direct groups until `finish` adds the ancestors of those groups.
     hosts: Vec<InventoryHost>,
     groups: Vec<InventoryGroup>,
@@ -26,7 +26,7 @@ pub(super) struct Builder {
     pub(super) warnings: Problems,
 }
 
-impl Builder {
+impl InventoryBuilder {
     pub(super) fn new(at: &Location) -> Self {
         let mut builder = Self {
             hosts: Vec::new(),
@@ -44,7 +44,7 @@ impl Builder {
     }
 
     pub(super) fn warn(&mut self, problem: Problem) {
-        report(&mut self.warnings, problem);
+        add_problem_within_limit(&mut self.warnings, problem);
     }
 
     pub(super) fn has_group(&self, name: &str) -> bool {
@@ -101,7 +101,7 @@ impl Builder {
         variables: Vec<Variable>,
         at: &Location,
     ) -> Result<(), Problem> {
-        let (names, port) = ranges::expand(pattern).map_err(|reason| invalid(at, reason))?;
+        let (names, port) = ranges::expand(pattern).map_err(|reason| error_at(at, reason))?;
         let port = port.map(|port| {
             Arc::new(Variable::new(
                 "ansible_port",
@@ -125,7 +125,7 @@ impl Builder {
                     .is_none_or(|first| first.name != port.name || first.value != port.value)
                 {
                     self.warn(
-                        invalid(
+                        error_at(
                             at,
                             format!(
                                 "port in `{pattern}` has no effect on `{name}`: only the first mention of a host sets its port"
@@ -151,7 +151,7 @@ impl Builder {
             return Ok(());
         };
         let message = format!("`{name}` is both a host and a group: as in Ansible, the variables apply to the group");
-        self.warn(invalid(&first.at, message).hint("rename the host or the group"));
+        self.warn(error_at(&first.at, message).hint("rename the host or the group"));
         variables
             .iter()
             .try_for_each(|variable| self.set_group_variable(group, Variable::clone(variable)))
@@ -166,7 +166,7 @@ impl Builder {
                 .as_i64()
                 .or_else(|| variable.value.text()?.parse().ok());
             let priority = priority.ok_or_else(|| {
-                invalid(
+                error_at(
                     &variable.at,
                     format!("invalid `{PRIORITY_VARIABLE}`: expected an integer"),
                 )

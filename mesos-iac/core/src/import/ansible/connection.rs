@@ -3,7 +3,7 @@
 use super::InventoryHost;
 use crate::import::convert::parse_boolean_word;
 use crate::import::mapping::UnmappedPolicy;
-use crate::import::source::{declare_host, invalid};
+use crate::import::source::{declare_host, error_at};
 use crate::import::{Data, Variable};
 use crate::model::{Host, Problem};
 
@@ -44,7 +44,7 @@ pub(super) fn declare_host_with_connection(entry: &InventoryHost, variables: &[&
 fn apply_connection_variable(host: Host, variable: &Variable) -> Result<Host, Problem> {
     let Variable { name, at, .. } = variable;
     let text = variable.require_text()?;
-    let expected = |expected: &str| invalid(at, format!("invalid value {text:?} of `{name}`: expected {expected}"));
+    let expected = |expected: &str| error_at(at, format!("invalid value {text:?} of `{name}`: expected {expected}"));
     match (name.rsplit('_').next(), text) {
         // Reject `ansible_host=local`. In Ansible, `local` is an ordinary host name, but as a connection address here
         // it means the machine that runs this program.

@@ -1,11 +1,11 @@
 //! Reads inventory directories and the variable directories `group_vars` and `host_vars`. Detects the format of each
 //! file.
 
-use super::builder::{Builder, PRIORITY_VARIABLE};
+use super::builder::{InventoryBuilder, PRIORITY_VARIABLE};
 use super::structured::{self, EXPORT_HINT};
 use super::{Inventory, ini, json, yaml};
 use crate::import::Variable;
-use crate::import::source::{Source, check_depth, invalid, read_error, report, start_of};
+use crate::import::source::{Source, add_problem_within_limit, check_depth, error_at, read_error, start_of};
 use crate::model::{Problem, Problems};
 use crate::words::Location;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,14 +13,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Extensions of variable files, in the order in which Ansible tries them.
-const VARIABLE_EXTENSIONS: [&str; 4] = ["", ".yml", ".yaml", ".json"];
+const VARIABLE_FILE_EXTENSIONS: [&str; 4] = ["", ".yml", ".yaml", ".json"];
 /// Extensions that Ansible skips in an inventory directory.
 const SKIPPED_EXTENSIONS: [&str; 11] = [
     ".bak", ".cfg", ".md", ".orig", ".pyc", ".pyo", ".retry", ".rpm", ".rst", ".swp", ".txt",
 ];
 const VAULT_HEADER: &str = "$ANSIBLE_VAULT";
 
-pub(super) fn add_inventory_files(builder: &mut Builder, path: &Path) -> Result<(), Problem> {
+pub(super) fn add_inventory_files(builder: &mut InventoryBuilder, path: &Path) -> Result<(), Problem> {
     let mut is_inventory = |path: &Path| {
         let is_reserved = ["group_vars", "host_vars", "vars_plugins"]
             .iter()
@@ -28,16 +28,16 @@ pub(super) fn add_inventory_files(builder: &mut Builder, path: &Path) -> Result<
         !is_reserved && !SKIPPED_EXTENSIONS.contains(&extension(path).as_str())
     };
     for file in list_files_recursively(path, 0, &mut is_inventory)? {
-        add_source(builder, &Source::read(&file)?)?;
+        add_inventory_source(builder, &Source::read(&file)?)?;
     }
     Ok(())
 }
 
 /// Parses an inventory file into `builder`. Detects the format from the file extension, or else from the first line
 /// that is not a comment.
-pub(super) fn add_source(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
+pub(super) fn add_inventory_source(builder: &mut InventoryBuilder, source: &Source) -> Result<(), Problem> {
     let at = source.at(1);
-    let unsupported = |message: &str| Err(invalid(&at, message).hint(EXPORT_HINT));
+    let unsupported = |message: &str| Err(error_at(&at, message).hint(EXPORT_HINT));
     let first = source
         .text
         .lines()
@@ -71,7 +71,7 @@ pub(super) fn add_source(builder: &mut Builder, source: &Source) -> Result<(), P
 }
 
 /// Reads the subdirectories `group_vars` and `host_vars` of `directory`, and adds their variables to the inventory.
-pub(super) fn add_variables(inventory: &mut Inventory, directory: &Path) -> Result<(), Problem> {
+pub(super) fn add_variable_directories(inventory: &mut Inventory, directory: &Path) -> Result<(), Problem> {
     let mut reader = VariableReader {
         warnings: &mut inventory.warnings,
         encrypted_files: &mut inventory.encrypted_files,
@@ -107,7 +107,7 @@ impl VariableReader<'_> {
         }
         let mut unread = list_directory(&directory)?;
         for (index, name) in names.enumerate() {
-            let mut paths = VARIABLE_EXTENSIONS
+            let mut paths = VARIABLE_FILE_EXTENSIONS
                 .iter()
                 .filter_map(|extension| unread.take(&directory.join(format!("{name}{extension}"))));
             if let Some(path) = paths.next() {
@@ -126,7 +126,8 @@ impl VariableReader<'_> {
     fn read_path(&mut self, path: &Path) -> Result<Vec<Variable>, Problem> {
         let files = list_files_recursively(path, 0, &mut |path| {
             let extension = extension(path);
-            let is_read = extension.is_empty() || !path.is_dir() && VARIABLE_EXTENSIONS.contains(&extension.as_str());
+            let is_read =
+                extension.is_empty() || !path.is_dir() && VARIABLE_FILE_EXTENSIONS.contains(&extension.as_str());
             if !is_read {
                 self.warn_about_skipped_file(
                     path,
@@ -146,11 +147,11 @@ impl VariableReader<'_> {
             }
         }
         for variable in variables.iter().filter(|variable| variable.name == PRIORITY_VARIABLE) {
-            let problem = invalid(
+            let problem = error_at(
                 &variable.at,
                 format!("`{PRIORITY_VARIABLE}` has no effect in a variable file"),
             );
-            report(self.warnings, problem.hint("move it to the inventory file"));
+            add_problem_within_limit(self.warnings, problem.hint("move it to the inventory file"));
         }
         Ok(variables)
     }
@@ -158,8 +159,8 @@ impl VariableReader<'_> {
     /// Warns that a variable file is skipped. Does not warn about backup and documentation files.
     fn warn_about_skipped_file(&mut self, path: &Path, reason: &str) {
         if !SKIPPED_EXTENSIONS.contains(&extension(path).as_str()) {
-            let problem = invalid(&start_of(path), format!("variable file is skipped: {reason}"));
-            report(self.warnings, problem.hint("rename or remove the file"));
+            let problem = error_at(&start_of(path), format!("variable file is skipped: {reason}"));
+            add_problem_within_limit(self.warnings, problem.hint("rename or remove the file"));
         }
     }
 }

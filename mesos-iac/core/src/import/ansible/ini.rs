@@ -1,10 +1,10 @@
 //! Parses inventories in INI format.
 
-use super::builder::Builder;
+use super::builder::InventoryBuilder;
 use super::inventory::UNGROUPED;
 use super::{python, scalars};
 use crate::import::Variable;
-use crate::import::source::{Source, invalid};
+use crate::import::source::{Source, error_at};
 use crate::model::{Code, Problem, nearest};
 use crate::words::Location;
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ enum SectionKind {
     Variables,
 }
 
-pub(super) fn add_ini(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
+pub(super) fn add_ini(builder: &mut InventoryBuilder, source: &Source) -> Result<(), Problem> {
     let (mut group, mut section) = (UNGROUPED, SectionKind::Hosts);
     // A group can be mentioned before a `[NAME]` or `[NAME:children]` section declares it, for example in
     // `[NAME:vars]`. Track such groups, and report an error if one is still undeclared at the end of the file.
@@ -36,12 +36,12 @@ pub(super) fn add_ini(builder: &mut Builder, source: &Source) -> Result<(), Prob
             continue;
         }
         match section {
-            SectionKind::Hosts => add_hosts(builder, group, line, &at)?,
-            SectionKind::Variables => add_variable(builder, group, line, &at)?,
+            SectionKind::Hosts => add_host_line(builder, group, line, &at)?,
+            SectionKind::Variables => add_group_variable_line(builder, group, line, &at)?,
             SectionKind::Children => {
                 let (name, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
                 if !is_group_name(name) || !is_empty_or_comment(rest) {
-                    return Err(invalid(&at, "invalid child group: expected one group name")
+                    return Err(error_at(&at, "invalid child group: expected one group name")
                         .hint("list hosts in a section without `:children`"));
                 }
                 if !builder.has_group(name) {
@@ -76,7 +76,7 @@ fn parse_header<'a>(line: &'a str, at: &Location) -> Result<Option<(&'a str, Sec
         return Ok(None);
     };
     let problem = || {
-        invalid(
+        error_at(
             at,
             "invalid section header: expected `[NAME]`, `[NAME:vars]` or `[NAME:children]` without spaces",
         )
@@ -97,15 +97,20 @@ fn parse_header<'a>(line: &'a str, at: &Location) -> Result<Option<(&'a str, Sec
     }
 }
 
-fn add_variable(builder: &mut Builder, group: usize, line: &str, at: &Location) -> Result<(), Problem> {
+fn add_group_variable_line(
+    builder: &mut InventoryBuilder,
+    group: usize,
+    line: &str,
+    at: &Location,
+) -> Result<(), Problem> {
     let (name, text) = line
         .split_once('=')
-        .ok_or_else(|| invalid(at, "invalid group variable: expected `NAME=VALUE`"))?;
+        .ok_or_else(|| error_at(at, "invalid group variable: expected `NAME=VALUE`"))?;
     let (name, text) = (name.trim(), text.trim());
     let literal = python::parse_literal(text, at)?;
     if literal.is_none() && [" #", "\t#", " ;", "\t;"].iter().any(|comment| text.contains(comment)) {
         builder.warn(
-            invalid(
+            error_at(
                 at,
                 format!("the comment is part of the value of `{name}`, as in Ansible"),
             )
@@ -118,16 +123,16 @@ fn add_variable(builder: &mut Builder, group: usize, line: &str, at: &Location) 
     )
 }
 
-fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> Result<(), Problem> {
+fn add_host_line(builder: &mut InventoryBuilder, group: usize, line: &str, at: &Location) -> Result<(), Problem> {
     let mut words = split_words(builder, line, at)?.into_iter();
     let pattern = words.next().unwrap_or_default();
     if pattern == "---" || pattern.ends_with(':') {
-        return Err(invalid(at, "invalid host line: expected INI, found YAML")
+        return Err(error_at(at, "invalid host line: expected INI, found YAML")
             .hint("read YAML with `ansible::yaml`, or name the file `*.yml`"));
     }
     if pattern.contains('=') {
         return Err(
-            invalid(at, "invalid host line: expected a host name before the variables")
+            error_at(at, "invalid host line: expected a host name before the variables")
                 .hint("put group variables in a section `[NAME:vars]`"),
         );
     }
@@ -136,7 +141,7 @@ fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> 
         // In the error, give the position of an invalid word instead of its text, because the word may be part of a
         // password.
         let (name, text) = word.split_once('=').ok_or_else(|| {
-            invalid(
+            error_at(
                 at,
                 format!("invalid word {number} of the host line: expected `NAME=VALUE`"),
             )
@@ -153,7 +158,7 @@ fn add_hosts(builder: &mut Builder, group: usize, line: &str, at: &Location) -> 
 
 /// Splits a host line into words, as Python's `shlex` does. Unlike in a shell, an unquoted `#` starts a comment even in
 /// the middle of a word.
-fn split_words(builder: &mut Builder, line: &str, at: &Location) -> Result<Vec<String>, Problem> {
+fn split_words(builder: &mut InventoryBuilder, line: &str, at: &Location) -> Result<Vec<String>, Problem> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut quote = None;
@@ -163,7 +168,7 @@ fn split_words(builder: &mut Builder, line: &str, at: &Location) -> Result<Vec<S
             (None, '#') => {
                 if word.is_some() {
                     builder.warn(
-                        invalid(at, "`#` within a word starts a comment, as in Ansible")
+                        error_at(at, "`#` within a word starts a comment, as in Ansible")
                             .hint("put the value in quotes, or add a space before `#`"),
                     );
                 }
@@ -177,7 +182,7 @@ fn split_words(builder: &mut Builder, line: &str, at: &Location) -> Result<Vec<S
             (None | Some('"'), '\\') => {
                 let escaped = characters
                     .next()
-                    .ok_or_else(|| invalid(at, "missing character after `\\`").hint("write each host on one line"))?;
+                    .ok_or_else(|| error_at(at, "missing character after `\\`").hint("write each host on one line"))?;
                 let word = word.get_or_insert_default();
                 if quote.is_some() && !matches!(escaped, '"' | '\\') {
                     word.push('\\');
@@ -190,7 +195,7 @@ fn split_words(builder: &mut Builder, line: &str, at: &Location) -> Result<Vec<S
     }
     words.extend(word);
     match quote {
-        Some(quote) => Err(invalid(at, format!("missing closing quote `{quote}`"))),
+        Some(quote) => Err(error_at(at, format!("missing closing quote `{quote}`"))),
         None => Ok(words),
     }
 }

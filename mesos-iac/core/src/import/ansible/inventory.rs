@@ -102,7 +102,7 @@ impl Inventory {
             let path = directory.join("group_vars");
             path.metadata().map_err(|error| read_error(&path, &error))?;
         }
-        files::add_variables(&mut self, directory)?;
+        files::add_variable_directories(&mut self, directory)?;
         Ok(self)
     }
 

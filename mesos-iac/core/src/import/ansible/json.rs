@@ -2,7 +2,7 @@
 
 use super::scalars;
 use super::yaml::deduplicate_with_warnings;
-use crate::import::source::{MAX_VALUES, Source, check_depth, check_limit, invalid};
+use crate::import::source::{MAX_VALUES, Source, check_depth, check_limit, error_at};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
 use serde::de::IgnoredAny;
@@ -10,7 +10,7 @@ use serde::de::IgnoredAny;
 pub(super) fn validate(source: &Source) -> Result<(), Problem> {
     match serde_json::from_str(&source.text) {
         Ok(IgnoredAny) => Ok(()),
-        Err(error) => Err(invalid(&source.at(error.line()), format!("invalid JSON: {error}"))),
+        Err(error) => Err(error_at(&source.at(error.line()), format!("invalid JSON: {error}"))),
     }
 }
 
@@ -100,7 +100,7 @@ impl Parser<'_> {
         let text = strings.next().and_then(Result::ok);
         self.rest = &self.rest[strings.byte_offset()..];
         text.ok_or_else(|| {
-            invalid(
+            error_at(
                 &self.source.at(self.line),
                 "invalid JSON: a string contains half of a surrogate pair",
             )

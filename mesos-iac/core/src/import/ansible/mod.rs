@@ -30,7 +30,7 @@ pub use inventory::{Inventory, InventoryGroup, InventoryHost};
 
 use super::source::{Source, start_of};
 use crate::model::{Problem, Problems};
-use builder::Builder;
+use builder::InventoryBuilder;
 use std::path::Path;
 
 /// Reads an inventory file in any supported format, or a directory of such files. Also reads the inventory's
@@ -41,11 +41,11 @@ use std::path::Path;
 /// also rejected.
 pub fn read(path: impl AsRef<Path>) -> Result<Inventory, Problems> {
     let path = path.as_ref();
-    let mut builder = Builder::new(&start_of(path));
+    let mut builder = InventoryBuilder::new(&start_of(path));
     files::add_inventory_files(&mut builder, path)?;
     let mut inventory = builder.finish()?;
     let directory = path.parent().filter(|_| !path.is_dir()).unwrap_or(path);
-    files::add_variables(&mut inventory, directory)?;
+    files::add_variable_directories(&mut inventory, directory)?;
     Ok(inventory)
 }
 
@@ -54,7 +54,7 @@ pub fn read(path: impl AsRef<Path>) -> Result<Inventory, Problems> {
 /// # Errors
 /// The inventory is invalid or has no hosts.
 pub fn parse(name: &str, text: &str) -> Result<Inventory, Problems> {
-    parse_with(files::add_source, name, text)
+    parse_with(files::add_inventory_source, name, text)
 }
 
 /// Parses an inventory in INI format. `name` is the file name to show in messages.
@@ -83,12 +83,12 @@ pub fn json(name: &str, text: &str) -> Result<Inventory, Problems> {
 }
 
 fn parse_with(
-    add: fn(&mut Builder, &Source) -> Result<(), Problem>,
+    add: fn(&mut InventoryBuilder, &Source) -> Result<(), Problem>,
     name: &str,
     text: &str,
 ) -> Result<Inventory, Problems> {
     let source = Source::new(name, text)?;
-    let mut builder = Builder::new(&source.at(1));
+    let mut builder = InventoryBuilder::new(&source.at(1));
     add(&mut builder, &source)?;
     Ok(builder.finish()?)
 }

@@ -45,7 +45,7 @@ impl Parser<'_> {
 
     /// Consumes `token` if the remaining text starts with it. Returns whether the token was found. An empty `token`
     /// matches the end of the text or the start of a comment.
-    fn accept(&mut self, token: &str) -> bool {
+    fn consume_token(&mut self, token: &str) -> bool {
         self.skip_spaces();
         if token.is_empty() {
             return self.rest.is_empty() || self.rest.starts_with('#');
@@ -60,9 +60,9 @@ impl Parser<'_> {
             return None;
         }
         let brackets = [("[", "]"), ("(", ")"), ("{", "}")];
-        let value = match brackets.into_iter().find(|(open, _)| self.accept(open)) {
+        let value = match brackets.into_iter().find(|(open, _)| self.consume_token(open)) {
             Some((_, close)) => self.parse_collection(close),
-            None if self.string_prefix().is_some() => self.parse_strings(),
+            None if self.string_prefix().is_some() => self.parse_adjacent_strings(),
             None => self.parse_word(),
         }?;
         self.depth -= 1;
@@ -70,7 +70,7 @@ impl Parser<'_> {
     }
 
     fn parse_collection(&mut self, close: &str) -> Option<Data> {
-        if self.accept(close) {
+        if self.consume_token(close) {
             return Some(if close == "}" {
                 Data::Map(Vec::new())
             } else {
@@ -80,7 +80,7 @@ impl Parser<'_> {
         let first = self.parse_value()?;
         match close {
             ")" => self.parse_tuple(first, close),
-            "}" if self.accept(":") => self.parse_dictionary(first),
+            "}" if self.consume_token(":") => self.parse_dictionary(first),
             _ => self.parse_list(first, close),
         }
     }
@@ -88,7 +88,7 @@ impl Parser<'_> {
     /// Parses the rest of a tuple. `first` is the element that has already been parsed. If no comma follows, as in
     /// `(1)`, returns that element instead of a tuple.
     fn parse_tuple(&mut self, first: Data, close: &str) -> Option<Data> {
-        if self.accept(close) {
+        if self.consume_token(close) {
             Some(first)
         } else {
             self.parse_list(first, close)
@@ -97,7 +97,7 @@ impl Parser<'_> {
 
     fn parse_list(&mut self, first: Data, close: &str) -> Option<Data> {
         let mut values = vec![first];
-        while self.accept_separator(close)? {
+        while self.consume_separator(close)? {
             values.push(self.parse_value()?);
         }
         Some(Data::List(
@@ -119,17 +119,17 @@ impl Parser<'_> {
                 self.parse_value()?,
                 self.at,
             ));
-            if !self.accept_separator("}")? {
+            if !self.consume_separator("}")? {
                 return Some(Data::Map(deduplicate(entries, |_, _| {})));
             }
-            key = self.parse_value().filter(|_| self.accept(":"))?;
+            key = self.parse_value().filter(|_| self.consume_token(":"))?;
         }
     }
 
     /// Consumes the comma or the closing token after an element, and returns whether another element follows.
-    fn accept_separator(&mut self, close: &str) -> Option<bool> {
-        let has_comma = self.accept(",");
-        if self.accept(close) {
+    fn consume_separator(&mut self, close: &str) -> Option<bool> {
+        let has_comma = self.consume_token(",");
+        if self.consume_token(close) {
             Some(false)
         } else {
             has_comma.then_some(true)
@@ -155,13 +155,13 @@ impl Parser<'_> {
     }
 
     /// Parses one or more adjacent string literals and concatenates them, as Python does.
-    fn parse_strings(&mut self) -> Option<Data> {
+    fn parse_adjacent_strings(&mut self) -> Option<Data> {
         let mut text = String::new();
         while let Some(prefix) = self.string_prefix() {
             self.rest = &self.rest[prefix.len()..];
             let quote = ["'''", "\"\"\"", "'", "\""]
                 .into_iter()
-                .find(|quote| self.accept(quote))?;
+                .find(|quote| self.consume_token(quote))?;
             while !self.rest.starts_with(quote) {
                 match self.next_character()? {
                     '\\' if prefix.contains('r') => text.extend(['\\', self.next_character()?]),
@@ -169,7 +169,7 @@ impl Parser<'_> {
                     character => text.push(character),
                 }
             }
-            self.accept(quote);
+            self.consume_token(quote);
             self.skip_spaces();
         }
         Some(scalars::text_or_template(&text))

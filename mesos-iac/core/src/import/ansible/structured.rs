@@ -1,9 +1,9 @@
 //! Reads YAML and JSON inventories. They have one of two layouts: nested groups, or the flat list of groups that
 //! inventory scripts print.
 
-use super::builder::Builder;
+use super::builder::InventoryBuilder;
 use super::{json, yaml};
-use crate::import::source::{Source, invalid};
+use crate::import::source::{Source, error_at};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, nearest};
 use crate::words::Location;
@@ -12,12 +12,12 @@ use std::sync::Arc;
 const GROUP_KEYS: [&str; 3] = ["hosts", "vars", "children"];
 pub(super) const EXPORT_HINT: &str = "run `ansible-inventory -i SOURCE --list --output hosts.json`, and read that file";
 
-pub(super) fn add_yaml(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
+pub(super) fn add_yaml(builder: &mut InventoryBuilder, source: &Source) -> Result<(), Problem> {
     let root = yaml::parse(source, &mut builder.warnings)?;
     add_nested_inventory(builder, root)
 }
 
-pub(super) fn add_json(builder: &mut Builder, source: &Source) -> Result<(), Problem> {
+pub(super) fn add_json(builder: &mut InventoryBuilder, source: &Source) -> Result<(), Problem> {
     let root = json::parse(source, &mut builder.warnings)?;
     let is_list = |entry: &Variable| matches!(entry.value, Data::List(_));
     let is_flat = |group: &Variable| {
@@ -32,7 +32,7 @@ pub(super) fn add_json(builder: &mut Builder, source: &Source) -> Result<(), Pro
 /// Returns the entries of `value`, which must be a map. An empty or null value counts as an empty map. `subject`
 /// describes the map in error messages.
 pub(super) fn require_map_entries(value: Data, subject: &str, at: &Location) -> Result<Vec<Variable>, Problem> {
-    let problem = || invalid(at, format!("invalid {subject}: expected a map"));
+    let problem = || error_at(at, format!("invalid {subject}: expected a map"));
     match value {
         Data::Map(entries) => Ok(entries),
         Data::Null => Ok(Vec::new()),
@@ -43,15 +43,15 @@ pub(super) fn require_map_entries(value: Data, subject: &str, at: &Location) -> 
     }
 }
 
-fn add_nested_inventory(builder: &mut Builder, root: Item) -> Result<(), Problem> {
+fn add_nested_inventory(builder: &mut InventoryBuilder, root: Item) -> Result<(), Problem> {
     if let Some(plugin) = root.value.get("plugin").filter(|plugin| plugin.value.text().is_some()) {
-        return Err(invalid(&plugin.at, "cannot run an inventory plugin").hint(EXPORT_HINT));
+        return Err(error_at(&plugin.at, "cannot run an inventory plugin").hint(EXPORT_HINT));
     }
     for group in require_map_entries(root.value, "inventory", &root.at)? {
         if matches!(group.value, Data::Map(_) | Data::Null) {
             add_nested_group(builder, group)?;
         } else {
-            builder.warn(invalid(
+            builder.warn(error_at(
                 &group.at,
                 format!(
                     "`{}` is skipped: expected a group with `hosts`, `vars` or `children`",
@@ -63,9 +63,9 @@ fn add_nested_inventory(builder: &mut Builder, root: Item) -> Result<(), Problem
     Ok(())
 }
 
-fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Problem> {
+fn add_nested_group(builder: &mut InventoryBuilder, group: Variable) -> Result<usize, Problem> {
     let index = builder.find_or_add_group(&group.name, &group.at);
-    for section in read_sections(builder, group)? {
+    for section in read_group_sections(builder, group)? {
         let members = match section.value {
             // A section is normally a map, but also accept a single name, as in `hosts: web-1`. Text with a space is
             // not accepted as a name. It usually comes from listing several names without their trailing colons, which
@@ -94,7 +94,7 @@ fn add_nested_group(builder: &mut Builder, group: Variable) -> Result<usize, Pro
 }
 
 /// Returns the `hosts`, `vars` and `children` of a group, and warns about other keys.
-fn read_sections(builder: &mut Builder, group: Variable) -> Result<Vec<Variable>, Problem> {
+fn read_group_sections(builder: &mut InventoryBuilder, group: Variable) -> Result<Vec<Variable>, Problem> {
     let subject = format!("group `{}`", group.name);
     let (known, unknown): (Vec<_>, Vec<_>) = require_map_entries(group.value, &subject, &group.at)?
         .into_iter()
@@ -105,12 +105,12 @@ fn read_sections(builder: &mut Builder, group: Variable) -> Result<Vec<Variable>
             GROUP_KEYS.into_iter(),
             "move it below `hosts`, `vars` or `children`",
         );
-        builder.warn(invalid(&at, format!("unknown key `{name}` of {subject} is skipped")).hint(hint));
+        builder.warn(error_at(&at, format!("unknown key `{name}` of {subject} is skipped")).hint(hint));
     }
     Ok(known)
 }
 
-fn add_flat_inventory(builder: &mut Builder, groups: Vec<Variable>, at: &Location) -> Result<(), Problem> {
+fn add_flat_inventory(builder: &mut InventoryBuilder, groups: Vec<Variable>, at: &Location) -> Result<(), Problem> {
     let mut host_variables = None;
     for group in groups {
         if group.name == "_meta" {
@@ -123,7 +123,7 @@ fn add_flat_inventory(builder: &mut Builder, groups: Vec<Variable>, at: &Locatio
     }
     let Some(hosts) = host_variables else {
         builder.warn(
-            invalid(
+            error_at(
                 at,
                 "missing `_meta.hostvars`: variables that the script prints for `--host` are not imported",
             )
@@ -139,26 +139,26 @@ fn add_flat_inventory(builder: &mut Builder, groups: Vec<Variable>, at: &Locatio
         match builder.find_host(&name) {
             Some(host) => builder.set_host_variables(host, &variables)?,
             None => builder
-                .warn(invalid(&at, format!("host `{name}` is skipped: no group lists it")).hint("add it to a group")),
+                .warn(error_at(&at, format!("host `{name}` is skipped: no group lists it")).hint("add it to a group")),
         }
     }
     Ok(())
 }
 
-fn add_flat_group(builder: &mut Builder, group: Variable) -> Result<(), Problem> {
+fn add_flat_group(builder: &mut InventoryBuilder, group: Variable) -> Result<(), Problem> {
     let index = builder.find_or_add_group(&group.name, &group.at);
     let sections = match group.value {
         Data::List(_) => vec![Variable {
             name: "hosts".to_owned(),
             ..group
         }],
-        _ if GROUP_KEYS.iter().any(|key| group.value.get(key).is_some()) => read_sections(builder, group)?,
+        _ if GROUP_KEYS.iter().any(|key| group.value.get(key).is_some()) => read_group_sections(builder, group)?,
         _ => {
             let message = format!(
                 "group `{}` has no `hosts`, `vars` or `children`: as in Ansible, it is read as a host",
                 group.name
             );
-            builder.warn(invalid(&group.at, message).hint("add the key `hosts`"));
+            builder.warn(error_at(&group.at, message).hint("add the key `hosts`"));
             builder.add_host(index, &group.name, &group.at)?;
             vec![Variable {
                 name: "vars".to_owned(),
@@ -173,7 +173,7 @@ fn add_flat_group(builder: &mut Builder, group: Variable) -> Result<(), Problem>
             }
             continue;
         }
-        let problem = |at| invalid(at, format!("invalid `{key}`: expected a list of names"));
+        let problem = |at| error_at(at, format!("invalid `{key}`: expected a list of names"));
         let Data::List(items) = &value else {
             return Err(problem(&at));
         };

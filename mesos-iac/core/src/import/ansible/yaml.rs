@@ -2,7 +2,7 @@
 
 use super::yaml_events::{self, Event, EventKind};
 use super::{json, scalars};
-use crate::import::source::{Source, check_depth, invalid, report};
+use crate::import::source::{Source, add_problem_within_limit, check_depth, error_at};
 use crate::import::{Data, Item, Variable};
 use crate::model::{Problem, Problems};
 use crate::words::Location;
@@ -44,11 +44,11 @@ pub(super) fn deduplicate(entries: Vec<Variable>, mut replaced: impl FnMut(&Vari
 
 pub(super) fn deduplicate_with_warnings(entries: Vec<Variable>, warnings: &mut Problems) -> Vec<Variable> {
     deduplicate(entries, |old, new| {
-        let problem = invalid(
+        let problem = error_at(
             &old.at,
             format!("duplicate key `{}`: only the last value takes effect", old.name),
         );
-        report(
+        add_problem_within_limit(
             warnings,
             problem.at("overridden", new.at.clone()).hint("merge the two entries"),
         );
@@ -120,13 +120,13 @@ impl Reader<'_> {
                 continue;
             }
             let name = scalars::key_to_string(&key.value).ok_or_else(|| {
-                invalid(&key.at, "invalid key: expected text, found a list or a map")
+                error_at(&key.at, "invalid key: expected text, found a list or a map")
                     .hint("put text that starts with `{{` or `[` in quotes")
             })?;
             if let Some(difference) = key.value.difference() {
-                report(
+                add_problem_within_limit(
                     self.warnings,
-                    invalid(&key.at, format!("key is not text: {difference}")).hint("put the key in quotes"),
+                    error_at(&key.at, format!("key is not text: {difference}")).hint("put the key in quotes"),
                 );
             }
             own.push(Variable {
@@ -152,7 +152,7 @@ fn collect_merged_entries(item: Item) -> Result<Vec<Variable>, Problem> {
         match map.value {
             Data::Map(entries) => merged.extend(entries),
             _ => {
-                return Err(invalid(
+                return Err(error_at(
                     &map.at,
                     "invalid value of `<<`: expected a map or a list of maps",
                 ));
@@ -202,6 +202,6 @@ fn invalid_tag_error(tag: &str, at: &Location) -> Problem {
     } else {
         String::new()
     };
-    invalid(at, format!("unsupported YAML tag{name} for this value"))
+    error_at(at, format!("unsupported YAML tag{name} for this value"))
         .hint("remove the tag, or put text that starts with `!` in quotes")
 }

@@ -1,6 +1,6 @@
 //! Parses a YAML document into a list of events, and enforces the size limits.
 
-use crate::import::source::{MAX_BYTES, MAX_VALUES, Source, check_depth, check_limit, invalid};
+use crate::import::source::{MAX_BYTES, MAX_VALUES, Source, check_depth, check_limit, error_at};
 use crate::model::{Problem, catch_panic};
 use crate::words::Location;
 use libyaml_safer::{EventData, Mark, Parser, ScalarStyle};
@@ -79,7 +79,7 @@ pub(super) fn parse_events(source: &Source) -> Result<Vec<Event>, Problem> {
             EventData::SequenceEnd | EventData::MappingEnd => (EventKind::End, None, open.pop()),
             EventData::Alias { anchor } => {
                 let extent = anchors.get(&anchor).ok_or_else(|| {
-                    invalid(&at, "invalid alias: expected the anchor of a value that ends before it")
+                    error_at(&at, "invalid alias: expected the anchor of a value that ends before it")
                         .hint("put text that starts with `*` in quotes")
                 })?;
                 values += extent.values;
@@ -87,7 +87,7 @@ pub(super) fn parse_events(source: &Source) -> Result<Vec<Event>, Problem> {
                 (EventKind::Alias(extent.position), None, None)
             }
             EventData::DocumentStart { .. } if values > 0 => {
-                return Err(invalid(&at, "too many YAML documents: expected one").hint("remove this `---`"));
+                return Err(error_at(&at, "too many YAML documents: expected one").hint("remove this `---`"));
             }
             EventData::StreamEnd => return Ok(events),
             _ => continue,
@@ -115,7 +115,7 @@ fn next_event(
 ) -> Result<(EventData, usize), Problem> {
     let line = |mark: Mark| usize::try_from(mark.line + 1).unwrap_or(usize::MAX);
     let problem = |at: &Location, reason: &str| {
-        invalid(at, format!("invalid YAML: {reason}"))
+        error_at(at, format!("invalid YAML: {reason}"))
             .hint("indent with spaces, and put values with special characters in quotes")
     };
     // Catch panics, because the YAML parser panics if a comma directly follows a tag, as in `[!a, b]`.

@@ -3,7 +3,7 @@
 
 use super::csv::{self, Row};
 use crate::import::mapping::{Mapping, Target, TargetVariables, UnmappedPolicy};
-use crate::import::source::{MAX_BYTES, MAX_VALUES, Source, check_limit, invalid, report};
+use crate::import::source::{MAX_BYTES, MAX_VALUES, Source, add_problem_within_limit, check_limit, error_at};
 use crate::import::{Data, Variable};
 use crate::model::{Problem, Problems};
 use crate::words::Location;
@@ -75,7 +75,7 @@ impl AttributeTable {
         let mut defaults = BTreeMap::<String, Variable>::new();
         let (mut copies, mut copied_bytes) = (0, 0);
         for mut row in csv::parse_rows(source, "target", str::to_owned, &mut warnings)? {
-            let mut target = row.require("target")?;
+            let mut target = row.take_required_cell("target")?;
             if matches!(target.to_lowercase().as_str(), "global" | "default") {
                 target.make_ascii_lowercase();
             }
@@ -97,9 +97,9 @@ impl AttributeTable {
                 let message = format!(
                     "duplicate target `{target}`: the later row overrides the earlier one, except with blank cells"
                 );
-                report(
+                add_problem_within_limit(
                     &mut warnings,
-                    invalid(&at, message)
+                    error_at(&at, message)
                         .at("first row", first.clone())
                         .hint("merge the rows"),
                 );
@@ -114,7 +114,7 @@ impl AttributeTable {
             check_limit(copied_bytes, MAX_BYTES, "bytes copied from the `default` row", &at)?;
         }
         if targets.is_empty() {
-            return Err(invalid(
+            return Err(error_at(
                 &source.at(1),
                 "empty table: expected rows below the `default` row",
             ));
@@ -144,8 +144,8 @@ impl AttributeTable {
 /// `attrName` and `attrVal`.
 fn read_attributes(mut row: Row, is_narrow: bool) -> Result<BTreeMap<String, Variable>, Problem> {
     if is_narrow {
-        let name = row.require("attrName")?;
-        let value = row.take("attrVal");
+        let name = row.take_required_cell("attrName")?;
+        let value = row.take_cell("attrVal");
         row.cells
             .extend(value.map(|text| Variable::new(name, Data::Text(text), &row.at)));
     }
@@ -160,10 +160,10 @@ fn read_attributes(mut row: Row, is_narrow: bool) -> Result<BTreeMap<String, Var
                 "invalid attribute name {:?}: expected words of letters, digits and `_`, joined by `.`",
                 cell.name
             );
-            return Err(invalid(&cell.at, message));
+            return Err(error_at(&cell.at, message));
         }
         if let Some(other) = cells.insert(name.clone(), Variable { name, ..cell }) {
-            return Err(invalid(&other.at, format!("duplicate column `{}`", other.name)).hint("merge the two columns"));
+            return Err(error_at(&other.at, format!("duplicate column `{}`", other.name)).hint("merge the two columns"));
         }
     }
     Ok(cells)

@@ -1,6 +1,6 @@
 //! A parser for CSV files from spreadsheets. It keeps the line number of each row.
 
-use crate::import::source::{MAX_VALUES, Source, check_limit, invalid, report};
+use crate::import::source::{MAX_VALUES, Source, add_problem_within_limit, check_limit, error_at};
 use crate::import::{Data, Variable};
 use crate::model::{Problem, Problems};
 use crate::words::Location;
@@ -14,7 +14,7 @@ pub(super) struct Row {
 
 impl Row {
     /// Removes a cell and returns its text.
-    pub(super) fn take(&mut self, column: &str) -> Option<String> {
+    pub(super) fn take_cell(&mut self, column: &str) -> Option<String> {
         let index = self
             .cells
             .iter()
@@ -23,9 +23,10 @@ impl Row {
     }
 
     /// Removes the cell in `column` and returns its text. Returns an error if the cell is blank.
-    pub(super) fn require(&mut self, column: &str) -> Result<String, Problem> {
-        self.take(column).ok_or_else(|| {
-            invalid(&self.at, format!("missing value in column `{column}`")).hint("fill in the cell, or remove the row")
+    pub(super) fn take_required_cell(&mut self, column: &str) -> Result<String, Problem> {
+        self.take_cell(column).ok_or_else(|| {
+            error_at(&self.at, format!("missing value in column `{column}`"))
+                .hint("fill in the cell, or remove the row")
         })
     }
 }
@@ -43,7 +44,7 @@ pub(super) fn parse_rows(
     let header: Vec<String> = reader.read_record()?.iter().map(|name| rename(name)).collect();
     let mut seen = BTreeSet::new();
     if let Some(name) = header.iter().find(|name| !name.is_empty() && !seen.insert(*name)) {
-        return Err(invalid(&header_at, format!("duplicate column `{name}`")).hint("merge the two columns"));
+        return Err(error_at(&header_at, format!("duplicate column `{name}`")).hint("merge the two columns"));
     }
     let mut rows = Vec::new();
     while !reader.rest.is_empty() {
@@ -56,7 +57,7 @@ pub(super) fn parse_rows(
         let mut cells = Vec::new();
         for (index, text) in record.into_iter().enumerate().filter(|(_, text)| !text.is_empty()) {
             let name = header.get(index).filter(|name| !name.is_empty()).ok_or_else(|| {
-                invalid(&at, format!("column {} has a value but no name", index + 1)).hint(format!(
+                error_at(&at, format!("column {} has a value but no name", index + 1)).hint(format!(
                     "name the column, or put quotes around cells that contain {:?}",
                     reader.separator
                 ))
@@ -68,7 +69,7 @@ pub(super) fn parse_rows(
         }
     }
     match rows.is_empty() {
-        true => Err(invalid(&header_at, "empty table: expected rows below the header")),
+        true => Err(error_at(&header_at, "empty table: expected rows below the header")),
         false => Ok(rows),
     }
 }
@@ -90,14 +91,14 @@ fn find_header<'a>(source: &'a Source, key: &str, warnings: &mut Problems) -> Re
                     cells: 0,
                 });
             }
-            report(
+            add_problem_within_limit(
                 warnings,
-                invalid(&source.at(line), "row above the header has no effect").hint("start the row with `#`"),
+                error_at(&source.at(line), "row above the header has no effect").hint("start the row with `#`"),
             );
         }
         rest = &rest[text.len()..];
     }
-    Err(invalid(
+    Err(error_at(
         &source.at(1),
         format!("missing header: expected a row with the column `{key}`"),
     )
@@ -131,7 +132,7 @@ impl Reader<'_> {
                 .rest
                 .split_at(self.rest.find([separator, '\n']).unwrap_or(self.rest.len()));
             if quoted.is_some() && !plain.trim().is_empty() {
-                return Err(invalid(&at, "invalid cell: text follows the closing quote")
+                return Err(error_at(&at, "invalid cell: text follows the closing quote")
                     .hint("write a quote within a cell as `\"\"`"));
             }
             cells.push(quoted.unwrap_or_else(|| plain.trim().to_owned()));
@@ -150,7 +151,7 @@ impl Reader<'_> {
         while let Some(rest) = self.rest.strip_prefix('"') {
             let (part, rest) = rest
                 .split_once('"')
-                .ok_or_else(|| invalid(at, "missing closing quote"))?;
+                .ok_or_else(|| error_at(at, "missing closing quote"))?;
             self.line += part.matches('\n').count();
             self.rest = rest;
             parts.push(part);

@@ -3,7 +3,7 @@
 use super::csv::{self, Row};
 use crate::import::convert::parse_boolean_word;
 use crate::import::mapping::{Mapping, Target, TargetVariables, UnmappedPolicy};
-use crate::import::source::{MAX_HOSTS, Source, check_limit, collect_hosts, declare_host, invalid};
+use crate::import::source::{MAX_HOSTS, Source, check_limit, collect_hosts, declare_host, error_at};
 use crate::import::{Data, Variable};
 use crate::model::{Code, Host, Hosts, Problem, Problems, nearest};
 use crate::words::Location;
@@ -99,7 +99,7 @@ impl TableHost {
             let first = variables.entry(cell.name.clone()).or_insert_with(|| cell.clone());
             if first.value != cell.value {
                 return Err(
-                    invalid(&cell.at, format!("host `{name}` has two values for `{}`", cell.name))
+                    error_at(&cell.at, format!("host `{name}` has two values for `{}`", cell.name))
                         .at("first value", first.at.clone())
                         .hint("leave one of the cells blank"),
                 );
@@ -191,11 +191,11 @@ impl HostTable {
             }
             for address in describe_addresses(&row)? {
                 if let Some(first) = addresses.insert(address.clone(), row.at.clone()) {
-                    return Err(invalid(&row.at, format!("duplicate {address}")).at("first used", first));
+                    return Err(error_at(&row.at, format!("duplicate {address}")).at("first used", first));
                 }
             }
             let at = row.at.clone();
-            rows.entry(row.require("name")?).or_default().push(row);
+            rows.entry(row.take_required_cell("name")?).or_default().push(row);
             check_limit(rows.len(), MAX_HOSTS, "hosts", &at)?;
         }
         let mut hosts = rows
@@ -209,7 +209,7 @@ impl HostTable {
         if hosts.iter().any(|host| host.appliance().is_some())
             && let Some(host) = hosts.iter().find(|host| host.appliance().is_none())
         {
-            return Err(invalid(&host.at, format!("missing appliance of host `{}`", host.name))
+            return Err(error_at(&host.at, format!("missing appliance of host `{}`", host.name))
                 .hint("fill in the column `APPLIANCE`, or remove the row"));
         }
         Ok(Self { hosts, warnings })
@@ -236,7 +236,7 @@ fn describe_addresses(row: &Row) -> Result<Vec<String>, Problem> {
     let mut addresses = Vec::from_iter(cell_text(&row.cells, "mac").map(|mac| format!("MAC address {mac}")));
     if let Some(ip) = cell_text(&row.cells, "ip").filter(|ip| *ip != "auto") {
         let ip: IpAddr = ip.parse().map_err(|_| {
-            invalid(
+            error_at(
                 &row.at,
                 format!("invalid IP address {ip:?}: expected an address such as 10.1.0.1, or `auto`"),
             )
@@ -254,9 +254,9 @@ fn describe_addresses(row: &Row) -> Result<Vec<String>, Problem> {
 fn convert_interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<Variable>, Problem> {
     let mut defaults = Vec::new();
     for (index, row) in interfaces.iter_mut().enumerate() {
-        if let Some(flag) = row.take("default")
+        if let Some(flag) = row.take_cell("default")
             && parse_boolean_word(&flag).ok_or_else(|| {
-                invalid(
+                error_at(
                     &row.at,
                     format!("invalid value {flag:?} in column `default`: expected true or false"),
                 )
@@ -273,7 +273,7 @@ fn convert_interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<V
         );
     }
     if interfaces.len() > 1 && defaults.len() != 1 {
-        return Err(invalid(
+        return Err(error_at(
             &interfaces[1].at,
             format!("host `{host}` has {} default interfaces: expected one", defaults.len()),
         )
@@ -287,7 +287,7 @@ fn convert_interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<V
             Some(interface) => format!("{interface}."),
             None => {
                 return Err(
-                    invalid(&row.at, "missing value in column `interface`").hint("name each interface of the host")
+                    error_at(&row.at, "missing value in column `interface`").hint("name each interface of the host")
                 );
             }
         };

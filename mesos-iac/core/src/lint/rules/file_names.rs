@@ -139,7 +139,7 @@ impl NameRule {
     }
 
     /// Returns a hint that describes the accepted file names.
-    fn describe(self) -> String {
+    fn describe_accepted_names(self) -> String {
         let list = |words: &[&str]| {
             let words: Vec<String> = words.iter().map(|word| format!("`{word}`")).collect();
             words.join(" or ")
@@ -182,7 +182,12 @@ fn check_file_names(cx: &LintCx<'_>) {
                     continue;
                 };
                 let finding = FILE_NAME_IGNORED.finding(format!("{reader} ignores {path} because of its name"));
-                cx.report(finding.on(host.name()).of(&entry.id).hint(names.describe()));
+                cx.report(
+                    finding
+                        .on(host.name())
+                        .of(&entry.id)
+                        .hint(names.describe_accepted_names()),
+                );
             }
         }
     }

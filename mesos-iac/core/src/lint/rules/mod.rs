@@ -9,8 +9,8 @@ mod permissions;
 mod repositories;
 mod secrets;
 mod ssh;
-mod steps;
 mod text;
+mod triggers;
 mod units;
 mod upgrades;
 
@@ -23,7 +23,7 @@ pub use permissions::{CRON_FILE_IGNORED, SCRIPT_NOT_EXECUTABLE, WORLD_WRITABLE};
 pub use repositories::UNSIGNED_REPOSITORY;
 pub use secrets::{DEFAULT_PASSWORD, PRIVATE_KEY_IN_DEFINITION, SECRET_READABLE};
 pub use ssh::SSH_ROOT_LOGIN;
-pub use steps::CONSTANT_TRIGGER;
 pub use text::{BYTE_ORDER_MARK, CRLF_LINES, TYPOGRAPHIC_DAMAGE};
+pub use triggers::CONSTANT_TRIGGER;
 pub use units::{ENABLED_WITHOUT_INSTALL, RELOAD_UNSUPPORTED, RUNNING_ONE_SHOT, TIMER_NEVER_STARTS};
 pub use upgrades::UPGRADE_WITHOUT_RESTART;

@@ -35,10 +35,13 @@ fn check_repositories(cx: &LintCx<'_>) {
         for (id, path, text) in declared.chain(files.filter(|(_, path, _)| is_repository_file(path))) {
             // A local repository needs no signature, because its packages do not cross the network.
             let is_local = text.contains("file:/") && !text.contains("http");
-            // A repository under `mirror::ROOT` comes from a `Mirror`. It needs no signature, because the host has a
-            // local index with the digest of each package and verifies the packages against it.
-            let is_locked = text.contains(crate::mirror::ROOT);
-            let line = text.lines().enumerate().find(|(_, line)| disables_signatures(line));
+            // A repository under `mirror::MIRRORS_DIRECTORY` comes from a `Mirror`. It needs no signature, because the
+            // host has a local index with the digest of each package and verifies the packages against it.
+            let is_locked = text.contains(crate::mirror::MIRRORS_DIRECTORY);
+            let line = text
+                .lines()
+                .enumerate()
+                .find(|(_, line)| disables_signature_checks(line));
             if let Some((number, line)) = line.filter(|_| !is_local && !is_locked) {
                 let message = format!(
                     "line {} of {path} disables signature checks: `{}`",
@@ -63,7 +66,7 @@ fn is_repository_file(path: &str) -> bool {
     directories.iter().any(|directory| path.starts_with(directory)) || path == "/etc/yum.conf"
 }
 
-fn disables_signatures(line: &str) -> bool {
+fn disables_signature_checks(line: &str) -> bool {
     let line: String = line.to_lowercase().split_whitespace().collect::<Vec<_>>().join(" ");
     if line.starts_with(['#', ';']) || line.starts_with("//") {
         return false;
@@ -86,21 +89,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_lines_that_disable_signatures() {
+    fn finds_lines_that_disable_signature_checks() {
         for line in [
             "deb [trusted=yes] http://apt.lan x main",
             "Trusted: yes",
             "APT::Get::AllowUnauthenticated \"true\";",
             "gpgcheck = 0",
         ] {
-            assert!(disables_signatures(line), "{line}");
+            assert!(disables_signature_checks(line), "{line}");
         }
         for line in [
             "deb [signed-by=/etc/apt/keyrings/x.asc] http://apt.lan x main",
             "# Trusted: yes",
             "gpgcheck=1",
         ] {
-            assert!(!disables_signatures(line), "{line}");
+            assert!(!disables_signature_checks(line), "{line}");
         }
     }
 }

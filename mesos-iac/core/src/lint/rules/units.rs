@@ -1,7 +1,7 @@
 use crate::kinds::Service;
 use crate::lint::{LintCx, LintHost};
 use crate::lint_rule;
-use crate::model::{Effect, Entry, Finding, Level, Lint, RefreshAction, UnitText, unit_template};
+use crate::model::{Effect, Entry, Finding, Level, Lint, RefreshAction, UnitSettings, unit_template};
 use std::any::Any;
 
 /// Lint for a service that is enabled but does not start at boot.
@@ -74,14 +74,14 @@ fn check_units(cx: &LintCx<'_>) {
 
 /// Returns the settings of a unit, including its drop-ins. Returns `None` if the definition does not declare the unit
 /// file.
-fn find_unit_text(host: &LintHost<'_>, unit: &str) -> Option<UnitText> {
+fn find_unit_text(host: &LintHost<'_>, unit: &str) -> Option<UnitSettings> {
     let template = unit_template(unit);
     let names = || std::iter::once(unit).chain(template.as_deref());
     let file = names().find_map(|name| {
         let mut paths = UNIT_DIRECTORIES.iter().map(|directory| format!("{directory}/{name}"));
         paths.find_map(|path| host.file(&path))
     })?;
-    let mut text = UnitText::parse(&file.text);
+    let mut text = UnitSettings::parse(&file.text);
     for name in names() {
         for directory in UNIT_DIRECTORIES {
             for (_, drop_in) in host.files_in(&format!("{directory}/{name}.d")) {
@@ -92,7 +92,7 @@ fn find_unit_text(host: &LintHost<'_>, unit: &str) -> Option<UnitText> {
     Some(text)
 }
 
-fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &UnitText) -> Vec<Finding> {
+fn check_service(host: &LintHost<'_>, entry: &Entry, service: &Service, text: &UnitSettings) -> Vec<Finding> {
     let (unit, id) = (service.unit(), &entry.id);
     let mut findings = Vec::new();
     if service.is_enabled() == Some(true) && !text.can_enable() && !is_started_by_another_resource(host, &unit) {
@@ -136,7 +136,7 @@ fn is_started_by_another_resource(host: &LintHost<'_>, unit: &str) -> bool {
     const DEPENDENCY_KEYS: [&str; 4] = ["Wants", "Requires", "BindsTo", "Upholds"];
     let is_unit_file = |path: &str| UNIT_DIRECTORIES.iter().any(|directory| path.starts_with(directory));
     let is_required = host.files().iter().filter(|file| is_unit_file(file.path)).any(|file| {
-        let text = UnitText::parse(&file.text);
+        let text = UnitSettings::parse(&file.text);
         DEPENDENCY_KEYS
             .iter()
             .any(|key| text.words("Unit", key).contains(&unit))

@@ -4,7 +4,7 @@
 use super::{Expression, ValueReader, placeholders_in_json};
 use crate::model::exchange::ValueId;
 use crate::model::{
-    Catalog, Check, Converge, Diff, Entry, Kind, ReadSystem, Resource, Result, System, observed_references,
+    Catalog, Check, Converge, Diff, Entry, Kind, ReadSystem, Resource, Result, System, observed_value_references,
 };
 use crate::words::{ResourceId, ValueRef};
 use mesos_iac_macros::Resource;
@@ -95,7 +95,7 @@ impl Entry {
     pub(crate) fn uses_observed_values(&self) -> bool {
         let json = serde_json::to_value(&self.resource).unwrap_or_default();
         self.after.iter().any(|edge| edge.on.is_condition())
-            || observed_references(&json).next().is_some()
+            || observed_value_references(&json).next().is_some()
             || !placeholders_in_json(&json).is_empty()
     }
 
@@ -132,7 +132,7 @@ impl Catalog {
             let inputs = || entry.after.iter().filter(|edge| edge.on.kind == entry.id.kind);
             needed.extend(inputs().map(|edge| &edge.on.key));
             entries.push(Entry {
-                resource: Box::new(reader.with_dependencies_to_verify(&self.ancestors(entry, |_| true))),
+                resource: Box::new(reader.with_dependencies_to_verify(&self.transitive_dependencies(entry, |_| true))),
                 after: inputs().cloned().collect(),
                 ..entry.clone()
             });
@@ -146,7 +146,7 @@ impl Catalog {
 
     /// Returns the direct and indirect dependencies of an entry, sorted in catalog order. Entries for which `is_active`
     /// returns `false` are omitted, and their dependencies are not followed.
-    pub(crate) fn ancestors(&self, entry: &Entry, is_active: impl Fn(&Entry) -> bool) -> Vec<&Entry> {
+    pub(crate) fn transitive_dependencies(&self, entry: &Entry, is_active: impl Fn(&Entry) -> bool) -> Vec<&Entry> {
         let mut open: HashSet<&ResourceId> = entry.after.iter().map(|edge| &edge.on).collect();
         let mut ancestors = Vec::new();
         for earlier in self.entries.iter().rev() {

@@ -67,7 +67,7 @@ pub(super) fn replace_in_json(json: Json, placeholder: &str, word: &str) -> Json
 /// Checks that an observed value is safe to insert into a string. A resource builder escapes its options before the
 /// value is known, so the value itself is never escaped. Special characters in it could inject an argument, a command
 /// or a line. The error describes the valid values.
-pub(super) fn check_plain_word(text: &str) -> Result<(), String> {
+pub(super) fn check_safe_to_insert(text: &str) -> Result<(), String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || ALLOWED_PUNCTUATION.contains(c);
     let is_number = |digits: &str| digits.starts_with(|c: char| c.is_ascii_digit()) && digits.parse::<f64>().is_ok();
     if text.is_empty() || !text.chars().all(is_plain) {

@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 
 /// Size limit of the cache in bytes. The cache is emptied when it exceeds this limit.
-const MAX_BYTES: u64 = 8 * 1024 * 1024;
+const MAX_CACHE_BYTES: u64 = 8 * 1024 * 1024;
 
 /// Estimated overhead of a cache entry in bytes, excluding its variables and its rendered content.
 const ENTRY_OVERHEAD_BYTES: u64 = 256;
@@ -29,7 +29,7 @@ thread_local! {
 impl Cache {
     fn insert(&mut self, key: CacheKey, content: &Content) {
         self.bytes += ENTRY_OVERHEAD_BYTES + key.1.len() as u64 + content.plain_length();
-        if self.bytes > MAX_BYTES {
+        if self.bytes > MAX_CACHE_BYTES {
             *self = Self::default();
         } else {
             self.contents.insert(key, content.clone());

@@ -1,6 +1,6 @@
 use super::error::convert_render_error;
 use super::limits::compute_step_limit;
-use super::secret_guard::Guard;
+use super::secret_guard::RenderGuard;
 use super::source::SourceKey;
 use super::{TemplateError, TemplateSource, filters, render};
 use minijinja::syntax::SyntaxConfig;
@@ -12,23 +12,23 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 /// hundred filters and tests takes longer than rendering most templates.
 static IDLE_ENVIRONMENTS: LazyLock<Mutex<HashMap<SourceKey, Vec<GuardedEnvironment>>>> = LazyLock::new(Mutex::default);
 
-/// A reusable minijinja environment. Its filters get the [`Guard`] of the current rendering from `guard_slot`.
+/// A reusable minijinja environment. Its filters get the [`RenderGuard`] of the current rendering from `guard_slot`.
 struct GuardedEnvironment {
     environment: Environment<'static>,
     guard_slot: GuardSlot,
 }
 
-/// A shared slot that holds the [`Guard`] of the current rendering. A minijinja environment is reused for many
+/// A shared slot that holds the [`RenderGuard`] of the current rendering. A minijinja environment is reused for many
 /// renderings, and each rendering puts its own guard into the slot.
 #[derive(Clone)]
-pub(super) struct GuardSlot(Arc<Mutex<Arc<Guard>>>);
+pub(super) struct GuardSlot(Arc<Mutex<Arc<RenderGuard>>>);
 
 impl GuardSlot {
-    pub(super) fn guard(&self) -> Arc<Guard> {
+    pub(super) fn guard(&self) -> Arc<RenderGuard> {
         Arc::clone(&self.lock())
     }
 
-    fn lock(&self) -> MutexGuard<'_, Arc<Guard>> {
+    fn lock(&self) -> MutexGuard<'_, Arc<RenderGuard>> {
         // Ignore lock poisoning: a panic can't leave this single value in an invalid state.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -45,7 +45,7 @@ fn lock_idle_environments() -> MutexGuard<'static, HashMap<SourceKey, Vec<Guarde
 /// An included template is invalid, or `work` fails.
 pub(super) fn with_environment<T>(
     source: &TemplateSource,
-    guard: &Arc<Guard>,
+    guard: &Arc<RenderGuard>,
     work: impl FnOnce(&Environment<'static>) -> Result<T, TemplateError>,
 ) -> Result<T, TemplateError> {
     let key = source.key();
@@ -91,7 +91,7 @@ pub(super) fn create_environment(
     environment.set_auto_escape_callback(|_| AutoEscape::None);
     filters::add_built_ins(&mut environment, guard_slot);
     let printing = guard_slot.clone();
-    environment.set_formatter(move |out, state, value| render::print(&printing.guard(), out, state, value));
+    environment.set_formatter(move |out, state, value| render::print_value(&printing.guard(), out, state, value));
     let texts = source.includes.iter().map(|(_, text)| *text);
     environment.set_fuel(Some(compute_step_limit(texts.chain([source.text]))));
     for (name, text) in source.includes {
@@ -112,7 +112,7 @@ mod tests {
             text: "",
             includes: &[],
         };
-        let guard_slot = GuardSlot(Arc::new(Mutex::new(Arc::new(Guard::new(false)))));
+        let guard_slot = GuardSlot(Arc::new(Mutex::new(Arc::new(RenderGuard::new(false)))));
         let environment = create_environment(&source, &guard_slot).unwrap();
         let names = |environment: &Environment<'_>| {
             let debug = format!("{environment:?}");

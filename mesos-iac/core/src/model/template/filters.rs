@@ -3,7 +3,7 @@
 use super::environment::GuardSlot;
 use super::error::StopReason;
 use super::limits::{MAX_ITEMS, filter_call_exceeds_limits, text_limit_message};
-use super::secret_guard::Guard;
+use super::secret_guard::RenderGuard;
 use minijinja::value::{Kwargs, Rest, ValueOrKwargs};
 use minijinja::{Environment, Error, State, Value, filters, functions, tests};
 use std::sync::LazyLock;
@@ -127,7 +127,12 @@ pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &Guar
 ///
 /// # Errors
 /// The filter would inspect a secret or exceed a limit.
-fn check_filter_call(guard: &Guard, name: &str, state: &mut State<'_, '_>, arguments: &[Value]) -> Result<(), Error> {
+fn check_filter_call(
+    guard: &RenderGuard,
+    name: &str,
+    state: &mut State<'_, '_>,
+    arguments: &[Value],
+) -> Result<(), Error> {
     guard.check_namespace_size()?;
     if filter_call_exceeds_limits(name, arguments) {
         let reason = format!(
@@ -144,7 +149,7 @@ fn check_filter_call(guard: &Guard, name: &str, state: &mut State<'_, '_>, argum
 
 /// Returns a description of the secret that the filter would inspect, or `None` if the call is safe.
 fn find_inspected_secret(
-    guard: &Guard,
+    guard: &RenderGuard,
     name: &str,
     state: &mut State<'_, '_>,
     arguments: &[Value],

@@ -1,11 +1,11 @@
 use super::environment::with_environment;
 use super::error::{StopReason, convert_render_error};
 use super::limits::{MAX_TEXT_BYTES, text_length, text_limit_message};
-use super::secret_guard::{Guard, PrintableSecret};
+use super::secret_guard::{PrintableSecret, RenderGuard};
 use super::stand_ins::{numeric_stand_ins, string_stand_ins};
 use super::{TemplateError, TemplateSource};
 use crate::model::secret_form::FORMS_FIELD;
-use crate::model::{Content, FormedSecret, observed_references};
+use crate::model::{Content, FormedSecret, observed_value_references};
 use crate::words::secret::OBSERVED_VALUE_PREFIX;
 use crate::words::{SECRET_FIELD, Secret};
 use minijinja::value::ValueKind;
@@ -14,8 +14,8 @@ use std::io;
 use std::sync::Arc;
 
 /// Prints a value. Booleans are printed in lower case, as in most configuration files. Printing `none` is an error.
-pub(super) fn print(
-    guard: &Guard,
+pub(super) fn print_value(
+    guard: &RenderGuard,
     out: &mut Output<'_>,
     state: &mut State<'_, '_>,
     value: &Value,
@@ -52,23 +52,24 @@ pub(super) fn render(
     context: &[(&'static str, serde_json::Value)],
 ) -> Result<Content, TemplateError> {
     let holds_secrets = context.iter().any(|(_, json)| holds_secret(json));
-    let guard = Arc::new(Guard::new(holds_secrets));
-    let text = render_with_guard(source, &guard, convert_context(context, &guard)).map_err(|error| match error {
-        // minijinja sees a secret as a map. If a template uses a secret in arithmetic, for example, the error therefore
-        // mentions a "map" that the template does not have. Append an explanation.
-        TemplateError::Render { template, line, why }
-            if holds_secrets && why.contains("unsupported types") && why.contains(" map") =>
-        {
-            let why = format!("{why}; secrets and observed values count as maps, and can only be printed");
+    let guard = Arc::new(RenderGuard::new(holds_secrets));
+    let text =
+        render_with_guard(source, &guard, context_to_template_value(context, &guard)).map_err(|error| match error {
+            // minijinja sees a secret as a map. If a template uses a secret in arithmetic, for example, the error
+            // therefore mentions a "map" that the template does not have. Append an explanation.
             TemplateError::Render { template, line, why }
-        }
-        error => error,
-    })?;
+                if holds_secrets && why.contains("unsupported types") && why.contains(" map") =>
+            {
+                let why = format!("{why}; secrets and observed values count as maps, and can only be printed");
+                TemplateError::Render { template, line, why }
+            }
+            error => error,
+        })?;
     if !holds_secrets {
         return Ok(Content::text(text));
     }
     let content = guard
-        .split_at_secrets(&text)
+        .replace_placeholders_with_references(&text)
         .map_err(|stop| stop.into_error(source, None))?;
     let texts = string_stand_ins(source, context).into_iter().map(Value::from);
     for stand_in in texts.chain(numeric_stand_ins(source, context)) {
@@ -79,13 +80,14 @@ pub(super) fn render(
         if expected.len() > MAX_TEXT_BYTES / 4 {
             continue;
         }
-        let guard = Arc::new(Guard::with_stand_in(stand_in));
+        let guard = Arc::new(RenderGuard::with_stand_in(stand_in));
         // A template may only print its secrets, and then its output equals `expected`. Any other output means that the
         // template inspects a secret. So does a rendering error, unless the test value is a number: even a valid
         // template may fail on a number.
-        if render_with_guard(source, &guard, convert_context(context, &guard)).map_or(is_text, |text| text != expected)
+        if render_with_guard(source, &guard, context_to_template_value(context, &guard))
+            .map_or(is_text, |text| text != expected)
         {
-            let is_observed = |(_, json): &(_, _)| observed_references(json).next().is_some();
+            let is_observed = |(_, json): &(_, _)| observed_value_references(json).next().is_some();
             let subject = match context.iter().any(is_observed) {
                 true => format!("{OBSERVED_VALUE_PREFIX} or secret that the template gets"),
                 false => "the value of a secret".to_owned(),
@@ -103,10 +105,14 @@ pub(super) fn render(
 /// The template fails or exceeds a limit.
 #[cfg(feature = "testing")]
 pub(crate) fn render_values(source: &TemplateSource, values: Vec<(&str, Value)>) -> Result<String, TemplateError> {
-    render_with_guard(source, &Arc::new(Guard::new(false)), Value::from_pairs(values))
+    render_with_guard(source, &Arc::new(RenderGuard::new(false)), Value::from_pairs(values))
 }
 
-fn render_with_guard(source: &TemplateSource, guard: &Arc<Guard>, context: Value) -> Result<String, TemplateError> {
+fn render_with_guard(
+    source: &TemplateSource,
+    guard: &Arc<RenderGuard>,
+    context: Value,
+) -> Result<String, TemplateError> {
     with_environment(source, guard, |environment| {
         render_in_environment(environment, source, guard, context)
     })
@@ -115,7 +121,7 @@ fn render_with_guard(source: &TemplateSource, guard: &Arc<Guard>, context: Value
 fn render_in_environment(
     environment: &Environment<'static>,
     source: &TemplateSource,
-    guard: &Guard,
+    guard: &RenderGuard,
     context: Value,
 ) -> Result<String, TemplateError> {
     let template = environment.template_from_named_str(source.name, source.text);
@@ -151,7 +157,7 @@ fn is_out_of_fuel(error: &Error) -> bool {
 /// A buffer for the rendered output. It rejects writes beyond the size limit.
 struct OutputBuffer<'a> {
     bytes: Vec<u8>,
-    guard: &'a Guard,
+    guard: &'a RenderGuard,
 }
 
 impl io::Write for OutputBuffer<'_> {
@@ -179,11 +185,15 @@ fn holds_secret(json: &serde_json::Value) -> bool {
     }
 }
 
-fn convert_context(context: &[(&'static str, serde_json::Value)], guard: &Arc<Guard>) -> Value {
-    Value::from_pairs(context.iter().map(|(name, json)| (*name, convert_json(json, guard))))
+fn context_to_template_value(context: &[(&'static str, serde_json::Value)], guard: &Arc<RenderGuard>) -> Value {
+    Value::from_pairs(
+        context
+            .iter()
+            .map(|(name, json)| (*name, json_to_template_value(json, guard))),
+    )
 }
 
-fn convert_json(json: &serde_json::Value, guard: &Arc<Guard>) -> Value {
+fn json_to_template_value(json: &serde_json::Value, guard: &Arc<RenderGuard>) -> Value {
     match json {
         serde_json::Value::Object(map) if map.contains_key(SECRET_FIELD) => {
             match serde_json::from_value::<Secret>(json.clone()) {
@@ -199,10 +209,10 @@ fn convert_json(json: &serde_json::Value, guard: &Arc<Guard>) -> Value {
         }
         serde_json::Value::Object(map) => Value::from_pairs(
             map.iter()
-                .map(|(name, json)| (name.as_str(), convert_json(json, guard))),
+                .map(|(name, json)| (name.as_str(), json_to_template_value(json, guard))),
         ),
         serde_json::Value::Array(items) => {
-            guard.wrap_list(items.iter().map(|json| convert_json(json, guard)).collect())
+            guard.wrap_list(items.iter().map(|json| json_to_template_value(json, guard)).collect())
         }
         serde_json::Value::String(text) => Value::from(text.as_str()),
         serde_json::Value::Bool(truth) => Value::from(*truth),
@@ -480,7 +490,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_secret_and_its_location() {
+    fn errors_mention_the_secret_and_its_location() {
         let error = render_with_secrets("a\n{{ p|upper }}").unwrap_err().to_string();
         assert!(
             error.starts_with(
@@ -552,7 +562,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_included_template_and_line() {
+    fn errors_mention_the_included_template_and_line() {
         let error = render_with_context("a\n{% include 'part.j2' %}", serde_json::json!({})).unwrap_err();
         assert_eq!(
             error.to_string(),

@@ -42,7 +42,7 @@ impl PrintableSecret {
 /// The monitor of one rendering. It records which secrets are printed, and stops the rendering if the template inspects
 /// a secret or exceeds a size limit.
 #[derive(Debug)]
-pub(super) struct Guard {
+pub(super) struct RenderGuard {
     /// A random number that is part of the placeholder for each secret, so that templates can't forge a placeholder.
     nonce: u64,
     /// The value that replaces every secret in a test rendering. `None` in a normal rendering, which prints
@@ -57,7 +57,7 @@ pub(super) struct Guard {
     namespaces: Mutex<Vec<Value>>,
 }
 
-impl Guard {
+impl RenderGuard {
     /// Creates a guard for a normal rendering, which prints a placeholder (a mark) for each secret.
     pub(super) fn new(holds_secrets: bool) -> Self {
         Self {
@@ -197,10 +197,10 @@ impl Guard {
         })
     }
 
-    fn format_mark(&self, index: usize) -> String {
+    fn format_placeholder(&self, index: usize) -> String {
         // The template prints this placeholder instead of the secret. It contains `<`, `"` and mixed case on purpose. A
-        // template that escapes the secret or changes its case then alters the placeholder, and `split_at_secrets`
-        // detects that.
+        // template that escapes the secret or changes its case then alters the placeholder, and
+        // `replace_placeholders_with_references` detects that.
         format!("<\"Secret {:016x}.{index}\">", self.nonce)
     }
 
@@ -208,9 +208,9 @@ impl Guard {
     ///
     /// # Errors
     /// The template has altered a placeholder, or has dropped one from the output.
-    pub(super) fn split_at_secrets(&self, text: &str) -> Result<Content, StopReason> {
+    pub(super) fn replace_placeholders_with_references(&self, text: &str) -> Result<Content, StopReason> {
         let marked = lock(&self.marked);
-        let marks: Vec<String> = (0..marked.len()).map(|index| self.format_mark(index)).collect();
+        let marks: Vec<String> = (0..marked.len()).map(|index| self.format_placeholder(index)).collect();
         let mut found = vec![false; marks.len()];
         let nonce = format!("{:016x}", self.nonce);
         let damaged = || StopReason::Secret("a text that contains a secret was split or changed".to_owned());
@@ -260,7 +260,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[derive(Debug)]
 struct SecretReference {
     secret: PrintableSecret,
-    guard: Arc<Guard>,
+    guard: Arc<RenderGuard>,
 }
 
 impl SecretReference {
@@ -268,7 +268,7 @@ impl SecretReference {
         self.secret.source()
     }
 
-    fn reject(&self, operation: &str) {
+    fn record_misuse(&self, operation: &str) {
         // The callers are methods of minijinja's `Object` trait, and most of them cannot return an error. So store the
         // error in the guard instead.
         self.guard
@@ -284,29 +284,29 @@ impl Object for SecretReference {
     }
 
     fn get_value(self: &Arc<Self>, _: &Value) -> Option<Value> {
-        self.reject("is searched");
+        self.record_misuse("is searched");
         None
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {
-        self.reject("is compared, measured or iterated over");
+        self.record_misuse("is compared, measured or iterated over");
         Enumerator::NonEnumerable
     }
 
     fn is_true(self: &Arc<Self>) -> bool {
-        self.reject("is used as a condition");
+        self.record_misuse("is used as a condition");
         false
     }
 
     fn custom_cmp(self: &Arc<Self>, other: &DynObject) -> Option<Ordering> {
-        self.reject("is compared");
+        self.record_misuse("is compared");
         let other = other.downcast_ref::<Self>()?;
         Some(self.source().cmp(other.source()))
     }
 
     fn render(self: &Arc<Self>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut marked = lock(&self.guard.marked);
-        let mark = self.guard.format_mark(marked.len());
+        let mark = self.guard.format_placeholder(marked.len());
         marked.push(self.secret.clone());
         write!(f, "{MARK_DELIMITER}{mark}{MARK_DELIMITER}")
     }
@@ -317,7 +317,7 @@ impl Object for SecretReference {
 #[derive(Debug)]
 struct GuardedList {
     items: Vec<Value>,
-    guard: Arc<Guard>,
+    guard: Arc<RenderGuard>,
 }
 
 impl Object for GuardedList {

@@ -33,7 +33,7 @@ impl FakeRepository {
         self.0.insert(name.to_owned(), candidate);
     }
 
-    pub(super) fn forecast(
+    pub(super) fn forecast_transaction(
         &self,
         os: &Os,
         machine: &Machine,
@@ -55,7 +55,13 @@ impl FakeRepository {
         }
         for package in install {
             let mut changes = Vec::new();
-            match self.add_with_dependencies(os, machine, &package.name, package.version.as_deref(), &mut changes) {
+            match self.add_changes_to_install_package(
+                os,
+                machine,
+                &package.name,
+                package.version.as_deref(),
+                &mut changes,
+            ) {
                 Ok(()) => {
                     changes.retain(|change| !forecast.changes.contains(change));
                     forecast.changes.extend(changes);
@@ -66,7 +72,7 @@ impl FakeRepository {
         forecast
     }
 
-    fn add_with_dependencies(
+    fn add_changes_to_install_package(
         &self,
         os: &Os,
         machine: &Machine,
@@ -94,6 +100,6 @@ impl FakeRepository {
         candidate
             .dependencies
             .iter()
-            .try_for_each(|dependency| self.add_with_dependencies(os, machine, dependency, None, changes))
+            .try_for_each(|dependency| self.add_changes_to_install_package(os, machine, dependency, None, changes))
     }
 }

@@ -65,16 +65,16 @@ fn parse_entry_name(name: &str) -> Option<String> {
 
 /// Users or groups, indexed by name and by ID. If there are duplicates, the first one wins, as in the C library.
 #[derive(Debug)]
-pub(super) struct Entries<T> {
+pub(super) struct AccountTable<T> {
     all: Vec<T>,
     names: HashMap<String, usize>,
     numbers: HashMap<u32, usize>,
 }
 
-pub(super) type Passwd = Entries<User>;
-pub(super) type Groups = Entries<Group>;
+pub(super) type Passwd = AccountTable<User>;
+pub(super) type Groups = AccountTable<Group>;
 
-impl<T> Entries<T> {
+impl<T> AccountTable<T> {
     fn parse_and_index(content: &[u8], parse: fn(&str) -> Option<T>, keys: fn(&T) -> (&str, u32)) -> Self {
         let text = String::from_utf8_lossy(content);
         let all: Vec<T> = text.lines().filter_map(parse).collect();
@@ -97,13 +97,13 @@ impl<T> Entries<T> {
     }
 }
 
-impl Entries<User> {
+impl AccountTable<User> {
     pub(super) fn parse(content: &[u8]) -> Self {
         Self::parse_and_index(content, User::parse, |user| (&user.name, user.uid))
     }
 }
 
-impl Entries<Group> {
+impl AccountTable<Group> {
     pub(super) fn parse(content: &[u8]) -> Self {
         Self::parse_and_index(content, Group::parse, |group| (&group.name, group.gid))
     }
@@ -150,7 +150,7 @@ impl NsswitchSources {
     }
 
     /// Returns whether a database, such as `passwd`, may have entries that are not in its local file.
-    pub(super) fn is_external(&self, database: &str) -> bool {
+    pub(super) fn may_have_external_entries(&self, database: &str) -> bool {
         self.external_databases.iter().any(|name| name == database)
     }
 }
@@ -186,8 +186,8 @@ mod tests {
     #[test]
     fn finds_sources_other_than_files() {
         let sources = NsswitchSources::parse(b"# x\npasswd: files systemd # sss\ngroup: files [!UNAVAIL=return] sss\n");
-        assert!(!sources.is_external("passwd"));
-        assert!(sources.is_external("group"));
-        assert!(!NsswitchSources::parse(b"").is_external("passwd"));
+        assert!(!sources.may_have_external_entries("passwd"));
+        assert!(sources.may_have_external_entries("group"));
+        assert!(!NsswitchSources::parse(b"").may_have_external_entries("passwd"));
     }
 }

@@ -17,7 +17,7 @@ const TOOL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Lock that lets only one account tool run at a time. A tool such as `useradd` locks the account files, and a second
 /// tool would give up after a short wait.
-static CHANGE_LOCK: Mutex<()> = Mutex::new(());
+static ACCOUNT_TOOL_LOCK: Mutex<()> = Mutex::new(());
 
 /// Creates a user. If `change` sets no primary group, the user gets a group that is named after the user.
 pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChange) -> Result<()> {
@@ -118,13 +118,13 @@ impl ToolCommand {
             self.add_option("--gid", group);
         }
         if let Some(comment) = &change.comment {
-            self.add_option("--comment", check_field("full name", comment)?);
+            self.add_option("--comment", check_passwd_field("full name", comment)?);
         }
         if let Some(home) = &change.home {
-            self.add_option("--home-dir", check_field("home directory", home.as_str())?);
+            self.add_option("--home-dir", check_passwd_field("home directory", home.as_str())?);
         }
         if let Some(shell) = &change.shell {
-            self.add_option("--shell", check_field("login shell", shell.as_str())?);
+            self.add_option("--shell", check_passwd_field("login shell", shell.as_str())?);
         }
         if let Some(groups) = &change.groups {
             for group in groups {
@@ -146,7 +146,7 @@ impl ToolCommand {
         }
         self.0.extend(["--".to_owned(), name.to_owned()]);
         let command = command(self.0)?;
-        let guard = CHANGE_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
+        let guard = ACCOUNT_TOOL_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let result = Call::new(&command, TOOL_TIMEOUT).run_checked().map(drop);
         drop(guard);
         result
@@ -159,7 +159,7 @@ pub(super) fn check_name(what: &str, name: &str) -> Result<()> {
 }
 
 /// Rejects characters that would start another field or line in `/etc/passwd`.
-fn check_field<'a>(what: &str, text: &'a str) -> Result<&'a str> {
+fn check_passwd_field<'a>(what: &str, text: &'a str) -> Result<&'a str> {
     if text.contains(':') || text.contains(char::is_control) {
         return Err(SystemError::Other(format!(
             "invalid {what} {text:?}: colons and control characters aren't allowed"

@@ -155,7 +155,7 @@ impl Accounts {
     /// Looks up an entry with `getent`, and caches the result. Returns `None` without a lookup if the host uses only
     /// local account files, or if the target is only a root directory and not a running host.
     fn look_up_externally(&self, database: Database, key: &str) -> Result<Option<String>> {
-        if self.root.place().is_some() || !self.sources.get(&self.root)?.is_external(database.name()) {
+        if self.root.place().is_some() || !self.sources.get(&self.root)?.may_have_external_entries(database.name()) {
             return Ok(None);
         }
         let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);

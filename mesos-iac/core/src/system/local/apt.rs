@@ -62,7 +62,7 @@ const COMMON_OPTIONS: [&str; 16] = [
 
 /// Environment variables that stop maintainer scripts and hooks from asking questions, showing change logs and
 /// restarting services.
-const ENVIRONMENT: [(&str, &str); 4] = [
+const UNATTENDED_ENVIRONMENT: [(&str, &str); 4] = [
     ("DEBIAN_FRONTEND", "noninteractive"),
     ("APT_LISTCHANGES_FRONTEND", "none"),
     ("APT_LISTBUGS_FRONTEND", "none"),
@@ -129,7 +129,7 @@ impl Apt {
         let download_errors = read?;
         cleanup?;
         match download_errors.is_empty() {
-            true => check_sources(source),
+            true => check_source_conflicts(source),
             false => Err(SystemError::Other(format!(
                 "cannot update the package lists of {}: {}",
                 source.file,
@@ -302,10 +302,10 @@ fn apt_get_words(arguments: &[&str]) -> Vec<String> {
 fn run_with_lock_retries(command: &CommandLine, denied: &ServicePolicyGuard<'_>) -> Result<Output> {
     let proxies = read_proxy_variables(denied.files().root())?;
     let mut call = Call::new(command, TRANSACTION_TIMEOUT);
-    call.environment.extend(ENVIRONMENT);
+    call.environment.extend(UNATTENDED_ENVIRONMENT);
     let proxies = proxies.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     call.environment.extend(proxies);
-    call.inherited = Some(denied.lock());
+    call.inherited = Some(denied.lock_fd());
     call.outlives_parent = true;
     let started = Instant::now();
     loop {
@@ -379,7 +379,7 @@ fn output_or_empty(words: &[&str]) -> Vec<u8> {
 }
 
 /// Returns whether the repositories have a real (not virtual) package with this name.
-pub(super) fn is_offered(name: &str) -> bool {
+pub(super) fn is_in_repositories(name: &str) -> bool {
     let policy = output_or_empty(&["apt-cache", "policy", "--", name]);
     let policy = String::from_utf8_lossy(&policy);
     let mut candidates = policy
@@ -390,7 +390,7 @@ pub(super) fn is_offered(name: &str) -> bool {
 
 /// Checks that `source` does not conflict with apt's other sources. Downloading the package lists of `source` cannot
 /// reveal a conflict, because apt then reads only that one source file.
-fn check_sources(source: &PackageSource) -> Result<()> {
+fn check_source_conflicts(source: &PackageSource) -> Result<()> {
     let command = command(["apt-get", "indextargets", "--format", "$(SITE)"])?;
     let output = Call::new(&command, QUERY_TIMEOUT).run()?;
     if output.ended == Ended::Exit(0) {
@@ -496,7 +496,7 @@ pub(super) fn simulate(arguments: &[&str]) -> Result<Vec<PackageChange>> {
     let all: Vec<&str> = simulation.iter().chain(arguments).copied().collect();
     let command = command(apt_get_words(&all))?;
     let mut call = Call::new(&command, TRANSACTION_TIMEOUT);
-    call.environment.extend(ENVIRONMENT);
+    call.environment.extend(UNATTENDED_ENVIRONMENT);
     call.kept = MAX_OUTPUT_BYTES;
     let output = call.run()?;
     if output.ended == Ended::Exit(0) {
@@ -603,7 +603,7 @@ mod tests {
                 .iter()
                 .any(|word| word.contains("force-confnew") || word.contains("allow-remove"))
         );
-        assert!(ENVIRONMENT.contains(&("DEBIAN_FRONTEND", "noninteractive")));
+        assert!(UNATTENDED_ENVIRONMENT.contains(&("DEBIAN_FRONTEND", "noninteractive")));
         // A removal that would also remove another package must be rejected.
         let change = |name: &str| PackageChange {
             name: name.to_owned(),

@@ -22,7 +22,7 @@ pub(super) fn forecast(
     options: &PackageOptions,
 ) -> Result<PackageForecast> {
     let mut forecast = PackageForecast {
-        has_lists: has_lists(root),
+        has_lists: has_package_lists(root),
         ..PackageForecast::default()
     };
     let present = filter_names(remove, |name| is_installed(dpkg, name))?;
@@ -38,7 +38,7 @@ pub(super) fn forecast(
 }
 
 /// Returns whether apt has downloaded its package lists. Returns `true` if their directory cannot be read.
-fn has_lists(root: &Root) -> bool {
+fn has_package_lists(root: &Root) -> bool {
     let names = AbsPath::new("/var/lib/apt/lists").ok().map(|path| root.list(&path));
     match names {
         Some(Ok(names)) => names.is_some_and(|names| names.iter().any(|name| name.contains("_Packages"))),

@@ -72,7 +72,7 @@ impl PackageManager for AptManager {
         let provider = self.dpkg.provider(&package.name, package.version.as_deref())?;
         // `provider` is an installed package that lists the requested name under `Provides`. Ignore it if a repository
         // offers a real package with that name, because apt-get would install the real package.
-        let is_virtual = || self.files.root().place().is_some() || !apt::is_offered(&package.name);
+        let is_virtual = || self.files.root().place().is_some() || !apt::is_in_repositories(&package.name);
         Ok(provider.filter(|_| is_virtual()))
     }
 

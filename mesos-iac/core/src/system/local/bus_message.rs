@@ -92,12 +92,12 @@ impl MethodCall<'_> {
         }
         let mut fields = Writer(Vec::new());
         let signature: String = self.arguments.iter().map(Argument::signature).collect();
-        fields.write_field(PATH_FIELD, "o", self.path);
-        fields.write_field(INTERFACE_FIELD, "s", self.interface);
-        fields.write_field(MEMBER_FIELD, "s", self.member);
-        fields.write_field(DESTINATION_FIELD, "s", self.destination);
+        fields.write_header_field(PATH_FIELD, "o", self.path);
+        fields.write_header_field(INTERFACE_FIELD, "s", self.interface);
+        fields.write_header_field(MEMBER_FIELD, "s", self.member);
+        fields.write_header_field(DESTINATION_FIELD, "s", self.destination);
         if !signature.is_empty() {
-            fields.write_field(SIGNATURE_FIELD, "g", &signature);
+            fields.write_header_field(SIGNATURE_FIELD, "g", &signature);
         }
         let mut message = Writer(vec![b'l', METHOD_CALL, 0, 1]);
         message.write_number(body.0.len());
@@ -186,7 +186,7 @@ impl Writer {
         self.0.push(0);
     }
 
-    fn write_field(&mut self, code: u8, signature: &str, value: &str) {
+    fn write_header_field(&mut self, code: u8, signature: &str, value: &str) {
         // D-Bus aligns each header field to eight bytes, counted from the start of the message. `pad` counts from the
         // start of this buffer instead. The result is the same, because the buffer is later placed at byte 16 of the
         // message.
@@ -362,9 +362,9 @@ mod tests {
         fields.0.push(REPLY_SERIAL_FIELD);
         fields.write_signature("u");
         fields.write_number(to as usize);
-        fields.write_field(SIGNATURE_FIELD, "g", signature);
+        fields.write_header_field(SIGNATURE_FIELD, "g", signature);
         if let Some(error) = error {
-            fields.write_field(ERROR_NAME_FIELD, "s", error);
+            fields.write_header_field(ERROR_NAME_FIELD, "s", error);
         }
         let mut message = Writer(vec![b'l', kind, 0, 1]);
         message.write_number(body.len());

@@ -43,7 +43,7 @@ impl Obstacles {
     }
 
     /// Returns the reason why `path` itself can't be changed, or `None` if nothing prevents a change.
-    fn reason(&self, path: &AbsPath) -> Option<String> {
+    fn reason_unchangeable(&self, path: &AbsPath) -> Option<String> {
         if self.is_read_only {
             Some("the file system is read-only".to_owned())
         } else if self.attributes.contains(StatxAttributes::IMMUTABLE) {
@@ -82,7 +82,10 @@ impl Files {
             }
         };
         let refused = |reason: String| Err(path_error("change", path, reason));
-        if let Some(reason) = entry.as_ref().and_then(|entry| entry.reason(&dir_entry.path)) {
+        if let Some(reason) = entry
+            .as_ref()
+            .and_then(|entry| entry.reason_unchangeable(&dir_entry.path))
+        {
             return refused(reason);
         }
         if change == PathChange::Replace && dir_entry.kind() == Some(FileType::Directory) {
@@ -102,7 +105,10 @@ impl Files {
             _ => {}
         }
         let directory = dir_entry.path.parent().unwrap_or_else(AbsPath::root);
-        if let Some(reason) = Obstacles::of(&dir_entry).map_err(failed)?.reason(&directory) {
+        if let Some(reason) = Obstacles::of(&dir_entry)
+            .map_err(failed)?
+            .reason_unchangeable(&directory)
+        {
             return refused(reason);
         }
         if change == PathChange::Unpack {

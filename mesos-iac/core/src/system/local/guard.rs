@@ -18,7 +18,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 const REVERT_UNIT_PATH: &str = "/etc/systemd/system/mesos-iac-undo.service";
 
 /// Symbolic link that enables the revert unit at boot.
-const ENABLED_LINK: &str = "/etc/systemd/system/sysinit.target.wants/mesos-iac-undo.service";
+const REVERT_UNIT_LINK: &str = "/etc/systemd/system/sysinit.target.wants/mesos-iac-undo.service";
 
 const WANTS_DIRECTORY: &str = "/etc/systemd/system/sysinit.target.wants";
 
@@ -43,7 +43,7 @@ pub(super) fn start(files: &Files) -> Result<()> {
              the path {program:?} contains characters other than letters, digits and ./_-"
         )));
     }
-    selinux::allow_as_service(&program)?;
+    selinux::label_as_executable(&program)?;
     let attributes = PathAttributes::default();
     let wants = path(WANTS_DIRECTORY)?;
     if files.entry(&wants)?.is_none() {
@@ -59,7 +59,7 @@ pub(super) fn start(files: &Files) -> Result<()> {
     files.write_file(&unit, &write, &|_| {
         Err(path_error("verify", &unit, "unexpected verify command"))
     })?;
-    files.write_symlink(&path(ENABLED_LINK)?, REVERT_UNIT_PATH)?;
+    files.write_symlink(&path(REVERT_UNIT_LINK)?, REVERT_UNIT_PATH)?;
     files.sync()?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let name = format!("--unit=mesos-iac-undo-{}-{}", std::process::id(), now.as_micros());
@@ -110,7 +110,7 @@ fn wait_until_locked() -> Result<()> {
 
 /// Removes the unit that reverts an unconfirmed run at boot.
 pub(super) fn remove_revert_unit(files: &Files) -> Result<()> {
-    files.remove(&path(ENABLED_LINK)?)?;
+    files.remove(&path(REVERT_UNIT_LINK)?)?;
     files.remove(&path(REVERT_UNIT_PATH)?)
 }
 

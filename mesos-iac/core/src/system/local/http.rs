@@ -109,7 +109,10 @@ impl Location {
             });
         }
         let Some(("" | "http:", rest)) = header.split_once("//") else {
-            return Err(format!("invalid redirect to `{}`: expected http", shorten(header)));
+            return Err(format!(
+                "invalid redirect to `{}`: expected http",
+                shorten_for_error(header)
+            ));
         };
         let (host, target) = rest.find('/').map_or((rest, "/"), |index| rest.split_at(index));
         let host_and_port = match host.contains(':') {
@@ -118,9 +121,14 @@ impl Location {
         };
         let address = host_and_port
             .to_socket_addrs()
-            .map_err(|error| format!("invalid redirect to `{}`: {error}", shorten(host)))?
+            .map_err(|error| format!("invalid redirect to `{}`: {error}", shorten_for_error(host)))?
             .next()
-            .ok_or_else(|| format!("invalid redirect to `{}`: the host has no address", shorten(host)))?;
+            .ok_or_else(|| {
+                format!(
+                    "invalid redirect to `{}`: the host has no address",
+                    shorten_for_error(host)
+                )
+            })?;
         Ok(Self {
             address,
             host: host.to_owned(),
@@ -133,6 +141,6 @@ fn has_space_or_control(text: &str) -> bool {
     text.bytes().any(|byte| byte <= b' ' || byte == 0x7f)
 }
 
-fn shorten(text: &str) -> String {
+fn shorten_for_error(text: &str) -> String {
     visible(&text.chars().take(MAX_SHOWN_CHARS).collect::<String>())
 }

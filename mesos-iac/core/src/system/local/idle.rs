@@ -3,7 +3,7 @@
 //! An idle server has accepted its configuration, because it would otherwise have exited during startup. If in doubt,
 //! the checks in this module report a service as not idle.
 
-use super::scope::HIERARCHIES;
+use super::scope::CGROUP_MOUNT_POINTS;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -12,16 +12,16 @@ const LISTEN_STATE: &str = "0A";
 
 /// The context switch counts of a sleeping process. If two snapshots are equal, the process did not run between them.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Snapshot(Vec<String>);
+pub(super) struct ContextSwitchSnapshot(Vec<String>);
 
-impl Snapshot {
+impl ContextSwitchSnapshot {
     /// Takes a snapshot of the process in a service's cgroup. Returns `None` if the service may still be starting, for
     /// example because the process is not sleeping or the cgroup has several processes.
     pub(super) fn of_cgroup(cgroup: &str) -> Option<Self> {
         let read = |root: &&str| fs::read_to_string(format!("{root}{cgroup}/cgroup.procs")).ok();
         // The cgroup may list several processes, such as a script and its command. The list then fails to parse as one
         // process ID, so the service counts as not idle.
-        Self::of_process(HIERARCHIES.iter().find_map(read)?.trim().parse().ok()?)
+        Self::of_process(CGROUP_MOUNT_POINTS.iter().find_map(read)?.trim().parse().ok()?)
     }
 
     fn of_process(id: u32) -> Option<Self> {
@@ -93,9 +93,9 @@ mod tests {
         let mut output = BufReader::new(child.stdout.take().unwrap());
         assert!(output.read_line(&mut String::new()).unwrap() > 0);
         let is_idle = (0..rounds).any(|_| {
-            let first = Snapshot::of_process(child.id());
+            let first = ContextSwitchSnapshot::of_process(child.id());
             sleep(Duration::from_millis(10));
-            first.is_some() && first == Snapshot::of_process(child.id())
+            first.is_some() && first == ContextSwitchSnapshot::of_process(child.id())
         });
         child.kill().unwrap();
         child.wait().unwrap();
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn working_process_is_not_idle() {
+    fn busy_process_is_not_idle() {
         assert!(!becomes_idle("exec 4<&0; echo; while :; do :; done", 10));
     }
 

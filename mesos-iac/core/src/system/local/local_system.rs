@@ -229,7 +229,7 @@ impl LocalSystem {
 
     /// Runs the command that verifies a new file while the file still has its temporary name. `path` is the final path,
     /// for error messages.
-    fn verify(&self, path: &AbsPath, command: &CommandLine) -> Result<()> {
+    fn verify_new_file(&self, path: &AbsPath, command: &CommandLine) -> Result<()> {
         self.require_running(&format!("run `{command}`"))?;
         self.enter_run_cgroup();
         let output = Call::new(command, COMMAND_TIME_OUT).run()?;
@@ -274,7 +274,7 @@ impl ReadSystem for LocalSystem {
     }
 
     fn flags(&self, path: &AbsPath) -> Result<u32> {
-        self.files.flags(path)
+        self.files.chattr_flags(path)
     }
 
     fn extended_attribute(&self, path: &AbsPath, name: &str) -> Result<Option<Vec<u8>>> {
@@ -312,7 +312,7 @@ impl ReadSystem for LocalSystem {
         options: &PackageOptions,
     ) -> Result<PackageForecast> {
         self.prepare_package_manager()?
-            .forecast_groups(install, remove, options)
+            .forecast_in_groups(install, remove, options)
     }
 
     fn foresee_package_maintenance(&self, maintenance: PackageMaintenance<'_>) -> Result<Vec<PackageChange>> {
@@ -456,12 +456,12 @@ impl ReadSystem for LocalSystem {
 impl System for LocalSystem {
     fn write_file(&self, path: &AbsPath, write: &FileWrite<'_>) -> Result<()> {
         self.single_files
-            .write_file(path, write, &|command| self.verify(path, command))
+            .write_file(path, write, &|command| self.verify_new_file(path, command))
     }
 
     fn replace_with_file(&self, path: &AbsPath, write: &FileWrite<'_>) -> Result<()> {
         self.single_files
-            .replace_with_file(path, write, &|command| self.verify(path, command))
+            .replace_with_file(path, write, &|command| self.verify_new_file(path, command))
     }
 
     fn replace_with_symlink(&self, path: &AbsPath, target: &str) -> Result<()> {
@@ -469,14 +469,16 @@ impl System for LocalSystem {
     }
 
     fn draft_file<'s>(&'s self, path: &AbsPath, write: &FileWrite<'_>) -> Result<Option<Box<dyn FileDraft + 's>>> {
-        let draft = self.files.draft(path, write, &|command| self.verify(path, command))?;
+        let draft = self
+            .files
+            .draft(path, write, &|command| self.verify_new_file(path, command))?;
         Ok(Some(Box::new(draft)))
     }
 
     fn sweep(&self, directories: &[AbsPath]) -> Result<()> {
         if self.root().place().is_none() {
             services_denied::remove_leftover_policy_script(&self.single_files)?;
-            self.rpm.iter().try_for_each(Rpm::remove_leftovers)?;
+            self.rpm.iter().try_for_each(Rpm::clean_up_after_killed_run)?;
         }
         for directory in directories {
             if self
@@ -551,7 +553,7 @@ impl System for LocalSystem {
     }
 
     fn set_flags(&self, path: &AbsPath, flags: u32) -> Result<()> {
-        self.files.set_flags(path, flags)
+        self.files.set_chattr_flags(path, flags)
     }
 
     fn set_extended_attribute(&self, path: &AbsPath, name: &str, value: Option<&[u8]>) -> Result<()> {
@@ -564,7 +566,7 @@ impl System for LocalSystem {
 
     fn install_packages_with(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
         self.require_running("install packages")?;
-        self.package_manager().install_groups(packages, options)
+        self.package_manager().install_in_groups(packages, options)
     }
 
     fn remove_packages(&self, names: &[String]) -> Result<()> {

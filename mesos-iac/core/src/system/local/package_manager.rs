@@ -35,7 +35,7 @@ pub(super) trait PackageManager {
 
     /// Installs the packages in one transaction for each value of their `recommends` option (see
     /// [`PackageOptions::group_by_recommends`]). Then marks the packages as manually installed, and sets their holds.
-    fn install_groups(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
+    fn install_in_groups(&self, packages: &[PackageRequest], options: &PackageOptions) -> Result<()> {
         let groups = options.group_by_recommends(packages);
         let installed = groups.iter().try_for_each(|group| self.install(group, options));
         // Installing a held package can remove its hold, even if the installation then fails. So set the declared holds
@@ -57,8 +57,8 @@ pub(super) trait PackageManager {
     }
 
     /// Predicts the effects of removing the packages in `remove`, and of installing the packages in `install` with
-    /// [`Self::install_groups`].
-    fn forecast_groups(
+    /// [`Self::install_in_groups`].
+    fn forecast_in_groups(
         &self,
         install: &[PackageRequest],
         remove: &[String],

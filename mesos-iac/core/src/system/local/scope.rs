@@ -26,7 +26,8 @@ const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 /// Mount points of the cgroup hierarchies: v2 on a host that has only v2, then v2 and v1 on a hybrid host, which has
 /// both. v1 comes last, because its list of processes can be incomplete. systemd moves a process to its v2 cgroup first
 /// and to its v1 cgroup afterward. A child that starts in between is missing from the v1 cgroup.
-pub(super) const HIERARCHIES: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
+pub(super) const CGROUP_MOUNT_POINTS: [&str; 3] =
+    ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 
 /// Moves this process into a new systemd scope (a cgroup) for `run`. Returns `false` if systemd isn't running.
 pub(super) fn enter_new_scope(systemd: &Systemd, run: &str) -> Result<bool> {
@@ -119,7 +120,7 @@ fn is_in_scope(cgroups: &str, name: &str) -> bool {
 
 /// Returns the processes of a scope, each as `name (PID)`.
 fn processes_of(name: &str) -> Vec<String> {
-    let lists = HIERARCHIES.map(|root| format!("{root}/system.slice/{name}/cgroup.procs"));
+    let lists = CGROUP_MOUNT_POINTS.map(|root| format!("{root}/system.slice/{name}/cgroup.procs"));
     let ids = lists
         .iter()
         .find_map(|list| fs::read_to_string(list).ok())

@@ -64,12 +64,12 @@ impl Label {
     pub(super) fn set(&self, file: impl AsFd) -> Result<()> {
         // Set the label through `/proc`, because `fsetxattr` rejects a descriptor that refers to a symbolic link.
         let opened = format!("/proc/self/fd/{}", file.as_fd().as_raw_fd());
-        set_attribute(&opened, format!("{}\0", self.text).as_bytes())
+        set_label_xattr(&opened, format!("{}\0", self.text).as_bytes())
             .map_err(|error| kernel_error(&format!("set the SELinux label {} of", self.text), &self.path, error))
     }
 }
 
-fn set_attribute(path: &str, label: &[u8]) -> std::result::Result<(), Errno> {
+fn set_label_xattr(path: &str, label: &[u8]) -> std::result::Result<(), Errno> {
     match rustix::fs::setxattr(path, LABEL_XATTR, label, XattrFlags::empty()) {
         // Ignore the error: file systems such as FAT cannot store a label for each file.
         Err(Errno::NOTSUP) => Ok(()),
@@ -194,7 +194,7 @@ fn look_up_labels(paths: &[&AbsPath], kind: FileType) -> Result<Vec<Option<Label
 
 /// Gives `program` the SELinux label of an ordinary executable. With the default label of files in `/var/lib`, systemd
 /// would not be allowed to start the program.
-pub(super) fn allow_as_service(program: &str) -> Result<()> {
+pub(super) fn label_as_executable(program: &str) -> Result<()> {
     if !*IS_ENABLED {
         return Ok(());
     }
@@ -209,5 +209,5 @@ pub(super) fn allow_as_service(program: &str) -> Result<()> {
     let mut label = vec![0; 4096];
     let length = rustix::fs::getxattr(ORDINARY_PROGRAM, LABEL_XATTR, &mut label).map_err(failed)?;
     label.truncate(length);
-    set_attribute(program.as_str(), &label).map_err(failed)
+    set_label_xattr(program.as_str(), &label).map_err(failed)
 }

@@ -135,7 +135,7 @@ impl<'a> ServicePolicyGuard<'a> {
     }
 
     /// Returns the lock's descriptor. The process that runs the transaction must inherit it.
-    pub(super) fn lock(&self) -> BorrowedFd<'_> {
+    pub(super) fn lock_fd(&self) -> BorrowedFd<'_> {
         self.lock.file().as_fd()
     }
 

@@ -5,7 +5,7 @@ use super::bus::Connection;
 use super::bus_message::{Argument, MethodCall, Value};
 use super::convert::command;
 use super::errors::reason;
-use super::idle::Snapshot;
+use super::idle::ContextSwitchSnapshot;
 use super::process::Call;
 use super::root::Root;
 use super::unit_files::sysv_is_enabled;
@@ -46,7 +46,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const SEE_LOGS_PREFIXES: [&str; 2] = ["See system logs", "See \"systemctl status"];
 
 /// State of a failed service that systemd will start again.
-const AUTO_RESTART: &str = "auto-restart";
+const AUTO_RESTART_STATE: &str = "auto-restart";
 
 pub(super) const SYSTEMD_BUS_NAME: &str = "org.freedesktop.systemd1";
 const PROPERTIES_INTERFACE: &str = "org.freedesktop.DBus.Properties";
@@ -64,7 +64,7 @@ impl Systemd {
     /// necessary.
     pub(super) fn unit_state(&self, root: &Root, name: &str) -> Result<UnitState> {
         check_name(name)?;
-        let path = unit_path(name);
+        let path = unit_object_path(name);
         let names = [
             "LoadState",
             "ActiveState",
@@ -84,9 +84,9 @@ impl Systemd {
         };
         let (load, mut active) = (text(load), text(active));
         // While systemd waits to restart a failed unit, it reports the unit as "activating", as if it were starting
-        // normally. Report `AUTO_RESTART` instead, so that callers can tell the difference.
-        if text(sub_state).starts_with(AUTO_RESTART) {
-            AUTO_RESTART.clone_into(&mut active);
+        // normally. Report `AUTO_RESTART_STATE` instead, so that callers can tell the difference.
+        if text(sub_state).starts_with(AUTO_RESTART_STATE) {
+            AUTO_RESTART_STATE.clone_into(&mut active);
         }
         // A unit keeps running after its file is removed. So a unit without a file counts as missing only if it is not
         // running.
@@ -139,7 +139,7 @@ impl Systemd {
         let verb = match action {
             // The service has failed, and systemd will restart it after a delay. `start` would wait for that delay, so
             // use `restart`.
-            UnitAction::Start if state.active == AUTO_RESTART => UnitAction::Restart.verb(),
+            UnitAction::Start if state.active == AUTO_RESTART_STATE => UnitAction::Restart.verb(),
             action => action.verb(),
         };
         let mut words = vec!["systemctl", "--no-ask-password", "--quiet", verb];
@@ -161,8 +161,8 @@ impl Systemd {
                 self.reload()?;
             }
             if is_start {
-                let has_failed = matches!(state.active.as_str(), "failed" | AUTO_RESTART);
-                return self.watch(name, has_failed, since, watch);
+                let has_failed = matches!(state.active.as_str(), "failed" | AUTO_RESTART_STATE);
+                return self.watch_for_failure(name, has_failed, since, watch);
             }
             return Ok(());
         }
@@ -187,8 +187,8 @@ impl Systemd {
     }
 
     /// Briefly watches a service that was just started, and returns an error if it fails.
-    fn watch(&self, name: &str, has_failed: bool, since: SystemTime, time: Option<Duration>) -> Result<()> {
-        let path = unit_path(name);
+    fn watch_for_failure(&self, name: &str, has_failed: bool, since: SystemTime, time: Option<Duration>) -> Result<()> {
+        let path = unit_object_path(name);
         let properties = [
             (UNIT_INTERFACE, "ActiveState"),
             (UNIT_INTERFACE, "SubState"),
@@ -215,11 +215,11 @@ impl Systemd {
         };
         let mut previous = None;
         loop {
-            let snapshot = cgroup.as_deref().and_then(Snapshot::of_cgroup);
+            let snapshot = cgroup.as_deref().and_then(ContextSwitchSnapshot::of_cgroup);
             let is_idle = snapshot.is_some() && snapshot == previous;
             previous = snapshot;
             let [active, sub_state, count] = self.optional_properties(&path, properties)?;
-            let is_waiting = matches!(&sub_state, Value::Text(state) if state.starts_with(AUTO_RESTART));
+            let is_waiting = matches!(&sub_state, Value::Text(state) if state.starts_with(AUTO_RESTART_STATE));
             if active == Value::Text("failed".to_owned()) || is_waiting || count != first_count {
                 let journal = journal_entries(name, Some(since), 3);
                 let reason = journal.unwrap_or_else(|| "it wrote nothing to the journal".to_owned());
@@ -437,7 +437,7 @@ pub(super) fn check_name(name: &str) -> Result<()> {
 }
 
 /// Returns the D-Bus path of a unit.
-pub(super) fn unit_path(name: &str) -> String {
+pub(super) fn unit_object_path(name: &str) -> String {
     format!("/org/freedesktop/systemd1/unit/{}", escape_name(name))
 }
 

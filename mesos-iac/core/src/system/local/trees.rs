@@ -212,7 +212,7 @@ impl Files {
         let mut add = |entry: &VisitedEntry<'_>| {
             let is_file = entry.kind() == FileType::RegularFile;
             let bytes = u64::try_from(entry.stat.st_size).ok().filter(|_| is_file);
-            count.add(entry.name, entry.kind() == FileType::Directory, bytes.unwrap_or(0));
+            count.add_entry(entry.name, entry.kind() == FileType::Directory, bytes.unwrap_or(0));
             Ok(())
         };
         // If the desired user or group does not exist yet, use an ID that no file has. Every file then counts as
@@ -274,7 +274,7 @@ impl Files {
     }
 
     /// Opens the file or directory at `path`, and calls `access` to read or set its `chattr` flags. Links are followed.
-    fn access_flags<T>(
+    fn access_chattr_flags<T>(
         &self,
         action: &str,
         path: &AbsPath,
@@ -291,14 +291,14 @@ impl Files {
         })
     }
 
-    pub(super) fn flags(&self, path: &AbsPath) -> Result<u32> {
-        let flags = self.access_flags("read the attributes of", path, rustix::fs::ioctl_getflags)?;
+    pub(super) fn chattr_flags(&self, path: &AbsPath) -> Result<u32> {
+        let flags = self.access_chattr_flags("read the attributes of", path, rustix::fs::ioctl_getflags)?;
         Ok(flags.bits())
     }
 
-    pub(super) fn set_flags(&self, path: &AbsPath, flags: u32) -> Result<()> {
+    pub(super) fn set_chattr_flags(&self, path: &AbsPath, flags: u32) -> Result<()> {
         let set = |opened| rustix::fs::ioctl_setflags(opened, IFlags::from_bits_retain(flags));
-        self.access_flags("set the attributes of", path, set)
+        self.access_chattr_flags("set the attributes of", path, set)
     }
 }
 

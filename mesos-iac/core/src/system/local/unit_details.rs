@@ -1,8 +1,8 @@
 //! Reads the systemd properties that determine whether a unit can reach and keep its declared state.
 
 use super::bus_message::Value;
-use super::systemd::{SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries, unit_path};
-use crate::model::{SystemError, UnitDetails, UnitText};
+use super::systemd::{SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries, unit_object_path};
+use crate::model::{SystemError, UnitDetails, UnitSettings};
 use crate::words::AbsPath;
 use std::collections::BTreeSet;
 use std::fs;
@@ -33,13 +33,13 @@ impl Systemd {
         if !has_install_links || !matches!(self.call_manager("GetUnit", name), Ok(None)) {
             return false;
         }
-        let loaded = self.optional_properties(&unit_path(name), [(UNIT_INTERFACE, "FragmentPath")]);
+        let loaded = self.optional_properties(&unit_object_path(name), [(UNIT_INTERFACE, "FragmentPath")]);
         loaded.is_ok_and(|[fragment]| into_text(fragment) == file)
     }
 
     /// Returns the properties of an existing unit.
     pub(super) fn details(&self, name: &str) -> Result<UnitDetails> {
-        let path = unit_path(name);
+        let path = unit_object_path(name);
         let values = self.optional_properties(
             &path,
             [
@@ -143,8 +143,8 @@ fn into_texts(value: Value) -> Vec<String> {
 }
 
 /// Reads a unit file and its drop-ins. The result is empty if the unit has no files.
-fn read_unit_text(fragment: &str, drop_ins: &[String]) -> UnitText {
-    let mut unit = UnitText::default();
+fn read_unit_text(fragment: &str, drop_ins: &[String]) -> UnitSettings {
+    let mut unit = UnitSettings::default();
     for path in std::iter::once(fragment).chain(drop_ins.iter().map(String::as_str)) {
         if let Ok(text) = fs::read(path) {
             unit.extend(&String::from_utf8_lossy(&text));

@@ -9,7 +9,7 @@ use rustix::fs::FileType;
 type Result<T> = std::result::Result<T, SystemError>;
 
 /// Directories of unit files, in order of precedence.
-const DIRECTORIES: [&str; 5] = [
+const UNIT_DIRECTORIES: [&str; 5] = [
     "/etc/systemd/system",
     "/run/systemd/system",
     "/usr/local/lib/systemd/system",
@@ -31,7 +31,7 @@ pub(super) fn read_unit_state(root: &Root, name: &str) -> Result<UnitState> {
         files.extend(rest.rsplit_once('.').map(|(_, suffix)| format!("{template}@.{suffix}")));
     }
     for file in &files {
-        for directory in DIRECTORIES {
+        for directory in UNIT_DIRECTORIES {
             let path = path(format!("{directory}/{file}"))?;
             let is_link = read_file_type(root, &path)? == Some(FileType::Symlink);
             if is_link && root.resolve(&path)?.as_str() == "/dev/null" {

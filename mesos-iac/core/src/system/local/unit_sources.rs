@@ -16,7 +16,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 /// The files and directories from which systemd and its generators derive units.
-const SOURCES: [&str; 9] = [
+const UNIT_SOURCES: [&str; 9] = [
     "/etc/systemd/system",
     "/run/systemd/system",
     "/usr/local/lib/systemd/system",
@@ -42,7 +42,7 @@ impl UnitFilesDigest {
         // On most systems, `/lib` is a link to `/usr/lib`. In that case, skip the sources in `/lib`, so that no file is
         // read twice.
         let is_merged = Path::new("/lib").is_symlink();
-        for source in SOURCES
+        for source in UNIT_SOURCES
             .iter()
             .filter(|source| !(is_merged && source.starts_with("/lib/")))
         {

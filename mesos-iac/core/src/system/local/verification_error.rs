@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn error_includes_cause_line_without_file_name() {
+    fn error_keeps_line_before_mention_of_file() {
         let stderr = "[emerg] cannot load certificate\nconfiguration file TEMP test failed\n";
         assert!(rejection_message("", stderr).contains("exit status 1\n[emerg] cannot load"));
         let long = rejection_message(&"warning\n".repeat(20), stderr);

@@ -54,11 +54,11 @@ impl LocalUser {
         {
             None => text.to_owned(),
             Some((owner, rest)) if owner.is_empty() || owner == self.name => format!("%d/{rest}"),
-            Some((owner, _)) => return Err(line.unsupported(format!("the directory ~{owner}"))),
+            Some((owner, _)) => return Err(line.unsupported_error(format!("the directory ~{owner}"))),
         };
         let home = match &self.home {
             Some(home) => home.to_string_lossy(),
-            None if text.contains("%d") => return Err(line.invalid("the environment variable HOME is not set")),
+            None if text.contains("%d") => return Err(line.invalid_error("the environment variable HOME is not set")),
             None => "".into(),
         };
         let id = rustix::process::getuid().as_raw().to_string();
@@ -74,8 +74,10 @@ impl LocalUser {
         tokens.extend(host_tokens);
         let (mut path, mut rest) = (String::new(), text.as_str());
         while let Some((before, reference)) = rest.split_once("${") {
-            let (name, after) = reference.split_once('}').ok_or_else(|| line.invalid("missing `}`"))?;
-            let unset = || line.invalid(format!("the environment variable {name} is not set"));
+            let (name, after) = reference
+                .split_once('}')
+                .ok_or_else(|| line.invalid_error("missing `}`"))?;
+            let unset = || line.invalid_error(format!("the environment variable {name} is not set"));
             path += &expand_tokens(line, before, &tokens)?;
             path += &(self.variable)(name).ok_or_else(unset)?;
             rest = after;

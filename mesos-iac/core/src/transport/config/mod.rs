@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use super::known_hosts::Place;
 use super::route::Route;
 use super::target::{LoginKeys, SshOptions, Target};
-use crate::words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, check_command_line_word};
+use crate::words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, check_ssh_parameter};
 pub use local_user::LocalUser;
 use settings::{Settings, SettingsQuery};
 use syntax::{Keyword, Line, expand_tokens};
@@ -171,7 +171,7 @@ impl SshConfig {
         let mut route = Route::direct(&target, options);
         route.key_alias.clone_from(&alias);
         route.jump_name = is_jump_host.then(|| hop.target.address.clone());
-        if has_chosen_keys || is_enabled(settings.get(Keyword::IdentitiesOnly))? {
+        if has_chosen_keys || parse_yes_or_no(settings.get(Keyword::IdentitiesOnly))? {
             // Offer only the keys of the configured key files. The server limits the number of login attempts, and
             // unrelated keys in the SSH agent could use them all up.
             route.keys = LoginKeys::Named;
@@ -180,7 +180,7 @@ impl SshConfig {
             route.options.identities = self.identity_files(&settings, &tokens, &options.identities)?;
         }
         if options.known_hosts.is_empty() {
-            route.options.known_hosts = self.known_hosts(&settings, &tokens)?;
+            route.options.known_hosts = self.known_hosts_files(&settings, &tokens)?;
         }
         if let Some(line) = settings
             .get(Keyword::IdentityAgent)
@@ -227,7 +227,11 @@ impl SshConfig {
     /// Returns the default known-hosts files, followed by the configured ones. The defaults are included even if
     /// `UserKnownHostsFile` is set. The `trust` subcommand writes keys to the first default file, and both the built-in
     /// client and OpenSSH must find those keys.
-    fn known_hosts(&self, settings: &Settings<'_>, tokens: &[(char, &str)]) -> Result<Vec<PathBuf>, SshConfigError> {
+    fn known_hosts_files(
+        &self,
+        settings: &Settings<'_>,
+        tokens: &[(char, &str)],
+    ) -> Result<Vec<PathBuf>, SshConfigError> {
         let mut files = self.user.default_known_hosts();
         if let Some(line) = settings
             .get(Keyword::UserKnownHostsFile)
@@ -269,11 +273,11 @@ fn parse_jump_hosts(line: &Line, hop: &Hop<'_>, tokens: &[(char, &str)]) -> Resu
         return Ok(Vec::new());
     }
     if line.keyword == Keyword::ProxyCommand {
-        return Err(line.unsupported("ProxyCommand"));
+        return Err(line.unsupported_error("ProxyCommand"));
     }
     let list = expand_tokens(line, line.value(), tokens)?;
     if hop.depth + list.split(',').count() > MAX_JUMPS {
-        return Err(line.invalid(format!(
+        return Err(line.invalid_error(format!(
             "a loop, or more than {MAX_JUMPS} jump hosts; the first jump host needs `ProxyJump none`"
         )));
     }
@@ -296,7 +300,7 @@ fn parse_jump_host(line: &Line, text: &str, host: &str) -> Result<Target, SshCon
     };
     let address = match address.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
         Some(address) => address,
-        None if address.contains(':') => return Err(line.invalid("expected brackets around an IPv6 address")),
+        None if address.contains(':') => return Err(line.invalid_error("expected brackets around an IPv6 address")),
         None => address,
     };
     Ok(Target {
@@ -312,18 +316,18 @@ fn parse_jump_host(line: &Line, text: &str, host: &str) -> Result<Target, SshCon
 
 fn parse_port(line: &Line, text: &str) -> Result<u16, SshConfigError> {
     let port = text.parse().map(NonZeroU16::get);
-    port.map_err(|_| line.invalid(format!("expected a port from 1 to 65535, found {text:?}")))
+    port.map_err(|_| line.invalid_error(format!("expected a port from 1 to 65535, found {text:?}")))
 }
 
-fn is_enabled(line: Option<&Line>) -> Result<bool, SshConfigError> {
+fn parse_yes_or_no(line: Option<&Line>) -> Result<bool, SshConfigError> {
     match line {
         Some(line) if line.value_is_any_of(&["yes", "true"]) => Ok(true),
-        Some(line) if !line.value_is_any_of(&["no", "false"]) => Err(line.invalid("expected `yes` or `no`")),
+        Some(line) if !line.value_is_any_of(&["no", "false"]) => Err(line.invalid_error("expected `yes` or `no`")),
         _ => Ok(false),
     }
 }
 
 fn validate_word(line: &Line, word: &str, forbidden: &[char]) -> Result<String, SshConfigError> {
-    check_command_line_word(word, forbidden).map_err(|why| line.invalid(format!("{word:?}: {why}")))?;
+    check_ssh_parameter(word, forbidden).map_err(|why| line.invalid_error(format!("{word:?}: {why}")))?;
     Ok(word.to_owned())
 }

@@ -60,7 +60,7 @@ impl<'c> Settings<'c> {
             needs_final_pass: false,
             final_address: None,
         };
-        settings.add_file(lines, BlockMatch::Yes)?;
+        settings.add_matching_lines(lines, BlockMatch::Yes)?;
         let address = settings.address()?;
         let canonicalize = settings.get(Keyword::CanonicalizeHostname);
         let is_canonicalized = canonicalize.is_some_and(|line| !line.value_is_any_of(&["no", "false"]));
@@ -69,11 +69,11 @@ impl<'c> Settings<'c> {
             && !domains.value_is_any_of(&["none"])
             && address.parse::<IpAddr>().is_err()
         {
-            return Err(domains.unsupported("CanonicalDomains"));
+            return Err(domains.unsupported_error("CanonicalDomains"));
         }
         if is_canonicalized || settings.needs_final_pass {
             settings.final_address = Some(address);
-            settings.add_file(lines, BlockMatch::Yes)?;
+            settings.add_matching_lines(lines, BlockMatch::Yes)?;
         }
         Ok(settings)
     }
@@ -107,7 +107,7 @@ impl<'c> Settings<'c> {
 
     /// Records the `lines` of one file that apply to the host. If the file is included from within a `Host` or `Match`
     /// block, `outer` says whether that block applies to the host.
-    fn add_file(&mut self, lines: &'c [Line], outer: BlockMatch<'c>) -> Result<(), SshConfigError> {
+    fn add_matching_lines(&mut self, lines: &'c [Line], outer: BlockMatch<'c>) -> Result<(), SshConfigError> {
         let mut applies = outer;
         for line in lines {
             match line.keyword {
@@ -119,16 +119,16 @@ impl<'c> Settings<'c> {
                 Keyword::Match => applies = outer.and(self.evaluate_match_line(line)?),
                 Keyword::Include => {
                     for file in &line.included {
-                        self.add_file(file, applies)?;
+                        self.add_matching_lines(file, applies)?;
                     }
                 }
-                _ => self.add_line(line, applies)?,
+                _ => self.add_line_if_it_applies(line, applies)?,
             }
         }
         Ok(())
     }
 
-    fn add_line(&mut self, line: &'c Line, applies: BlockMatch<'c>) -> Result<(), SshConfigError> {
+    fn add_line_if_it_applies(&mut self, line: &'c Line, applies: BlockMatch<'c>) -> Result<(), SshConfigError> {
         let keyword = match line.keyword {
             // `ProxyCommand` and `ProxyJump` count as one setting: whichever comes first takes effect. Store both under
             // the same keyword, so that the check below ignores the later line.
@@ -142,7 +142,9 @@ impl<'c> Settings<'c> {
             BlockMatch::No => {}
             // The line is in a `Match` block whose condition this program cannot evaluate. Fail instead of guessing,
             // because a wrong guess could connect to a different machine than `ssh` would.
-            BlockMatch::Unknown(block, criterion) => return Err(block.unsupported(format!("`Match {criterion}`"))),
+            BlockMatch::Unknown(block, criterion) => {
+                return Err(block.unsupported_error(format!("`Match {criterion}`")));
+            }
             BlockMatch::Yes if keyword == Keyword::IdentityFile => self.identity_files.push(line),
             BlockMatch::Yes => drop(self.first.insert(keyword, line)),
         }
@@ -163,7 +165,7 @@ impl<'c> Settings<'c> {
                     Some(attached)
                 };
                 list.map(|list| list.split(','))
-                    .ok_or_else(|| line.invalid(format!("missing value after {criterion:?}")))
+                    .ok_or_else(|| line.invalid_error(format!("missing value after {criterion:?}")))
             };
             let is_met = match criterion.to_ascii_lowercase().as_str() {
                 "all" => true,

@@ -4,7 +4,7 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use super::super::known_hosts::{Place, read_bounded};
+use super::super::known_hosts::{Place, read_with_size_limit};
 use super::{LocalUser, SshConfigError};
 
 /// Maximum depth of `Include`, as in OpenSSH.
@@ -52,7 +52,7 @@ impl Keyword {
         })
     }
 
-    const fn takes_list(self) -> bool {
+    const fn takes_multiple_arguments(self) -> bool {
         matches!(
             self,
             Self::CanonicalDomains
@@ -85,7 +85,7 @@ impl Line {
         values.iter().any(|value| self.value().eq_ignore_ascii_case(value))
     }
 
-    pub(super) fn invalid(&self, why: impl Into<String>) -> SshConfigError {
+    pub(super) fn invalid_error(&self, why: impl Into<String>) -> SshConfigError {
         SshConfigError::Invalid {
             keyword: format!("{:?}", self.keyword),
             place: self.place.clone(),
@@ -93,7 +93,7 @@ impl Line {
         }
     }
 
-    pub(super) fn unsupported(&self, what: impl Into<String>) -> SshConfigError {
+    pub(super) fn unsupported_error(&self, what: impl Into<String>) -> SshConfigError {
         SshConfigError::Unsupported {
             what: what.into(),
             place: self.place.clone(),
@@ -126,12 +126,12 @@ pub(super) fn read(file: &Path, user: &LocalUser, depth: usize) -> Result<Vec<Li
             included: Vec::new(),
         };
         let rest = rest.trim_start().strip_prefix('=').unwrap_or(rest);
-        line.arguments = split_arguments(rest).ok_or_else(|| line.invalid("missing closing quote"))?;
+        line.arguments = split_arguments(rest).ok_or_else(|| line.invalid_error("missing closing quote"))?;
         if line.value().is_empty() {
-            return Err(line.invalid("missing value"));
+            return Err(line.invalid_error("missing value"));
         }
-        if line.arguments.len() > 1 && !keyword.takes_list() {
-            return Err(line.invalid("expected one value; quote a value that contains spaces"));
+        if line.arguments.len() > 1 && !keyword.takes_multiple_arguments() {
+            return Err(line.invalid_error("expected one value; quote a value that contains spaces"));
         }
         if keyword == Keyword::Include {
             line.included = read_included_files(&line, user, depth + 1)?;
@@ -147,12 +147,12 @@ fn read_unless_world_writable(file: &Path) -> io::Result<Vec<u8>> {
     if metadata.is_file() && metadata.permissions().mode() & 0o002 != 0 {
         return Err(io::Error::other("all users may write to the file"));
     }
-    read_bounded(file)
+    read_with_size_limit(file)
 }
 
 fn read_included_files(line: &Line, user: &LocalUser, depth: usize) -> Result<Vec<Vec<Line>>, SshConfigError> {
     if depth > MAX_INCLUDE_DEPTH {
-        return Err(line.invalid(format!(
+        return Err(line.invalid_error(format!(
             "more than {MAX_INCLUDE_DEPTH} nested files; does a file include itself?"
         )));
     }
@@ -168,7 +168,7 @@ fn read_included_files(line: &Line, user: &LocalUser, depth: usize) -> Result<Ve
         }
         // Treat `**` like `*`, because OpenSSH has no recursive wildcard.
         let pattern = pattern.to_string_lossy().replace("**", "*");
-        let paths = glob::glob_with(&pattern, options).map_err(|error| line.invalid(error.msg))?;
+        let paths = glob::glob_with(&pattern, options).map_err(|error| line.invalid_error(error.msg))?;
         for path in paths.flatten().filter(|path| path.is_file()) {
             files.push(read(&path, user, depth)?);
         }
@@ -211,9 +211,13 @@ pub(super) fn expand_tokens(line: &Line, text: &str, tokens: &[(char, &str)]) ->
         }
         let letter = characters
             .next()
-            .ok_or_else(|| line.invalid("missing letter after `%`"))?;
+            .ok_or_else(|| line.invalid_error("missing letter after `%`"))?;
         let token = tokens.iter().chain(&[('%', "%")]).find(|(name, _)| *name == letter);
-        expanded.push_str(token.ok_or_else(|| line.unsupported(format!("the token %{letter}")))?.1);
+        expanded.push_str(
+            token
+                .ok_or_else(|| line.unsupported_error(format!("the token %{letter}")))?
+                .1,
+        );
     }
     Ok(expanded)
 }

@@ -1,6 +1,6 @@
 use super::mesos::{Setting, started_programs};
 use super::release;
-use super::shell::variables;
+use super::shell::parse_variables;
 use crate::kinds::Service;
 use crate::lint::LintHost;
 
@@ -11,14 +11,14 @@ const START_SCRIPTS: [&str; 2] = ["/usr/bin/chronos", "/usr/local/bin/chronos"];
 ///
 /// Chronos reads flags only from its command line. The package's start script builds that command line from
 /// `/etc/chronos/conf`, `/etc/mesos/zk` and variables that begin with `CHRONOS_`.
-pub(crate) fn read_chronos<'c>(host: &LintHost<'c>) -> Vec<Setting<'c>> {
+pub(crate) fn read_chronos_flags<'c>(host: &LintHost<'c>) -> Vec<Setting<'c>> {
     let mut settings = Vec::new();
     let defaults = host.file("/etc/default/chronos");
-    let variables: Vec<_> = defaults.iter().flat_map(|file| variables(&file.text)).collect();
+    let variables: Vec<_> = defaults.iter().flat_map(|file| parse_variables(&file.text)).collect();
     let mut uses_start_script =
-        host.get::<Service>("chronos").is_some() || release::find_package(host, &["chronos"]).is_some();
+        host.get::<Service>("chronos").is_some() || release::find_installed_package(host, &["chronos"]).is_some();
     for service in started_programs(host) {
-        if service.program() != "chronos" {
+        if service.program_name() != "chronos" {
             continue;
         }
         uses_start_script = service

@@ -32,7 +32,7 @@ impl HostCommand<'_> {
 }
 
 /// Returns all commands that a host runs from cron jobs, units, Upstart jobs, scripts and `Command` resources.
-pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
+pub(crate) fn read_commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
     let mut result = Vec::new();
     let mut add = |id: &'c ResourceId, location: &str, commands: Vec<Vec<String>>, runner: CommandRunner| {
         let commands = commands.iter().flat_map(|words| shell::unwrap_shell(words));
@@ -50,11 +50,11 @@ pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
         for (index, line) in file.text.lines().enumerate() {
             if let Some(command) = cron_command(line, table) {
                 let location = format!("line {} of {}", index + 1, file.path);
-                add(file.id, &location, shell::commands(command), CommandRunner::Cron);
+                add(file.id, &location, shell::split_commands(command), CommandRunner::Cron);
             }
         }
     }
-    for unit in unit::units(host) {
+    for unit in unit::read_units(host) {
         for line in unit
             .lines
             .iter()
@@ -65,7 +65,7 @@ pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
             add(
                 unit.file.id,
                 &location,
-                vec![shell::words(&line.value)],
+                vec![shell::split_words(&line.value)],
                 CommandRunner::Init,
             );
         }
@@ -85,7 +85,7 @@ pub(crate) fn commands<'c>(host: &LintHost<'c>) -> Vec<HostCommand<'c>> {
             };
             for (number, line) in join_continued_lines(&file.text) {
                 let location = format!("line {number} of {}", file.path);
-                add(file.id, &location, shell::commands(&line), runner);
+                add(file.id, &location, shell::split_commands(&line), runner);
             }
         }
     }

@@ -37,7 +37,7 @@ enum RuleEffect {
 impl<'c> Firewall<'c> {
     /// Reads the host's `iptables` and `ufw` rules. Returns `None` if no rule drops connections by default, or if this
     /// parser does not understand one of the rules.
-    pub(crate) fn read(host: &LintHost<'c>, commands: &[HostCommand<'c>]) -> Option<Self> {
+    pub(crate) fn read_iptables_and_ufw(host: &LintHost<'c>, commands: &[HostCommand<'c>]) -> Option<Self> {
         let mut rules: Vec<(&ResourceId, RuleEffect)> = Vec::new();
         for command in commands {
             if let [program, arguments @ ..] = command.program_and_arguments() {
@@ -70,7 +70,7 @@ impl<'c> Firewall<'c> {
             for line in file.text.lines() {
                 match line.trim().strip_prefix('*') {
                     Some(table) => is_filter = table == "filter",
-                    None if is_filter => rules.push((file.id, parse_iptables_rule(&shell::words(line)))),
+                    None if is_filter => rules.push((file.id, parse_iptables_rule(&shell::split_words(line)))),
                     None => {}
                 }
             }
@@ -241,7 +241,7 @@ mod tests {
 
     #[test]
     fn ufw_application_profile_has_unknown_effect() {
-        assert_eq!(parse_ufw_rule(&shell::words("allow Mesos")), RuleEffect::Unknown);
+        assert_eq!(parse_ufw_rule(&shell::split_words("allow Mesos")), RuleEffect::Unknown);
     }
 
     #[test]
@@ -271,15 +271,18 @@ mod tests {
             ("-t nat -A INPUT -j ACCEPT", RuleEffect::Nothing),
             ("-A FORWARD -j DROP", RuleEffect::Nothing),
         ] {
-            assert_eq!(parse_iptables_rule(&shell::words(line)), expected, "{line}");
+            assert_eq!(parse_iptables_rule(&shell::split_words(line)), expected, "{line}");
         }
-        assert_eq!(parse_ufw_rule(&shell::words("allow 8080/tcp")), opens(&[8080..=8080]));
         assert_eq!(
-            parse_ufw_rule(&shell::words("allow from 10.0.0.0/8")),
+            parse_ufw_rule(&shell::split_words("allow 8080/tcp")),
+            opens(&[8080..=8080])
+        );
+        assert_eq!(
+            parse_ufw_rule(&shell::split_words("allow from 10.0.0.0/8")),
             RuleEffect::Unknown
         );
         assert_eq!(
-            parse_ufw_rule(&shell::words("--force enable")),
+            parse_ufw_rule(&shell::split_words("--force enable")),
             RuleEffect::DropsByDefault
         );
     }

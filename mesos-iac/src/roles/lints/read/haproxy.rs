@@ -41,7 +41,9 @@ const SECTION_KEYWORDS: [&str; 17] = [
 ];
 
 /// Returns the HAProxy configuration files of a host, each with its sections.
-pub(crate) fn configs<'a, 'c>(host: &'a LintHost<'c>) -> impl Iterator<Item = (&'a RenderedFile<'c>, Vec<Section>)> {
+pub(crate) fn read_configs<'a, 'c>(
+    host: &'a LintHost<'c>,
+) -> impl Iterator<Item = (&'a RenderedFile<'c>, Vec<Section>)> {
     let is_config = |path: &str| {
         path.strip_suffix(".cfg").is_some() && path.split('/').any(|part| part == "haproxy" || part == "haproxy.cfg")
     };

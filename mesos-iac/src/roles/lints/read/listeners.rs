@@ -18,7 +18,7 @@ pub(crate) struct Listener<'c> {
 
 /// Returns the daemons that listen on TCP ports on a host. Each port is the configured one, or else the daemon's
 /// default.
-pub(crate) fn listeners<'c>(host: &LintHost<'c>) -> Vec<Listener<'c>> {
+pub(crate) fn read_listeners<'c>(host: &LintHost<'c>) -> Vec<Listener<'c>> {
     let mut listeners = Vec::new();
     for daemon in Daemon::BOTH {
         let Some(mesos) = read_mesos(host, daemon) else {
@@ -49,7 +49,7 @@ pub(crate) fn listeners<'c>(host: &LintHost<'c>) -> Vec<Listener<'c>> {
             id: setting.and_then(|setting| setting.id),
         }));
     }
-    for config in zoo_cfg::configs(host) {
+    for config in zoo_cfg::read_configs(host) {
         let mut add = |port: Option<u16>, purpose: &str| {
             listeners.extend(port.map(|port| Listener {
                 ports: port..=port,
@@ -70,7 +70,7 @@ pub(crate) fn listeners<'c>(host: &LintHost<'c>) -> Vec<Listener<'c>> {
             .is_some_and(|(value, _)| value == "false");
         add(admin.filter(|_| !is_disabled), "AdminServer");
     }
-    for (file, sections) in haproxy::configs(host) {
+    for (file, sections) in haproxy::read_configs(host) {
         for section in &sections {
             listeners.extend(section.bind_addresses().map(|(line, address, ports)| Listener {
                 ports,

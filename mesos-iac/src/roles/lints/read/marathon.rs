@@ -1,12 +1,12 @@
 use super::mesos::{FlagChannel, Setting, started_programs};
 use super::release::{self, Release};
-use super::shell::variables;
+use super::shell::parse_variables;
 use crate::kinds::Service;
 use crate::lint::LintHost;
 
 /// The configuration of Marathon on a host.
 #[derive(Debug)]
-pub(crate) struct Marathon<'c> {
+pub(crate) struct MarathonConfig<'c> {
     pub(crate) settings: Vec<Setting<'c>>,
     /// Marathon release on the host: the pinned package version, or otherwise the version of the role.
     pub(crate) release: Option<Release>,
@@ -24,7 +24,7 @@ const START_SCRIPTS: [&str; 2] = ["/usr/bin/marathon", "/usr/local/bin/marathon"
 /// `/etc/marathon/conf`, and takes the defaults of `--master` and `--zk` from `/etc/mesos/zk`. The script passes these
 /// values to Marathon as arguments (up to 1.3) or as environment variables (1.4). Since 1.5, the files are ignored and
 /// only environment variables count. If the release is unknown, this function reads both the files and the variables.
-pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
+pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<MarathonConfig<'c>> {
     let release = release::marathon_release(host);
     let mut settings = Vec::new();
     if start_script_reads_files(release) {
@@ -45,7 +45,7 @@ pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
     }
     let (mut has_unit, mut uses_start_script) = (false, true);
     for service in started_programs(host) {
-        if service.program() != "marathon" {
+        if service.program_name() != "marathon" {
             continue;
         }
         has_unit = true;
@@ -67,7 +67,7 @@ pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
         }
     }
     if let Some(file) = host.file("/etc/default/marathon") {
-        for variable in variables(&file.text) {
+        for variable in parse_variables(&file.text) {
             let name = variable
                 .name
                 .strip_prefix("MARATHON_CMD_")
@@ -81,9 +81,9 @@ pub(crate) fn read_marathon<'c>(host: &LintHost<'c>) -> Option<Marathon<'c>> {
     }
     let is_running = match host.get::<Service>("marathon") {
         Some(service) => service.is_running() == Some(true) || service.is_enabled() == Some(true),
-        None => has_unit || !settings.is_empty() || release::find_package(host, &["marathon"]).is_some(),
+        None => has_unit || !settings.is_empty() || release::find_installed_package(host, &["marathon"]).is_some(),
     };
-    is_running.then_some(Marathon {
+    is_running.then_some(MarathonConfig {
         settings,
         release,
         uses_start_script,
@@ -101,7 +101,7 @@ fn passes_files_as_variables(release: Release) -> bool {
     release.is_at_least(1, 4)
 }
 
-impl<'c> Marathon<'c> {
+impl<'c> MarathonConfig<'c> {
     /// Returns the setting that determines the value of a flag. The command line and flag files override environment
     /// variables.
     pub(crate) fn get(&self, name: &str) -> Option<&Setting<'c>> {

@@ -1,5 +1,5 @@
 use super::release::{self, Release};
-use super::shell::{self, variables};
+use super::shell::{self, parse_variables};
 use super::unit;
 use crate::kinds::{Directory, File, Service};
 use crate::lint::LintHost;
@@ -11,7 +11,7 @@ use std::fmt;
 
 /// The configuration of a Mesos daemon on a host.
 #[derive(Debug)]
-pub(crate) struct Mesos<'c> {
+pub(crate) struct MesosDaemonConfig<'c> {
     pub(crate) daemon: Daemon,
     /// Flags in the order in which the daemon reads them, including the defaults of the package.
     pub(crate) settings: Vec<Setting<'c>>,
@@ -125,7 +125,7 @@ impl Daemon {
     }
 
     /// Returns the newest name of a flag that may have been renamed. An unknown name is returned unchanged.
-    pub(crate) fn current_name(self, name: &str) -> &str {
+    pub(crate) fn current_flag_name(self, name: &str) -> &str {
         self.find_flag(name).map_or(name, |facts| facts.name())
     }
 
@@ -156,10 +156,10 @@ impl fmt::Display for Daemon {
 }
 
 /// Returns the configuration of a daemon. Returns `None` if the host doesn't run the daemon.
-pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Mesos<'c>> {
+pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<MesosDaemonConfig<'c>> {
     let program = started_programs(host)
         .into_iter()
-        .find(|service| match service.program() {
+        .find(|service| match service.program_name() {
             "mesos-master" => daemon == Daemon::Master,
             "mesos-slave" | "mesos-agent" => daemon == Daemon::Agent,
             "mesos-init-wrapper" => service
@@ -170,7 +170,7 @@ pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Meso
         });
     let uses_start_script = program
         .as_ref()
-        .is_none_or(|service| service.program() == "mesos-init-wrapper");
+        .is_none_or(|service| service.program_name() == "mesos-init-wrapper");
     let has_files = |role: &&&str| {
         let directory = format!("/etc/mesos-{role}/");
         let defaults = format!("/etc/default/mesos-{role}");
@@ -193,7 +193,7 @@ pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Meso
     let role = role_of_program
         .or(role_of_files)
         .unwrap_or(&daemon.script_arguments()[0]);
-    let mut mesos = Mesos {
+    let mut mesos = MesosDaemonConfig {
         daemon,
         settings: Vec::new(),
         variables: Vec::new(),
@@ -203,7 +203,7 @@ pub(crate) fn read_mesos<'c>(host: &LintHost<'c>, daemon: Daemon) -> Option<Meso
     };
     // The Mesos package installs default settings. Assume that the host has them only if the definition installs the
     // package or manages a Mesos configuration file. Otherwise the configuration on the host is unknown.
-    let is_configured = release::find_package(host, &["mesos"]).is_some()
+    let is_configured = release::find_installed_package(host, &["mesos"]).is_some()
         || host
             .files()
             .iter()
@@ -227,7 +227,7 @@ fn starts_automatically(job: &str) -> bool {
 /// automatically.
 pub(crate) fn started_programs<'c>(host: &LintHost<'c>) -> Vec<StartedProgram<'c>> {
     let mut services = Vec::new();
-    for unit in unit::units(host) {
+    for unit in unit::read_units(host) {
         for words in unit.start_commands() {
             services.push(StartedProgram {
                 id: unit.file.id,
@@ -241,7 +241,7 @@ pub(crate) fn started_programs<'c>(host: &LintHost<'c>) -> Vec<StartedProgram<'c
         .files_in("/etc/init")
         .filter(|(name, file)| name.strip_suffix(".conf").is_some() && starts_automatically(&file.text));
     for (_, file) in jobs {
-        for words in shell::commands(&file.text)
+        for words in shell::split_commands(&file.text)
             .iter()
             .flat_map(|words| shell::unwrap_shell(words))
         {
@@ -258,12 +258,12 @@ pub(crate) fn started_programs<'c>(host: &LintHost<'c>) -> Vec<StartedProgram<'c
 
 impl StartedProgram<'_> {
     /// Returns the name of the program without its directory.
-    pub(crate) fn program(&self) -> &str {
+    pub(crate) fn program_name(&self) -> &str {
         self.words.first().map_or("", |word| shell::program_name(word))
     }
 }
 
-impl<'c> Mesos<'c> {
+impl<'c> MesosDaemonConfig<'c> {
     /// Returns the setting that determines the value of a flag. Old names of a renamed flag also match. The command
     /// line overrides environment variables.
     pub(crate) fn get(&self, name: &str) -> Option<&Setting<'c>> {
@@ -332,7 +332,7 @@ impl<'c> Mesos<'c> {
                 }
                 continue;
             };
-            for variable in variables(&file.text) {
+            for variable in parse_variables(&file.text) {
                 let source = format!("`{}` in {path}", variable.name);
                 let setting = match variable.name.strip_prefix("MESOS_") {
                     Some(flag) => {
@@ -457,10 +457,10 @@ impl<'c> Mesos<'c> {
                     .any(|unit| name.strip_suffix(".service") == Some(unit))
         };
         let mut environment = Vec::new();
-        for unit in unit::units(host).into_iter().filter(|unit| is_own_unit(unit.name)) {
+        for unit in unit::read_units(host).into_iter().filter(|unit| is_own_unit(unit.name)) {
             for line in unit.service_lines("Environment") {
                 let source = format!("`Environment` in {}", unit.name);
-                for word in shell::words(&line.value) {
+                for word in shell::split_words(&line.value) {
                     environment.extend(
                         word.split_once('=')
                             .map(|(name, value)| (name.to_owned(), value.to_owned(), source.clone(), unit.file.id)),
@@ -470,7 +470,7 @@ impl<'c> Mesos<'c> {
             for line in unit.service_lines("EnvironmentFile") {
                 let path = line.value.trim_start_matches('-');
                 let Some(file) = host.file(path) else { continue };
-                environment.extend(variables(&file.text).map(|variable| {
+                environment.extend(parse_variables(&file.text).map(|variable| {
                     let source = format!("`{}` in {path}", variable.name);
                     (variable.name, variable.value, source, file.id)
                 }));

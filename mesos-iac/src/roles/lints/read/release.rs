@@ -50,7 +50,7 @@ impl fmt::Display for Release {
 }
 
 /// Returns the first package in `names` that the host installs.
-pub(crate) fn find_package<'c>(host: &LintHost<'c>, names: &[&str]) -> Option<&'c Package> {
+pub(crate) fn find_installed_package<'c>(host: &LintHost<'c>, names: &[&str]) -> Option<&'c Package> {
     names
         .iter()
         .find_map(|name| host.get::<Package>(name).filter(|package| package.is_present()))
@@ -58,7 +58,7 @@ pub(crate) fn find_package<'c>(host: &LintHost<'c>, names: &[&str]) -> Option<&'
 
 /// Returns the release to which a package is pinned. Uses the first package in `names` that the host installs.
 pub(crate) fn pinned_release(host: &LintHost<'_>, names: &[&str]) -> Option<Release> {
-    Release::parse(find_package(host, names)?.version()?)
+    Release::parse(find_installed_package(host, names)?.version()?)
 }
 
 /// Returns the Mesos release from the package pin, or from the role if there is no pin.

@@ -5,7 +5,7 @@
 /// Commands end at `;`, `&`, `|` and line breaks outside of quotes. Quotes and comments are removed. `$(…)` and
 /// backticks remain part of their word. The operator of a redirection (`>`, `2>>`) is a separate word, followed by its
 /// target.
-pub(crate) fn commands(text: &str) -> Vec<Vec<String>> {
+pub(crate) fn split_commands(text: &str) -> Vec<Vec<String>> {
     let mut splitter = CommandSplitter::default();
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
@@ -77,8 +77,8 @@ pub(crate) fn commands(text: &str) -> Vec<Vec<String>> {
 }
 
 /// Splits a single command into words.
-pub(crate) fn words(text: &str) -> Vec<String> {
-    commands(text).concat()
+pub(crate) fn split_words(text: &str) -> Vec<String> {
+    split_commands(text).concat()
 }
 
 /// If the command has the form `sh -c SCRIPT`, with any common shell, returns the commands in the script. Otherwise
@@ -95,7 +95,10 @@ pub(crate) fn unwrap_shell(words: &[String]) -> Vec<Vec<String>> {
         _ => None,
     };
     match script {
-        Some(script) => commands(script).iter().flat_map(|words| unwrap_shell(words)).collect(),
+        Some(script) => split_commands(script)
+            .iter()
+            .flat_map(|words| unwrap_shell(words))
+            .collect(),
         None => vec![words.to_vec()],
     }
 }
@@ -176,7 +179,7 @@ pub(crate) struct Variable {
 
 /// Returns the variables assigned in a shell script or a systemd environment file. Recognizes lines such as
 /// `NAME=value` and `export NAME=value`.
-pub(crate) fn variables(text: &str) -> impl Iterator<Item = Variable> {
+pub(crate) fn parse_variables(text: &str) -> impl Iterator<Item = Variable> {
     text.lines().filter_map(|line| {
         let line = line.trim();
         let line = line.strip_prefix("export ").unwrap_or(line).trim_start();
@@ -211,29 +214,29 @@ mod tests {
     #[test]
     fn splits_commands_and_words() {
         assert_eq!(
-            commands("a 'b c' \"d $(e f)\" g\\ h; i | j && k # l"),
+            split_commands("a 'b c' \"d $(e f)\" g\\ h; i | j && k # l"),
             [vec!["a", "b c", "d $(e f)", "g h"], vec!["i"], vec!["j"], vec!["k"]]
         );
         assert_eq!(
-            words("x --y=$(cat /etc/z w) `q r`"),
+            split_words("x --y=$(cat /etc/z w) `q r`"),
             ["x", "--y=$(cat /etc/z w)", "`q r`"]
         );
-        assert_eq!(words("a \\\n  b ''"), ["a", "b", ""]);
-        assert_eq!(words("a#b #c"), ["a#b"]);
+        assert_eq!(split_words("a \\\n  b ''"), ["a", "b", ""]);
+        assert_eq!(split_words("a#b #c"), ["a#b"]);
     }
 
     #[test]
     fn redirections_are_separate_words() {
         assert_eq!(
-            words("make >/etc/x 2>>/var/log/y 3"),
+            split_words("make >/etc/x 2>>/var/log/y 3"),
             ["make", ">", "/etc/x", "2>>", "/var/log/y", "3"]
         );
-        assert_eq!(words("make >&2"), ["make", ">&", "2"]);
+        assert_eq!(split_words("make >&2"), ["make", ">&", "2"]);
     }
 
     #[test]
     fn skips_wrappers_before_the_program() {
-        let program = |line: &str| skip_wrappers(&words(line)).join(" ");
+        let program = |line: &str| skip_wrappers(&split_words(line)).join(" ");
         assert_eq!(program("sudo -n A=b /sbin/iptables -F"), "/sbin/iptables -F");
         assert_eq!(program("exec /usr/bin/marathon"), "/usr/bin/marathon");
         assert_eq!(program_name("-/usr/bin/rm"), "rm");
@@ -242,18 +245,18 @@ mod tests {
 
     #[test]
     fn extracts_commands_from_inline_shell_script() {
-        let words = words("/bin/bash -c \"rm -f /x && exec /usr/sbin/mesos-slave --ip=$(hostname -i)\"");
+        let words = split_words("/bin/bash -c \"rm -f /x && exec /usr/sbin/mesos-slave --ip=$(hostname -i)\"");
         let commands = unwrap_shell(&words);
         assert_eq!(commands[0], ["rm", "-f", "/x"]);
         assert_eq!(commands[1], ["exec", "/usr/sbin/mesos-slave", "--ip=$(hostname -i)"]);
-        assert_eq!(unwrap_shell(&super::words("/usr/bin/x -c y")).len(), 1);
+        assert_eq!(unwrap_shell(&split_words("/usr/bin/x -c y")).len(), 1);
     }
 
     #[test]
     fn parses_variable_assignments() {
         let text =
             "# PORT=1\nPORT=5050\nexport ULIMIT=\"-n 8192\"\nZK=`cat /etc/mesos/zk`\nX='a b' # c\n[ -z $Y ] && Y=1\n";
-        let result: Vec<_> = variables(text).map(|v| (v.name, v.value)).collect();
+        let result: Vec<_> = parse_variables(text).map(|v| (v.name, v.value)).collect();
         let expected = [
             ("PORT", "5050"),
             ("ULIMIT", "-n 8192"),

@@ -32,7 +32,7 @@ const UNIT_DIRECTORIES: [&str; 4] = [
 ];
 
 /// Returns the units of a host, each with its drop-ins.
-pub(crate) fn units<'a, 'c>(host: &'a LintHost<'c>) -> Vec<Unit<'a, 'c>> {
+pub(crate) fn read_units<'a, 'c>(host: &'a LintHost<'c>) -> Vec<Unit<'a, 'c>> {
     let mut units: Vec<Unit<'a, 'c>> = Vec::new();
     for file in host.files() {
         let Some(path) = UNIT_DIRECTORIES
@@ -126,7 +126,7 @@ impl Unit<'_, '_> {
     pub(crate) fn start_commands(&self) -> Vec<Vec<String>> {
         self.service_lines("ExecStart")
             .iter()
-            .flat_map(|line| shell::unwrap_shell(&shell::words(&line.value)))
+            .flat_map(|line| shell::unwrap_shell(&shell::split_words(&line.value)))
             .collect()
     }
 }

@@ -27,7 +27,7 @@ pub(crate) struct Server<'a> {
 }
 
 /// Returns the configurations of the ZooKeeper servers on a host.
-pub(crate) fn configs<'a, 'c>(host: &'a LintHost<'c>) -> impl Iterator<Item = ZooCfg<'a, 'c>> {
+pub(crate) fn read_configs<'a, 'c>(host: &'a LintHost<'c>) -> impl Iterator<Item = ZooCfg<'a, 'c>> {
     let is_config = |file: &&RenderedFile<'c>| file.path.ends_with("/zoo.cfg");
     host.files().iter().filter(is_config).map(|file| {
         let mut config = ZooCfg::parse(file);

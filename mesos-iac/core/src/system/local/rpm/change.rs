@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn side_effects_in_samples_are_rejected() {
+    fn rejects_unrequested_removals_and_downgrades() {
         let error = |tool, stdout| {
             simulate_install(tool, stdout, "new-name", "1:2.0-1")
                 .unwrap_err()

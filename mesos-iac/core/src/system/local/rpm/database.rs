@@ -57,7 +57,7 @@ impl Database {
     }
 
     pub(super) fn packages(&self) -> Result<Arc<Vec<Package>>> {
-        let read = || self.read_sqlite().map_or_else(|| self.list_with_rpm(), Ok);
+        let read = || self.list_from_sqlite().map_or_else(|| self.list_with_rpm(), Ok);
         self.packages.get(&self.root, &database_and_log_paths(&self.file), read)
     }
 
@@ -192,7 +192,7 @@ impl Database {
         call.run()
     }
 
-    fn read_sqlite(&self) -> Option<Vec<Package>> {
+    fn list_from_sqlite(&self) -> Option<Vec<Package>> {
         let sqlite = open_sqlite(&self.root, &self.file)?;
         let read = |max_bytes| sqlite.rows("Packages", max_bytes, parse_header);
         read(HEADER_START_BYTES).or_else(|| read(4 * HEADER_START_BYTES))
@@ -214,7 +214,7 @@ impl Package {
         Self {
             name: name.to_owned(),
             arch: arch.to_owned(),
-            version: version::normalize(version),
+            version: version::strip_zero_epoch(version),
         }
     }
 }

@@ -10,7 +10,7 @@ const WRONG_DIGEST: &str = "digest verification failed";
 
 /// Causes of failure, each with the lower-case phrases that identify it in the output of any package manager. The first
 /// matching cause wins.
-const PHRASES: [(PackageFailure, &[&str]); 10] = [
+const FAILURE_PHRASES: [(PackageFailure, &[&str]); 10] = [
     (
         PackageFailure::Locked,
         &[
@@ -124,7 +124,7 @@ pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
     };
     let messages: Vec<&String> = messages.iter().filter(|line| !is_about_metadata(line)).collect();
     let has_match = |phrases| messages.iter().any(|line| contains_any(line, phrases));
-    PHRASES
+    FAILURE_PHRASES
         .iter()
         .find(|(_, phrases)| has_match(phrases))
         .map(|(cause, _)| *cause)
@@ -134,7 +134,7 @@ pub(super) fn classify(messages: &[String]) -> Option<PackageFailure> {
 /// is `None`, returns the last lines.
 pub(super) fn extract_details(messages: &[String], cause: Option<PackageFailure>) -> String {
     let mut lines: Vec<&str> = Vec::new();
-    match PHRASES.iter().find(|(known, _)| Some(*known) == cause) {
+    match FAILURE_PHRASES.iter().find(|(known, _)| Some(*known) == cause) {
         Some((_, phrases)) => {
             let mut is_relevant = false;
             let is_match = |index: usize| messages.get(index).is_some_and(|line| contains_any(line, phrases));

@@ -1,7 +1,7 @@
 //! Uses dry runs to predict the effects of transactions.
 
 use super::change::{Change, reject_mismatch, reject_side_effects};
-use super::tool::{Mode, Operation, Tool, Verb};
+use super::tool::{Operation, RunMode, Tool, Verb};
 use super::{Result, Rpm, failure, output, version};
 use crate::model::{PackageChange, PackageFailure, PackageForecast, PackageOptions, PackageRequest, SystemError};
 use crate::words::{check_rpm_name, check_rpm_version};
@@ -16,7 +16,7 @@ impl Rpm {
         options: &PackageOptions,
     ) -> Result<PackageForecast> {
         let names = install.iter().map(|package| &package.name).chain(remove);
-        if let Some(name) = self.managed_locks(names, options)?.first() {
+        if let Some(name) = self.filter_managed_locks(names, options)?.first() {
             return Err(SystemError::Unknowable {
                 system: "the package manager".into(),
                 what: format!("the effects of a transaction while {name} is locked"),
@@ -28,7 +28,7 @@ impl Rpm {
             has_lists: true,
             ..PackageForecast::default()
         };
-        if let Err(error) = self.check_recovery() {
+        if let Err(error) = self.check_recovery_is_possible() {
             let names = install.iter().map(|package| &package.name).chain(remove);
             forecast.refused.extend(names.map(|name| (name.clone(), error.clone())));
             return Ok(forecast);
@@ -60,11 +60,11 @@ impl Rpm {
 
     /// Predicts the package changes of an operation, assuming that the packages in `removed` are already gone.
     fn predict_operation(&self, operation: Operation<'_>, removed: &[String]) -> Result<Vec<PackageChange>> {
-        let changes = match self.retry(|| self.simulate(operation, Mode::DryRun, removed)) {
+        let changes = match self.retry(|| self.simulate(operation, RunMode::DryRun, removed)) {
             Err(error)
                 if !removed.is_empty() && PackageFailure::from_error(&error) == Some(PackageFailure::Conflict) =>
             {
-                self.simulate(operation, Mode::DryRunWithRemovals, removed)
+                self.simulate(operation, RunMode::DryRunWithRemovals, removed)
                     .map_err(|_| error)?
             }
             result => result?,
@@ -74,7 +74,7 @@ impl Rpm {
 
     /// Returns the changes that an operation would make. The packages in `removed` count as already gone, so their
     /// removals are left out. Fails if the definition does not allow one of the remaining changes.
-    pub(super) fn simulate(&self, operation: Operation<'_>, mode: Mode, removed: &[String]) -> Result<Vec<Change>> {
+    pub(super) fn simulate(&self, operation: Operation<'_>, mode: RunMode, removed: &[String]) -> Result<Vec<Change>> {
         let mut changes = self.dry_run(operation, mode)?;
         changes.retain(|change| change.to.is_some() || !removed.iter().any(|name| change.is_named(name)));
         reject_side_effects(operation, &changes)?;
@@ -87,16 +87,16 @@ impl Rpm {
         Ok(changes)
     }
 
-    pub(super) fn dry_run(&self, operation: Operation<'_>, mode: Mode) -> Result<Vec<Change>> {
+    pub(super) fn dry_run(&self, operation: Operation<'_>, mode: RunMode) -> Result<Vec<Change>> {
         for package in operation.packages {
             let checked =
                 check_rpm_name(&package.name).and(package.version.as_deref().map_or(Ok(()), check_rpm_version));
             checked.map_err(|error| SystemError::Other(error.to_string()))?;
         }
         let tool = self.tool()?;
-        let output = self.run(self.change_command(operation, mode)?, None)?;
+        let output = self.run(self.operation_command(operation, mode)?, None)?;
         let messages = output::extract_messages(tool, &output);
-        let was_declined = output::was_declined(&messages);
+        let was_declined = output::stopped_at_prompt(&messages);
         // yum and tdnf may skip a package that they cannot find, and still succeed. So check for a "not found" message
         // even after a success.
         let is_partial =

@@ -8,7 +8,7 @@ use crate::words::check_rpm_name;
 impl Rpm {
     pub(super) fn is_locked(&self, name: &str) -> Result<bool> {
         let tool = self.tool()?;
-        let text = self.read_text(lock_file(tool)?)?;
+        let text = self.read_text(locked_packages_file(tool)?)?;
         let name = self.without_architecture(name)?;
         Ok(text
             .lines()
@@ -37,7 +37,7 @@ impl Rpm {
     }
 
     /// Returns each package in `names` that is currently locked and whose lock (hold) the definition manages.
-    pub(super) fn managed_locks<'n>(
+    pub(super) fn filter_managed_locks<'n>(
         &self,
         names: impl IntoIterator<Item = &'n String>,
         options: &PackageOptions,
@@ -56,7 +56,7 @@ impl Rpm {
         names: impl IntoIterator<Item = &'n String>,
         options: &PackageOptions,
     ) -> Result<()> {
-        let locked = self.managed_locks(names, options)?;
+        let locked = self.filter_managed_locks(names, options)?;
         locked.into_iter().try_for_each(|name| self.set_lock(name, false))
     }
 
@@ -68,7 +68,7 @@ impl Rpm {
     }
 }
 
-fn lock_file(tool: Tool) -> Result<&'static str> {
+fn locked_packages_file(tool: Tool) -> Result<&'static str> {
     match tool {
         Tool::Dnf4 => Ok("/etc/dnf/plugins/versionlock.list"),
         Tool::Dnf5 => Ok("/etc/dnf/versionlock.toml"),

@@ -70,7 +70,7 @@ impl Rpm {
 
     /// Waits for a transaction that a killed run left in progress. If that transaction succeeded, performs the
     /// remaining cleanup.
-    pub(super) fn remove_leftovers(&self) -> Result<()> {
+    pub(super) fn clean_up_after_killed_run(&self) -> Result<()> {
         if self.files.root().has_content(journal::FILE) {
             let lock = journal::lock()?;
             if Journal::has_succeeded(&self.files) || self.interrupted_changes()?.is_empty() {
@@ -161,7 +161,7 @@ impl super::package_manager::PackageManager for Rpm {
             file.as_str(),
         ])?;
         let mut package = super::package_manager::parse_package_info(file, &output)?;
-        package.version = package.version.as_deref().map(version::normalize);
+        package.version = package.version.as_deref().map(version::strip_zero_epoch);
         Ok(package)
     }
 

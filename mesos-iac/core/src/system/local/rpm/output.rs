@@ -35,7 +35,7 @@ pub(super) fn parse_dry_run(tool: Tool, stdout: &str) -> Option<Vec<DryRunItem>>
 
 /// Returns whether a dry run stopped at the confirmation prompt. This is the normal end of a dry run, although most
 /// tools then exit with an error status.
-pub(super) fn was_declined(messages: &[String]) -> bool {
+pub(super) fn stopped_at_prompt(messages: &[String]) -> bool {
     messages
         .iter()
         .any(|line| line.contains("Operation aborted") || line.contains("Exiting on user"))
@@ -75,7 +75,7 @@ pub(super) fn parse_versions(tool: Tool, stdout: &str, name: &str) -> Vec<String
             let pairs = stdout.split_whitespace().zip(stdout.split_whitespace().skip(1));
             pairs
                 .filter(|(word, _)| is_package(word))
-                .map(|(_, next)| version::normalize(next))
+                .map(|(_, next)| version::strip_zero_epoch(next))
                 .collect()
         }
     };
@@ -204,7 +204,7 @@ fn strip_colors(line: &str) -> String {
 mod tests {
     use super::*;
 
-    fn parse(tool: Tool, stdout: &str) -> Vec<String> {
+    fn describe_dry_run(tool: Tool, stdout: &str) -> Vec<String> {
         let describe = |DryRunItem { action, package, .. }| {
             format!("{action:?} {}.{} {}", package.name, package.arch, package.version)
         };
@@ -219,7 +219,7 @@ mod tests {
             "Install a-package-with-a-very-long-name.noarch 1:1.8.0.412.b08-1.el7_9",
             "Replace library.i686 2.0-1.el7",
         ];
-        assert_eq!(parse(Tool::Yum, include_str!("samples/yum.txt")), expected);
+        assert_eq!(describe_dry_run(Tool::Yum, include_str!("samples/yum.txt")), expected);
     }
 
     #[test]
@@ -229,7 +229,7 @@ mod tests {
             "Replace library.x86_64 1:1.0-1.ph5",
             "Remove old-name.noarch 1.0-1.ph5",
         ];
-        assert_eq!(parse(Tool::Tdnf, include_str!("samples/tdnf.txt")), expected);
+        assert_eq!(describe_dry_run(Tool::Tdnf, include_str!("samples/tdnf.txt")), expected);
     }
 
     #[test]
@@ -239,14 +239,14 @@ mod tests {
             "Remove library.x86_64 1.0-1.fc41",
             "Install data.noarch 2:1.5-1.fc41",
         ];
-        assert_eq!(parse(Tool::Dnf5, include_str!("samples/dnf5.txt")), expected);
+        assert_eq!(describe_dry_run(Tool::Dnf5, include_str!("samples/dnf5.txt")), expected);
     }
 
     #[test]
     fn ignores_modules_and_skipped_packages() {
         let stdout = "Installing:\n web x86_64 1-1 app 5 k\nEnabling module streams:\n web   1.14\n\
                       Skipping packages with conflicts:\n(add '--best' to force their upgrade):\n web x86_64 2-1 app 5 k\n";
-        assert_eq!(parse(Tool::Dnf4, stdout), ["Install web.x86_64 1-1"]);
+        assert_eq!(describe_dry_run(Tool::Dnf4, stdout), ["Install web.x86_64 1-1"]);
     }
 
     #[test]

@@ -8,7 +8,7 @@
 use super::change::Change;
 use super::journal::{self, Journal};
 use super::runner::retry_while_locked;
-use super::tool::{Mode, Operation, Verb};
+use super::tool::{Operation, RunMode, Verb};
 use super::{Result, Rpm, version};
 use crate::file_lock::FileLock;
 use crate::model::{PackageFailure, PackageRequest, SystemError};
@@ -33,7 +33,7 @@ impl Rpm {
     pub(super) fn interrupted_changes(&self) -> Result<Vec<Change>> {
         match Journal::read(&self.files)? {
             Some(journal) if !Journal::has_succeeded(&self.files) => {
-                self.select_changes(&journal, |progress| progress != Progress::Done)
+                self.select_changes_by_progress(&journal, |progress| progress != Progress::Done)
             }
             _ => Ok(Vec::new()),
         }
@@ -46,7 +46,7 @@ impl Rpm {
         };
         if !Journal::has_succeeded(&self.files) {
             let names = journal.package_names().join(", ");
-            self.check_recovery()?;
+            self.check_recovery_is_possible()?;
             self.replay_transaction(&journal, lock)
                 .map_err(|error| recovery_error(&journal, &error))?;
             self.remove_temporary_files(&journal)?;
@@ -57,19 +57,19 @@ impl Rpm {
 
     /// Checks that the repositories still have the packages of an interrupted transaction. Without this check, recovery
     /// could remove a package from the database and then be unable to install it again.
-    pub(super) fn check_recovery(&self) -> Result<()> {
+    pub(super) fn check_recovery_is_possible(&self) -> Result<()> {
         let Some(journal) = Journal::read(&self.files)?.filter(|_| !Journal::has_succeeded(&self.files)) else {
             return Ok(());
         };
-        let registered = self.select_changes(&journal, |progress| {
+        let registered = self.select_changes_by_progress(&journal, |progress| {
             matches!(progress, Progress::HalfInstalled | Progress::Replaced)
         })?;
-        let missing = self.select_changes(&journal, |progress| progress == Progress::NotInstalled)?;
+        let missing = self.select_changes_by_progress(&journal, |progress| progress == Progress::NotInstalled)?;
         let mut operations = self.group_by_verb(&to_requests(&missing))?;
         operations.extend((!registered.is_empty()).then(|| (Verb::Reinstall, to_requests(&registered))));
         let options = journal.options();
         for (verb, packages) in &operations {
-            match retry_while_locked(|| self.dry_run(Operation::new(*verb, packages, &options), Mode::DryRun)) {
+            match retry_while_locked(|| self.dry_run(Operation::new(*verb, packages, &options), RunMode::DryRun)) {
                 // Fail on any error except a conflict. The interrupted transaction may have left two versions of a
                 // package in the database. They conflict in this dry run, but the recovery removes the duplicate.
                 Err(error) if PackageFailure::from_error(&error) != Some(PackageFailure::Conflict) => {
@@ -92,7 +92,7 @@ impl Rpm {
     }
 
     fn replay_transaction(&self, journal: &Journal, lock: &FileLock) -> Result<()> {
-        let with = |wanted| self.select_changes(journal, |progress| progress == wanted);
+        let with = |wanted| self.select_changes_by_progress(journal, |progress| progress == wanted);
         let options = journal.options();
         // `simulate` normally rejects an installation that also removes packages. Exempt the packages that the
         // interrupted transaction was going to remove anyway. For example, a full upgrade removes obsolete packages
@@ -103,7 +103,12 @@ impl Rpm {
             _ => self.retry(|| {
                 let operation = Operation::new(verb, packages, &options);
                 let removed = if verb == Verb::Remove { &[][..] } else { &removed };
-                self.execute(operation, &self.simulate(operation, Mode::DryRun, removed)?, &[], lock)
+                self.execute(
+                    operation,
+                    &self.simulate(operation, RunMode::DryRun, removed)?,
+                    &[],
+                    lock,
+                )
             }),
         };
         let replaced = with(Progress::Replaced)?;
@@ -148,7 +153,11 @@ impl Rpm {
         retry_while_locked(|| self.database.run_rpm_checked(&arguments)).map(drop)
     }
 
-    fn select_changes(&self, journal: &Journal, is_wanted: impl Fn(Progress) -> bool) -> Result<Vec<Change>> {
+    fn select_changes_by_progress(
+        &self,
+        journal: &Journal,
+        is_wanted: impl Fn(Progress) -> bool,
+    ) -> Result<Vec<Change>> {
         let mut selected = Vec::new();
         for change in &journal.changes {
             let mut installed = self.database.versions(&change.name_and_arch())?;

@@ -42,7 +42,7 @@ impl Repository {
 
     /// Returns the paths and URLs of the signing keys. Omits any that contain variables, because only the package
     /// manager can expand variables.
-    fn keys(&self) -> impl Iterator<Item = &str> {
+    fn key_locations(&self) -> impl Iterator<Item = &str> {
         let urls = self
             .settings
             .get("gpgkey")
@@ -96,7 +96,7 @@ impl Rpm {
         let repository = self.enabled_repository(source)?;
         for file in repository
             .iter()
-            .flat_map(Repository::keys)
+            .flat_map(Repository::key_locations)
             .filter(|key| key.starts_with('/'))
         {
             if !self.has_imported_keys(file)? {
@@ -123,7 +123,7 @@ impl Rpm {
                 false => Err(self.command_error(tool, &[], &output)),
             }
         };
-        let result = repository.keys().try_for_each(|key| self.import_keys(key));
+        let result = repository.key_locations().try_for_each(|key| self.import_keys(key));
         let result = result.and_then(|()| retry_while_locked(refresh));
         if result.is_err() {
             self.remove_keys_except(&keys)?;

@@ -1,6 +1,6 @@
 //! Runs a package manager, retries after temporary failures, and explains permanent failures.
 
-use super::tool::{Mode, NEWER_TDNF_OPTIONS, Operation, Tool, Verb};
+use super::tool::{NEWER_TDNF_OPTIONS, Operation, RunMode, Tool, Verb};
 use super::{Result, Rpm, failure, output, version};
 use crate::model::{Ended, Output, PackageFailure, PackageRequest, SystemError};
 use crate::system::local::convert::command;
@@ -28,7 +28,7 @@ const MAX_OUTPUT_BYTES: usize = 64 * 1024 * 1024;
 const MAX_SHOWN_VERSIONS: usize = 5;
 
 /// Environment variables that stop dnf 5 from truncating package names in its table.
-const WIDE_OUTPUT: [(&str, &str); 2] = [("FORCE_COLUMNS", "512"), ("DNF5_FORCE_COLUMNS", "512")];
+const WIDE_OUTPUT_VARIABLES: [(&str, &str); 2] = [("FORCE_COLUMNS", "512"), ("DNF5_FORCE_COLUMNS", "512")];
 
 impl Rpm {
     /// Runs a command of the package manager. If `lock` is given, the command inherits the lock and keeps running even
@@ -43,7 +43,7 @@ impl Rpm {
                 QUERY_TIMEOUT
             },
         );
-        call.environment.extend(WIDE_OUTPUT);
+        call.environment.extend(WIDE_OUTPUT_VARIABLES);
         call.environment
             .extend(proxies.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         call.kept = MAX_OUTPUT_BYTES;
@@ -73,7 +73,7 @@ impl Rpm {
     }
 
     /// Returns the package manager's command line for `operation`. `mode` selects a dry run or a real run.
-    pub(super) fn change_command(&self, operation: Operation<'_>, mode: Mode) -> Result<Vec<String>> {
+    pub(super) fn operation_command(&self, operation: Operation<'_>, mode: RunMode) -> Result<Vec<String>> {
         let (tool, mut packages) = (self.tool()?, operation.packages.to_vec());
         if tool == Tool::Zypper && operation.verb == Verb::Install {
             packages
@@ -81,7 +81,7 @@ impl Rpm {
                 .filter(|package| !operation.options.files.contains_key(&package.name))
                 .try_for_each(|package| self.resolve_for_zypper(package))?;
         }
-        Ok(tool.change_command(
+        Ok(tool.operation_command(
             Operation {
                 packages: &packages,
                 ..operation
@@ -94,7 +94,7 @@ impl Rpm {
     /// the file, and a version without an epoch gets its epoch. The other package managers need neither rewrite.
     fn resolve_for_zypper(&self, package: &mut PackageRequest) -> Result<()> {
         let search = || -> Result<String> {
-            let output = self.run(Tool::Zypper.list_command(&package.name), None)?;
+            let output = self.run(Tool::Zypper.list_versions_command(&package.name), None)?;
             Ok(String::from_utf8_lossy(&output.stdout).into_owned())
         };
         if package.name.starts_with('/') {
@@ -149,7 +149,7 @@ impl Rpm {
         if PackageFailure::from_error(&error) == Some(PackageFailure::NotFound)
             && let ([package], SystemError::Tool { stderr, .. }) = (operation.packages, &mut error)
             && package.version.is_some()
-            && let Ok(listing) = self.run(tool.list_command(&package.name), None)
+            && let Ok(listing) = self.run(tool.list_versions_command(&package.name), None)
         {
             let mut versions = output::parse_versions(tool, &String::from_utf8_lossy(&listing.stdout), &package.name);
             if versions.len() > MAX_SHOWN_VERSIONS {

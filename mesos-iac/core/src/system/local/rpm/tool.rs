@@ -61,7 +61,7 @@ impl<'a> Operation<'a> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mode {
+pub(super) enum RunMode {
     DryRun,
     /// A dry run that may remove packages to resolve conflicts.
     DryRunWithRemovals,
@@ -147,7 +147,7 @@ impl Tool {
             .collect()
     }
 
-    pub(super) fn change_command(self, operation: Operation<'_>, mode: Mode) -> Vec<String> {
+    pub(super) fn operation_command(self, operation: Operation<'_>, mode: RunMode) -> Vec<String> {
         let arguments = match self {
             Self::Zypper => zypper_arguments(operation.verb, mode),
             _ => self.yum_style_arguments(operation.verb, mode),
@@ -172,19 +172,19 @@ impl Tool {
         words
     }
 
-    fn yum_style_arguments(self, verb: Verb, mode: Mode) -> String {
+    fn yum_style_arguments(self, verb: Verb, mode: RunMode) -> String {
         let answer = match (mode, self) {
-            (Mode::Real, Self::Tdnf) => "--assumeyes",
-            (Mode::Real, _) => "--assumeyes --setopt=assumeno=False",
+            (RunMode::Real, Self::Tdnf) => "--assumeyes",
+            (RunMode::Real, _) => "--assumeyes --setopt=assumeno=False",
             _ => "--assumeno",
         };
         let options = match (self, verb, mode) {
             (Self::Tdnf, Verb::Remove, _) => "--disablerepo=* --noautoremove",
             (Self::Yum, Verb::Remove, _) => "--disablerepo=*",
             (Self::Yum, ..) | (_, Verb::Remove, _) => "",
-            (_, _, Mode::DryRunWithRemovals) => "--allowerasing",
+            (_, _, RunMode::DryRunWithRemovals) => "--allowerasing",
             // Do not let the cached metadata expire, so that the transaction uses the same metadata as its dry run.
-            (Self::Dnf4 | Self::Dnf5, _, Mode::Real) => "--setopt=*.metadata_expire=-1",
+            (Self::Dnf4 | Self::Dnf5, _, RunMode::Real) => "--setopt=*.metadata_expire=-1",
             _ => "",
         };
         format!("{answer} {} {options}", verb.subcommand())
@@ -208,7 +208,7 @@ impl Tool {
     }
 
     /// Returns the command that lists all versions of a package.
-    pub(super) fn list_command(self, name: &str) -> Vec<String> {
+    pub(super) fn list_versions_command(self, name: &str) -> Vec<String> {
         self.command(&match self {
             Self::Zypper if name.starts_with('/') => format!("--no-refresh search --file-list --match-exact {name}"),
             Self::Zypper => format!("--no-refresh search --details --match-exact --type package {name}"),
@@ -248,14 +248,18 @@ impl Tool {
     }
 }
 
-fn zypper_arguments(verb: Verb, mode: Mode) -> String {
+fn zypper_arguments(verb: Verb, mode: RunMode) -> String {
     let (global, options) = match mode {
-        Mode::DryRun => ("", "--dry-run"),
-        Mode::DryRunWithRemovals => ("", "--dry-run --force-resolution"),
-        Mode::Real => ("--no-refresh", ""),
+        RunMode::DryRun => ("", "--dry-run"),
+        RunMode::DryRunWithRemovals => ("", "--dry-run --force-resolution"),
+        RunMode::Real => ("--no-refresh", ""),
     };
     // With `--download in-advance`, zypper downloads all packages even in a dry run. `as-needed` avoids that.
-    let download = if mode == Mode::Real { "in-advance" } else { "as-needed" };
+    let download = if mode == RunMode::Real {
+        "in-advance"
+    } else {
+        "as-needed"
+    };
     let install =
         format!("{global} install {options} --download {download} --no-recommends --oldpackage --allow-downgrade");
     match verb {

@@ -3,7 +3,7 @@
 use super::change::Change;
 use super::journal::{self, Journal};
 use super::runner::was_killed;
-use super::tool::{Mode, Operation, TDNF_REQUIRE_SIGNATURES, Tool, Verb};
+use super::tool::{Operation, RunMode, TDNF_REQUIRE_SIGNATURES, Tool, Verb};
 use super::{Result, Rpm, failure, output, version};
 use crate::file_lock::FileLock;
 use crate::model::{PackageFailure, SystemError};
@@ -16,7 +16,7 @@ use std::os::fd::AsFd as _;
 /// Command prefix that keeps package scripts from starting, stopping or restarting services. `SYSTEMD_OFFLINE` makes
 /// `systemctl` ignore such requests, but units are still enabled according to systemd's presets. SUSE's scripts also
 /// need `DISABLE_RESTART_ON_UPDATE`.
-const OFFLINE_PREFIX: [&str; 3] = ["env", "SYSTEMD_OFFLINE=1", "DISABLE_RESTART_ON_UPDATE=yes"];
+const SYSTEMD_OFFLINE_PREFIX: [&str; 3] = ["env", "SYSTEMD_OFFLINE=1", "DISABLE_RESTART_ON_UPDATE=yes"];
 
 /// Oldest systemd version in any supported distribution that honors `SYSTEMD_OFFLINE`.
 const MIN_SYSTEMD_FOR_OFFLINE: &str = "239";
@@ -41,7 +41,7 @@ const RECORD_SUCCESS_PREFIX: [&str; 4] = ["sh", "-c", r#""$@" && echo succeeded 
 impl Rpm {
     /// Runs an operation after checking it with a dry run and recording it in the journal.
     pub(super) fn run_transaction(&self, operation: Operation<'_>, lock: &FileLock) -> Result<()> {
-        self.run_transaction_with(operation, lock, || self.simulate(operation, Mode::DryRun, &[]))
+        self.run_transaction_with(operation, lock, || self.simulate(operation, RunMode::DryRun, &[]))
     }
 
     /// Like [`Self::run_transaction`], but uses the closure `dry_run` to predict the changes.
@@ -76,7 +76,7 @@ impl Rpm {
         let tool = self.tool()?;
         let prefixes = [prefix, self.no_service_start_prefix(operation.verb)?].concat();
         let mut words: Vec<String> = prefixes.into_iter().map(str::to_owned).collect();
-        words.extend(self.change_command(operation, Mode::Real)?);
+        words.extend(self.operation_command(operation, RunMode::Real)?);
         if tool == Tool::Tdnf && operation.verb != Verb::Remove && self.all_require_signatures(changes)? {
             words.push(TDNF_REQUIRE_SIGNATURES.to_owned());
         }
@@ -111,7 +111,7 @@ impl Rpm {
             {
                 &HIDE_SYSTEMD_PREFIX
             }
-            _ => &OFFLINE_PREFIX,
+            _ => &SYSTEMD_OFFLINE_PREFIX,
         })
     }
 
@@ -120,14 +120,14 @@ impl Rpm {
         for (file, before) in &journal.configuration {
             let has_old_content = |file: &str| self.digest(file).as_ref() == Some(before);
             if has_old_content(&format!("{file}.rpmsave")) && !has_old_content(file) {
-                self.restore(file, "rpmsave")?;
+                self.restore_configuration_file(file, "rpmsave")?;
             }
         }
         // A package may install a configuration file over an existing file that no package owned. rpm then renames the
         // existing file to `.rpmorig`, not to `.rpmsave`. Restore those files too.
         for file in self.database.files("--configfiles", &journal.package_names())? {
             if !journal.configuration.contains_key(&file) && Journal::is_older_than(&format!("{file}.rpmorig")) {
-                self.restore(&file, "rpmorig")?;
+                self.restore_configuration_file(&file, "rpmorig")?;
             }
         }
         Journal::remove(&self.files)
@@ -135,7 +135,7 @@ impl Rpm {
 
     /// Restores a configuration file that rpm renamed to `FILE.SUFFIX`. If rpm installed the package's version as
     /// `FILE`, that version is first renamed to `FILE.rpmnew`.
-    fn restore(&self, file: &str, suffix: &str) -> Result<()> {
+    fn restore_configuration_file(&self, file: &str, suffix: &str) -> Result<()> {
         let file = path(file)?;
         let entry = self
             .files

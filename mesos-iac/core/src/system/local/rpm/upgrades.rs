@@ -1,7 +1,7 @@
 //! Finds newer versions of installed packages, upgrades the whole host, and removes unused packages.
 
 use super::change::Change;
-use super::tool::{Mode, Operation, Tool, Verb};
+use super::tool::{Operation, RunMode, Tool, Verb};
 use super::{Result, Rpm, purge_unsupported_error};
 use crate::file_lock::FileLock;
 use crate::model::{PackageChange, PackageMaintenance, PackageOptions, PackageRequest, SystemError};
@@ -11,7 +11,7 @@ impl Rpm {
     pub(super) fn find_upgrade_version(&self, name: &str) -> Result<Option<String>> {
         let packages = [unversioned_request(name.to_owned())];
         let operation = Operation::new(Verb::Upgrade, &packages, PackageOptions::DEFAULTS);
-        let changes = self.retry(|| self.dry_run(operation, Mode::DryRun))?.into_iter();
+        let changes = self.retry(|| self.dry_run(operation, RunMode::DryRun))?.into_iter();
         Ok(changes
             .filter(|change| change.is_named(name))
             .find_map(|change| change.to))
@@ -30,7 +30,7 @@ impl Rpm {
             // `changes` is not empty, so a transaction was interrupted. It may have left two versions of a package in
             // the database, which makes the dry run fail with a conflict. Finishing that transaction removes the
             // duplicate, so fail only if it cannot be finished.
-            Err(_) => self.check_recovery()?,
+            Err(_) => self.check_recovery_is_possible()?,
         }
         Ok(changes.iter().map(Change::to_planned_change).collect())
     }
@@ -77,7 +77,7 @@ impl Rpm {
                 });
             }
         };
-        self.dry_run(Operation::new(verb, &except, PackageOptions::DEFAULTS), Mode::DryRun)
+        self.dry_run(Operation::new(verb, &except, PackageOptions::DEFAULTS), RunMode::DryRun)
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) fn compare(left: &str, right: &str) -> Ordering {
 }
 
 /// Removes a leading `0:`, because only some tools print an epoch of 0.
-pub(super) fn normalize(version: &str) -> String {
+pub(super) fn strip_zero_epoch(version: &str) -> String {
     version.strip_prefix("0:").unwrap_or(version).to_owned()
 }
 

@@ -19,21 +19,21 @@ pub struct ChangeText {
 pub fn change_text(diff: &Diff) -> ChangeText {
     let mut lines = Vec::new();
     for change in &diff.changes {
-        push_change(change, &mut lines);
+        append_change_lines(change, &mut lines);
     }
     ChangeText { lines }
 }
 
-fn push_change(change: &Change, lines: &mut Vec<String>) {
+fn append_change_lines(change: &Change, lines: &mut Vec<String>) {
     let property = visible(&change.property);
     match (&change.from, &change.to) {
-        (Shown::Text(from), Shown::Text(to)) => push_unified_diff(&property, from, to, lines),
-        (Shown::Absent, Shown::Text(to)) => push_unified_diff(&property, "", to, lines),
-        (Shown::Text(from), Shown::Absent) => push_unified_diff(&property, from, "", lines),
+        (Shown::Text(from), Shown::Text(to)) => append_unified_diff(&property, from, to, lines),
+        (Shown::Absent, Shown::Text(to)) => append_unified_diff(&property, "", to, lines),
+        (Shown::Text(from), Shown::Absent) => append_unified_diff(&property, from, "", lines),
         // Single-line text may be stored as `Shown::Value`, so also show a text diff if one side is `Text` and the
         // other is `Value`.
         (Shown::Text(from), Shown::Value(to)) | (Shown::Value(from), Shown::Text(to)) => {
-            push_unified_diff(&property, from, to, lines);
+            append_unified_diff(&property, from, to, lines);
         }
         (Shown::Secret, Shown::Secret) => lines.push(format!("{property}: (secret, changed)")),
         (from, to) => lines.push(format!(
@@ -44,7 +44,7 @@ fn push_change(change: &Change, lines: &mut Vec<String>) {
     }
 }
 
-fn push_unified_diff(property: &str, from: &str, to: &str, lines: &mut Vec<String>) {
+fn append_unified_diff(property: &str, from: &str, to: &str, lines: &mut Vec<String>) {
     lines.push(format!("{property}:"));
     if from.is_empty() && to.is_empty() {
         lines.push("  (empty)".to_owned());

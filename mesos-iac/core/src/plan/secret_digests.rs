@@ -1,6 +1,6 @@
 //! Computes digests of secrets, so that a plan can detect a changed secret without containing its value.
 
-use super::call_kind::call_kind;
+use super::call_kind::call_kind_catching_panics;
 use super::types::{Plan, Planned, PlannedResource};
 use crate::model::{Catalog, Diff, Entry, ReadSystem, Result, Shown, hex};
 use crate::words::{ResourceId, SecretText, ValueRef};
@@ -20,7 +20,7 @@ impl Plan {
         for resource in self.resources.iter_mut().filter(|resource| contains_secret(resource)) {
             let sealed = entries
                 .get(&resource.id)
-                .and_then(|entry| call_kind("check", || secret_digest(entry, system, key)).ok());
+                .and_then(|entry| call_kind_catching_panics("check", || secret_digest(entry, system, key)).ok());
             resource.seal = sealed.flatten();
         }
     }

@@ -37,7 +37,7 @@ pub(crate) fn is_package_maintenance(id: &ResourceId) -> bool {
 }
 
 /// Returns the reason why pruning keeps `orphan` when the declared resource `successor` still needs it.
-pub(crate) fn reason_to_hand_over(orphan: &ResourceId, successor: &ResourceId) -> String {
+pub(crate) fn reason_to_keep_needed_orphan(orphan: &ResourceId, successor: &ResourceId) -> String {
     match successor.kind.as_str() {
         AuthorizedKeys::KIND if orphan.kind != successor.kind => {
             format!("check it for other SSH keys, which stay valid; {successor} needs it now")

@@ -17,7 +17,7 @@ pub(super) struct Line {
 
 /// A line with all hosts that reported it.
 #[derive(Debug)]
-pub(super) struct FoldedLine {
+pub(super) struct MergedLine {
     pub(super) line: Line,
     pub(super) hosts: Vec<HostName>,
     /// Longest time that the reported work took on any of the hosts.
@@ -26,17 +26,17 @@ pub(super) struct FoldedLine {
 
 /// Collects the lines of all hosts, so that each distinct line is printed once.
 #[derive(Debug, Default)]
-pub(super) struct LineFolder {
-    lines: Vec<FoldedLine>,
+pub(super) struct LineMerger {
+    lines: Vec<MergedLine>,
     indexes: HashMap<Line, usize>,
     started: Option<Instant>,
 }
 
-impl LineFolder {
+impl LineMerger {
     pub(super) fn add(&mut self, host: &HostName, line: Line, milliseconds: u64) {
         self.started.get_or_insert_with(Instant::now);
         let index = *self.indexes.entry(line.clone()).or_insert_with(|| {
-            self.lines.push(FoldedLine {
+            self.lines.push(MergedLine {
                 line,
                 hosts: Vec::new(),
                 milliseconds,
@@ -54,7 +54,7 @@ impl LineFolder {
     }
 
     /// Removes and returns all lines in the order in which they were first reported.
-    pub(super) fn take(&mut self) -> Vec<FoldedLine> {
+    pub(super) fn take(&mut self) -> Vec<MergedLine> {
         std::mem::take(self).lines
     }
 }

@@ -21,6 +21,6 @@ impl<'c> Run<'c, '_> {
     /// Returns whether this run is responsible for the pending refresh. A run that `--only` limits to part of the
     /// catalog may not be.
     pub(super) fn is_refresh_selected(&self, entry: &Entry, pending: &OwedRefresh) -> bool {
-        self.part.refreshes(&entry.id, pending.because.keys())
+        self.part.will_refresh(&entry.id, pending.because.keys())
     }
 }

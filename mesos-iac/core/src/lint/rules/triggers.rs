@@ -16,7 +16,7 @@ lint_rule!(check_triggers => [&CONSTANT_TRIGGER]);
 
 /// Describes a resource that counts as changed in every run or in none, as a phrase for the lint message. Returns
 /// `None` for a resource that changes only sometimes, depending on the host's state.
-fn describe_constant_result(entry: &Entry) -> Option<&'static str> {
+fn describe_if_always_or_never_changed(entry: &Entry) -> Option<&'static str> {
     let resource: &dyn Any = &*entry.resource;
     let has_guard = || {
         resource
@@ -33,7 +33,9 @@ fn describe_constant_result(entry: &Entry) -> Option<&'static str> {
 fn check_triggers(cx: &LintCx<'_>) {
     for host in cx.hosts() {
         let resources = || host.catalog().resources();
-        for (cause, result) in resources().filter_map(|entry| Some((&entry.id, describe_constant_result(entry)?))) {
+        for (cause, result) in
+            resources().filter_map(|entry| Some((&entry.id, describe_if_always_or_never_changed(entry)?)))
+        {
             for target in resources().filter(|target| target.refresh_on.iter().any(|watched| watched.on == *cause)) {
                 let message = format!("{} watches {cause}, which {result}", target.id);
                 let finding = CONSTANT_TRIGGER.finding(message).on(host.name()).of(&target.id);

@@ -19,11 +19,11 @@ use crate::converge::{Event, TurnOutcome, WaitReason};
 use crate::coordinator::{Participant, Roster, RunSettings};
 use crate::fleet::{
     Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, SandboxRun, SecretError, Stop,
-    resolve_secrets, run_coordinated,
+    resolve_secrets, run_hosts_with_coordinator,
 };
 use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Plan, SavedPlan, lasting_text};
-use crate::report::{Declared, JsonReporter, Overview, Reporter, RunReporter, Tally, View, record_batch};
+use crate::report::{Declared, JsonReporter, Overview, Reporter, RunReporter, Tally, View, record_planned_turn};
 use crate::transport::SshThreadError;
 use crate::words::{HostName, SecretSource, SecretText, escape_each_line, fold_names};
 use base64::Engine as _;
@@ -51,7 +51,7 @@ pub(super) struct RunRequest<'f> {
 
 impl RunRequest<'_> {
     /// Returns the values of `--only` from the command line or from the saved plan.
-    pub(super) fn only_values(&self) -> &[String] {
+    pub(super) fn only_option_values(&self) -> &[String] {
         match &self.plan {
             PlanFileUsage::Obey(saved) if self.only.is_empty() => &saved.only,
             _ => self.only,
@@ -66,16 +66,16 @@ pub(super) fn execute(
     mut request: RunRequest<'_>,
 ) -> Result<Verdict, CliError> {
     let limit = target.selection.limit.as_deref();
-    let mut hosts = selection::select(session, limit)?;
+    let mut hosts = selection::select_compiled_hosts(session, limit)?;
     let reordered;
     if let PlanFileUsage::Obey(saved) = &request.plan {
-        reordered = plan_file::check_definition(saved, session)?;
+        reordered = plan_file::check_unchanged_and_restore_order(saved, session)?;
         for host in &mut hosts {
             *host = reordered.iter().find(|old| old.name() == host.name()).unwrap_or(host);
         }
-        plan_file::retain_planned(saved, &mut hosts, limit)?;
+        plan_file::retain_planned_hosts(saved, &mut hosts, limit)?;
     }
-    request.settings.only = only::select_for_run(session, &mut hosts, &request)?;
+    request.settings.only = only::select_resources_for_run(session, &mut hosts, &request)?;
     let run = HostRun {
         session,
         target,
@@ -95,7 +95,7 @@ pub(super) fn execute(
 pub(super) fn stop_on_interrupt(mode: Mode) -> Stop {
     let stop = Stop::new();
     if !mode.only_looks() && stop_on_signals(&stop).is_err() {
-        Environment::print_error(
+        Environment::print_to_stderr(
             "warning: cannot handle Ctrl-C: it ends this program at once, and each host stops after its current \
              resource\n",
         );
@@ -138,17 +138,17 @@ impl HostRun<'_> {
             {
                 plan_file::add_host_plan(&mut saved_plan, self.session, host, plan);
                 if let Some(note) = self.irreversible_changes_note(host, plan) {
-                    output.handle(&note);
+                    output.count_and_print(&note);
                 }
             }
-            record_batch(&mut saved_plan.batches, &event);
-            output.handle(&declared.complete(event));
+            record_planned_turn(&mut saved_plan.batches, &event);
+            output.count_and_print(&declared.complete(event));
         })?;
 
         let (mut verdict, written) = output.finish();
         if let PlanFileUsage::Write(file) = self.request.plan {
             plan_file::save(&saved_plan, file)?;
-            Environment::print_error(&escape_each_line(&format!("plan saved to {}\n", file.display())));
+            Environment::print_to_stderr(&escape_each_line(&format!("plan saved to {}\n", file.display())));
         }
         if stop.is_requested() {
             verdict.add(Grade::Stopped);
@@ -164,7 +164,7 @@ impl HostRun<'_> {
     }
 
     /// Runs the request without any output and returns all events.
-    pub(super) fn collect_events(&self) -> Result<Vec<FleetEvent>, CliError> {
+    pub(super) fn run_and_collect_events(&self) -> Result<Vec<FleetEvent>, CliError> {
         let mut events = Vec::new();
         let hosts = self.collect_hosts_and_secrets()?;
         self.run_on_hosts(
@@ -191,7 +191,7 @@ impl HostRun<'_> {
             .iter()
             .filter(|host| host.extras.is_supporting || host.extras.turns.is_some());
         let catalogs: Vec<_> = extended.map(Participant::catalog_with_update_resources).collect();
-        let secrets = add_secrets(
+        let secrets = load_additional_secrets(
             self.secrets.clone(),
             &catalogs.iter().map(AsRef::as_ref).collect::<Vec<_>>(),
         )?;
@@ -241,7 +241,7 @@ impl HostRun<'_> {
         let stop = &stop.clone().with_supporting_hosts(supporting.clone());
         let mut filter = SupportingHostFilter::default();
         let on_event = &mut |event: FleetEvent| match supporting.contains(event.host()) {
-            true => filter.apply(event).into_iter().for_each(&mut *on_event),
+            true => filter.filter_event(event).into_iter().for_each(&mut *on_event),
             false => on_event(event),
         };
         let Some(directory) = &self.target.sandbox else {
@@ -281,13 +281,13 @@ impl HostRun<'_> {
         };
         let mut tasks = Vec::new();
         for host in participants {
-            tasks.push(self.ssh_task(host, &hosts.secrets)?);
+            tasks.push(self.build_ssh_task(host, &hosts.secrets)?);
         }
-        raise_open_file_limit(participants.iter().filter(|host| host.has_extras()).count());
+        raise_open_file_limit(participants.iter().filter(|host| host.has_coordination_data()).count());
         let coordinator = hosts.roster.build_coordinator(options.parallel);
         let (events, received) = channel();
         std::thread::scope(|scope| {
-            let run = scope.spawn(move || run_coordinated(tasks, coordinator, &options, access, &events));
+            let run = scope.spawn(move || run_hosts_with_coordinator(tasks, coordinator, &options, access, &events));
             received.iter().for_each(on_event);
             run.join()
                 .unwrap_or_else(|_| Err(SshThreadError::Panicked("without a message".into())))
@@ -295,7 +295,7 @@ impl HostRun<'_> {
         Ok(())
     }
 
-    fn ssh_task(&self, participant: &Participant<'_>, secrets: &Secrets) -> Result<HostTask, CliError> {
+    fn build_ssh_task(&self, participant: &Participant<'_>, secrets: &Secrets) -> Result<HostTask, CliError> {
         let (host, _) = selection::find_host(self.session, participant.name().as_str())?;
         let requests = self.encode_agent_requests(participant, secrets, self.request.mode)?;
         let confirmation = match &self.request.options.confirm {
@@ -337,7 +337,7 @@ impl HostRun<'_> {
             }),
             Request::Secrets(secrets.collect()),
         ];
-        let extras = match mode == Mode::Confirm || !host.has_extras() {
+        let extras = match mode == Mode::Confirm || !host.has_coordination_data() {
             true => Ok(Vec::new()),
             false => encode_message(&ExchangeRequest::Open(Box::new(host.extras.clone()))),
         };
@@ -389,7 +389,7 @@ impl HostRun<'_> {
             }
         };
         let error = CliError::from(error).with_hint(hint);
-        Environment::print_error(&error.render(self.session.terminal.environment.stderr_style()));
+        Environment::print_to_stderr(&error.render(self.session.terminal.environment.stderr_style()));
     }
 }
 
@@ -418,7 +418,7 @@ struct SupportingHostFilter {
 }
 
 impl SupportingHostFilter {
-    fn apply(&mut self, event: FleetEvent) -> Option<FleetEvent> {
+    fn filter_event(&mut self, event: FleetEvent) -> Option<FleetEvent> {
         match event {
             FleetEvent::HostStarted { host } => Some(FleetEvent::Host {
                 host,
@@ -474,7 +474,7 @@ impl RunOutput {
         }
     }
 
-    pub(super) fn handle(&mut self, event: &FleetEvent) {
+    pub(super) fn count_and_print(&mut self, event: &FleetEvent) {
         self.tally.count(event);
         if let FleetEvent::Host {
             host,
@@ -514,12 +514,12 @@ impl RunOutput {
 fn create_reporter(session: &Session<'_>, names: &[HostName], request: &RunRequest<'_>) -> Box<dyn Reporter> {
     let out = std::io::LineWriter::new(std::io::stdout());
     let command = (request.command == "apply").then(|| continuation_command(&Environment::arguments()));
-    let overview = Overview::new(request.only_values().to_vec(), command);
+    let overview = Overview::new(request.only_option_values().to_vec(), command);
     match session.terminal.format {
         Format::Json => Box::new(JsonReporter::new(out, request.command).with_overview(overview)),
         Format::Human => {
             let progress = Environment::shows_progress();
-            let paint = session.terminal.paint();
+            let paint = session.terminal.stdout_style();
             let reporter = RunReporter::new(out, paint, names, session.terminal.verbose, request.command, progress);
             Box::new(reporter.showing(request.view).with_overview(overview))
         }
@@ -549,12 +549,12 @@ fn verdict_from_tally(tally: &Tally) -> Verdict {
 /// A secret is missing, or its value is invalid where it is used.
 pub(super) fn load_secrets(hosts: &[&CompiledHost], mode: Mode) -> Result<Secrets, CliError> {
     let hosts = hosts.iter().filter(|_| mode.needs_secrets());
-    add_secrets(Secrets::new(), &hosts.map(|host| &host.catalog).collect::<Vec<_>>())
+    load_additional_secrets(Secrets::new(), &hosts.map(|host| &host.catalog).collect::<Vec<_>>())
 }
 
 /// Reads the secrets that the catalogs use, skipping those already in `secrets`. Returns `secrets` with the new values
 /// added.
-fn add_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, CliError> {
+fn load_additional_secrets(mut secrets: Secrets, catalogs: &[&Catalog]) -> Result<Secrets, CliError> {
     let mut sources = BTreeSet::new();
     for catalog in catalogs {
         sources.extend(catalog.secrets()?);
@@ -588,7 +588,7 @@ fn check_secret_values(catalogs: &[&Catalog], secrets: &Secrets) -> Result<(), C
     }
     let errors = invalid
         .into_iter()
-        .map(|(error, users)| add_secret_users(error.into(), users));
+        .map(|(error, users)| add_secret_users_to_error(error.into(), users));
     errors.reduce(CliError::combine_with).map_or(Ok(()), Err)
 }
 
@@ -602,10 +602,10 @@ fn missing_secret_error(error: SecretError, catalogs: &[&Catalog]) -> CliError {
             users.entry(id.to_string()).or_default().push(&catalog.host);
         }
     }
-    add_secret_users(error.into(), users)
+    add_secret_users_to_error(error.into(), users)
 }
 
-fn add_secret_users(error: CliError, users: SecretUsers<'_>) -> CliError {
+fn add_secret_users_to_error(error: CliError, users: SecretUsers<'_>) -> CliError {
     let lines: Vec<String> = users
         .into_iter()
         .map(|(id, hosts)| format!("needed by {id} on {}", fold_names(hosts)))

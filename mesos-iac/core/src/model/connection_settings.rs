@@ -1,7 +1,7 @@
 //! Validates the SSH connection settings of a host: addresses, logins, ports and host keys.
 
 use super::Fingerprint;
-use crate::words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, HostName, check_command_line_word};
+use crate::words::{FORBIDDEN_IN_ADDRESSES, FORBIDDEN_IN_LOGINS, HostName, check_ssh_parameter};
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 /// The error for an invalid connection setting: a message and a hint.
@@ -15,7 +15,7 @@ pub(crate) struct InvalidConnectionSetting {
 pub(crate) fn check_address(text: &str) -> Result<(), InvalidConnectionSetting> {
     let is_valid = if text.contains(':') {
         let address = text.split('%').next().unwrap_or_default();
-        address.parse::<Ipv6Addr>().is_ok() && check_command_line_word(text, FORBIDDEN_IN_ADDRESSES).is_ok()
+        address.parse::<Ipv6Addr>().is_ok() && check_ssh_parameter(text, FORBIDDEN_IN_ADDRESSES).is_ok()
     } else if text.chars().all(|c| c.is_ascii_digit() || c == '.') {
         text.parse::<Ipv4Addr>().is_ok()
     } else {
@@ -32,7 +32,7 @@ pub(crate) fn check_address(text: &str) -> Result<(), InvalidConnectionSetting> 
 
 /// Rejects text that is not a login name.
 pub(crate) fn check_login(text: &str) -> Result<(), InvalidConnectionSetting> {
-    check_command_line_word(text, FORBIDDEN_IN_LOGINS).map_err(|reason| InvalidConnectionSetting {
+    check_ssh_parameter(text, FORBIDDEN_IN_LOGINS).map_err(|reason| InvalidConnectionSetting {
         message: format!("invalid login {text:?}: {reason}"),
         hint: "use the plain name of a user on the host",
     })

@@ -1,6 +1,6 @@
 //! Detects resources that manage the same file under different paths, because of a symbolic link on the host.
 
-use super::call_kind::call_kind;
+use super::call_kind::call_kind_catching_panics;
 use crate::model::{Catalog, Effect, Entry, ReadSystem};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, HashMap};
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, HashMap};
 /// Two different paths can lead to the same file. For example, Debian's `/etc/zookeeper/conf` is a symbolic link, so a
 /// file can be declared both below the link and below its target. If two resources manage the same file in this way,
 /// neither is applied, because there is no way to know which one is correct.
-pub(crate) struct Locations<'c> {
+pub(crate) struct RealPaths<'c> {
     catalog: &'c Catalog,
     paths: BTreeMap<AbsPath, Vec<&'c ResourceId>>,
     /// Exclusive directories, each with the entry that declares it. A run deletes all unmanaged files in such a
@@ -18,7 +18,7 @@ pub(crate) struct Locations<'c> {
     exclusive: Vec<(&'c Entry, AbsPath)>,
 }
 
-impl<'c> Locations<'c> {
+impl<'c> RealPaths<'c> {
     /// Creates an instance for `catalog` with no real paths recorded yet.
     pub(crate) fn new(catalog: &'c Catalog) -> Self {
         let directories = |entry: &'c Entry| {
@@ -39,7 +39,7 @@ impl<'c> Locations<'c> {
     pub(crate) fn resolve_all(catalog: &'c Catalog, system: &dyn ReadSystem) -> Self {
         let mut all = Self::new(catalog);
         for entry in &catalog.entries {
-            if let Some(path) = resolve_location(entry, system) {
+            if let Some(path) = resolve_real_path(entry, system) {
                 all.add(&entry.id, path);
             }
         }
@@ -65,7 +65,7 @@ impl<'c> Locations<'c> {
 
     /// Returns the resources whose real paths conflict, with an error message for each.
     pub(crate) fn find_conflicts(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
-        let mut shared = self.exclusive_conflicts(system);
+        let mut shared = self.exclusive_directory_conflicts(system);
         for (path, ids) in &self.paths {
             for id in ids {
                 if let Some(message) = conflict_message(id, path, ids) {
@@ -80,7 +80,7 @@ impl<'c> Locations<'c> {
     pub(crate) fn conflicts_at(&self, paths: &[AbsPath], system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut shared = match paths.is_empty() {
             true => HashMap::new(),
-            false => self.exclusive_conflicts(system),
+            false => self.exclusive_directory_conflicts(system),
         };
         for path in paths {
             let ids = self.paths.get(path).map(Vec::as_slice).unwrap_or_default();
@@ -95,7 +95,7 @@ impl<'c> Locations<'c> {
 
     /// Returns a conflict for each managed file that is declared outside an exclusive directory, but lies inside it
     /// because of a symbolic link. A run would take that file for an unmanaged one and delete it.
-    fn exclusive_conflicts(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
+    fn exclusive_directory_conflicts(&self, system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut hidden = HashMap::new();
         for (entry, directory) in &self.exclusive {
             hidden.extend(find_files_linked_into_directory(
@@ -123,8 +123,8 @@ fn conflict_message(id: &ResourceId, path: &AbsPath, ids: &[&ResourceId]) -> Opt
 
 /// Returns the real path of a resource, or `None` if the resource has no path. Also returns `None` if the path cannot
 /// be resolved, and leaves that error for the resource's check to report.
-pub(crate) fn resolve_location(entry: &Entry, system: &dyn ReadSystem) -> Option<AbsPath> {
-    call_kind("check", || entry.resource.behavior().location(system))
+pub(crate) fn resolve_real_path(entry: &Entry, system: &dyn ReadSystem) -> Option<AbsPath> {
+    call_kind_catching_panics("check", || entry.resource.behavior().location(system))
         .ok()
         .flatten()
 }

@@ -1,7 +1,7 @@
 //! Tests the dependencies that compilation adds automatically. Covers each rule in `compile/edges.md` and its
 //! exceptions. Also tests how a dependency is reported if it is dropped to avoid a cycle.
 
-use crate::compile::{compile, edges, order};
+use crate::compile::{compile, direct_dependencies_of, resource_order};
 use crate::support::{assert_snapshot, repository};
 use mesos_iac::prelude::*;
 use mesos_iac::report::{dot, mermaid};
@@ -283,7 +283,7 @@ fn automatic_edges_match_documented_table() {
     } in basic_cases().into_iter().chain(cases_for_other_resource_kinds())
     {
         let compiled = compile(declare);
-        let found = edges(&compiled, dependent);
+        let found = direct_dependencies_of(&compiled, dependent);
         let because = found
             .iter()
             .find(|(on, _)| on == dependency)
@@ -294,7 +294,11 @@ fn automatic_edges_match_documented_table() {
             documented,
             "{what} after {after}: {dependent} has {found:?}"
         );
-        assert_eq!(order(&compiled), [dependency, dependent], "{what} after {after}");
+        assert_eq!(
+            resource_order(&compiled),
+            [dependency, dependent],
+            "{what} after {after}"
+        );
         tested += 1;
     }
     assert!(rows.is_empty(), "rows without a test case: {rows:?}");
@@ -313,7 +317,10 @@ fn file_is_ordered_after_command_that_creates_it() {
                 .creates("/etc/ssl/x.pem"),
         );
     });
-    assert_eq!(order(&compiled), ["command[certificate]", "file[/etc/ssl/x.pem]"]);
+    assert_eq!(
+        resource_order(&compiled),
+        ["command[certificate]", "file[/etc/ssl/x.pem]"]
+    );
 }
 
 #[test]
@@ -326,7 +333,7 @@ fn unless_guard_adds_no_dependency() {
         );
         cx.add(file("/etc/ssl/x.key").mode(0o600));
     });
-    assert_eq!(order(&compiled), ["command[key]", "file[/etc/ssl/x.key]"]);
+    assert_eq!(resource_order(&compiled), ["command[key]", "file[/etc/ssl/x.key]"]);
 }
 
 #[test]

@@ -47,12 +47,16 @@ impl CatalogPart {
     }
 
     /// Returns whether the run may change or refresh any of a role's `resources`.
-    pub(crate) fn affects(&self, resources: &BTreeSet<ResourceId>) -> bool {
+    pub(crate) fn may_affect_any(&self, resources: &BTreeSet<ResourceId>) -> bool {
         self.is_whole_catalog() || resources.iter().any(|id| self.may_refresh(id))
     }
 
     /// Returns whether the run refreshes `target`. `causes` lists the resources that triggered the refresh.
-    pub(crate) fn refreshes<'i>(&self, target: &ResourceId, causes: impl IntoIterator<Item = &'i ResourceId>) -> bool {
+    pub(crate) fn will_refresh<'i>(
+        &self,
+        target: &ResourceId,
+        causes: impl IntoIterator<Item = &'i ResourceId>,
+    ) -> bool {
         self.contains(target) || (self.may_refresh(target) && causes.into_iter().any(|id| self.may_refresh(id)))
     }
 

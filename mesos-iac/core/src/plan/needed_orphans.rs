@@ -15,7 +15,7 @@ use std::any::Any;
 /// - writes or edits the orphan's path, or a path in the orphan's tree;
 /// - is a directory tree that contains the orphan's path;
 /// - manages the whole content of a file that the orphan edited.
-pub(crate) fn find_successor<'c>(
+pub(crate) fn find_resource_needing_orphan<'c>(
     orphan: &Orphan,
     catalog: &'c Catalog,
     system: &dyn ReadSystem,
@@ -30,12 +30,12 @@ pub(crate) fn find_successor<'c>(
                 let effects = entry.resource.behavior().effects();
                 let is_used =
                     entry.as_kind::<Container>().is_some() && !effects.removes && effects.reads.contains(effect);
-                is_used || effects.provides.contains(effect) || declares_key(entry, &*inverse, system)
+                is_used || effects.provides.contains(effect) || declares_removed_ssh_keys(entry, &*inverse, system)
             }
             Effect::Path(path) => {
                 takes_over_path(entry, path, system)
                     || is_tree && writes_within(entry, path, system)
-                    || tree_contains(entry, path, system)
+                    || managed_tree_contains(entry, path, system)
             }
             Effect::FilePart(path, _) => manages_content(entry, path, system),
             _ => false,
@@ -56,7 +56,7 @@ fn takes_over_path(entry: &Entry, orphaned: &AbsPath, system: &dyn ReadSystem) -
     };
     // If `entry` manages a user's SSH keys, it edits a key file that `effects` does not list, because the file's path
     // depends on the user's home directory. So look up that file separately.
-    let has_keys_there = key_file(&*entry.resource, system).is_some_and(|file| {
+    let has_keys_there = authorized_keys_file(&*entry.resource, system).is_some_and(|file| {
         resolves_to(&file, orphaned, system) || file.is_within(orphaned) && is_link(orphaned, system)
     });
     !effects.removes && (has_keys_there || effects.writes.iter().any(is_same))
@@ -68,26 +68,26 @@ fn is_link(path: &AbsPath, system: &dyn ReadSystem) -> bool {
 
 /// Returns whether `entry` manages the file from which `removal` would delete SSH keys, and declares content that
 /// includes those keys. The keys must then stay: if the file has `.only_if_missing()`, no run would restore them.
-fn declares_key(entry: &Entry, removal: &dyn Resource, system: &dyn ReadSystem) -> bool {
+fn declares_removed_ssh_keys(entry: &Entry, removal: &dyn Resource, system: &dyn ReadSystem) -> bool {
     let any: &dyn Any = removal;
     let (Some(keys), Some(file)) = (any.downcast_ref::<AuthorizedKeys>(), entry.as_kind::<File>()) else {
         return false;
     };
-    key_file(removal, system).is_some_and(|path| resolves_to(&path, file.path(), system))
+    authorized_keys_file(removal, system).is_some_and(|path| resolves_to(&path, file.path(), system))
         && file.text().is_some_and(|text| keys.are_all_keys_in(&text))
 }
 
 /// Returns the file in which a resource manages SSH keys, or `None` for a resource of another kind.
-fn key_file(resource: &dyn Resource, system: &dyn ReadSystem) -> Option<AbsPath> {
+fn authorized_keys_file(resource: &dyn Resource, system: &dyn ReadSystem) -> Option<AbsPath> {
     let any: &dyn Any = resource;
     any.downcast_ref::<AuthorizedKeys>()?.unresolved_path(system).ok()?
 }
 
 /// Returns whether one of the two resources manages SSH keys, and the other writes the key file or a directory above
 /// it.
-pub(crate) fn share_key_file(one: &dyn Resource, other: &dyn Resource, system: &dyn ReadSystem) -> bool {
+pub(crate) fn share_authorized_keys_file(one: &dyn Resource, other: &dyn Resource, system: &dyn ReadSystem) -> bool {
     [(one, other), (other, one)].into_iter().any(|(keys, writer)| {
-        key_file(keys, system).is_some_and(|file| {
+        authorized_keys_file(keys, system).is_some_and(|file| {
             let contains_file = |effect: &Effect| match effect {
                 Effect::Path(path) | Effect::FilePart(path, _) => is_within(&file, path, system),
                 _ => false,
@@ -109,9 +109,9 @@ fn manages_content(entry: &Entry, file: &AbsPath, system: &dyn ReadSystem) -> bo
     let is_in_tree = || {
         system
             .resolve(file)
-            .is_ok_and(|real| tree_contains(entry, &real, system))
+            .is_ok_and(|real| managed_tree_contains(entry, &real, system))
     };
-    (effects.writes.iter().any(is_file) || is_in_tree()) && Edit::is_excluded_by(&*entry.resource)
+    (effects.writes.iter().any(is_file) || is_in_tree()) && Edit::is_ruled_out_by(&*entry.resource)
 }
 
 /// Returns whether two paths name the same directory entry, such as `/lib/a` and `/usr/lib/a` if `/lib` is a link.
@@ -142,11 +142,12 @@ fn writes_within(entry: &Entry, top: &AbsPath, system: &dyn ReadSystem) -> bool 
         Effect::Path(path) | Effect::FilePart(path, _) => is_within(path, top, system),
         _ => false,
     };
-    let has_keys_there = key_file(&*entry.resource, system).is_some_and(|file| is_within(&file, top, system));
+    let has_keys_there =
+        authorized_keys_file(&*entry.resource, system).is_some_and(|file| is_within(&file, top, system));
     !effects.removes && (has_keys_there || effects.writes.iter().any(is_in_tree))
 }
 
-fn tree_contains(entry: &Entry, path: &AbsPath, system: &dyn ReadSystem) -> bool {
+fn managed_tree_contains(entry: &Entry, path: &AbsPath, system: &dyn ReadSystem) -> bool {
     let (copy, directory) = (entry.as_kind::<CopiedPath>(), entry.as_kind::<SynchronizedDirectory>());
     if copy.is_none() && directory.is_none() {
         return false;

@@ -2,7 +2,7 @@
 
 use super::environment::Environment;
 use super::error::CliError;
-use super::session::{Session, Terminal};
+use super::session::{OutputSettings, Session};
 use crate::compile::{Compiled, CompiledHost, compile_valid_hosts};
 use crate::lint::{self, Findings};
 use crate::model::{Cluster, Finding, Host, Level};
@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 pub(super) fn compile_session<'e>(
     cluster: Cluster,
     selected: &BTreeSet<HostName>,
-    terminal: Terminal<'e>,
+    terminal: OutputSettings<'e>,
     needs_lints: bool,
 ) -> Result<Session<'e>, CliError> {
     let (compiled, problems) = compile_valid_hosts(&cluster)?;
@@ -56,7 +56,7 @@ pub(super) fn compile_session<'e>(
             .retain(|finding| finding.lint.level == Level::Error || finding.problem.host.is_some());
     }
     if !faulty.is_empty() {
-        Environment::print_error(&format!(
+        Environment::print_to_stderr(&format!(
             "warning: the definition has errors outside of this run ({}); run `check` for details\n",
             fold_names(&faulty)
         ));

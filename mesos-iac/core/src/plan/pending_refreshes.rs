@@ -1,11 +1,11 @@
 //! Decides which pending refreshes from earlier runs are still needed.
 
-use super::call_kind::call_kind;
+use super::call_kind::call_kind_catching_panics;
 use crate::model::{Catalog, Entry, Ledger, LedgerRecord, OwedRefresh, ReadSystem, RefreshCause, Timing};
 use crate::words::{ResourceId, join_list};
 use std::collections::HashMap;
 
-/// The updates to the pending refreshes that [`evaluate_refreshes`] finds necessary.
+/// The updates to the pending refreshes that [`reevaluate_pending_refreshes`] finds necessary.
 #[derive(Default)]
 pub(crate) struct RefreshEvaluation {
     /// Journal records that cancel unneeded refreshes, or restore refreshes whose records were damaged.
@@ -19,7 +19,7 @@ pub(crate) struct RefreshEvaluation {
 /// Finds the pending refreshes that are no longer needed, because the host was rebooted or the triggering change was
 /// undone. A refresh whose record is damaged always stays pending, with the strongest action that the definition
 /// declares for its target.
-pub(crate) fn evaluate_refreshes(
+pub(crate) fn reevaluate_pending_refreshes(
     catalog: &Catalog,
     system: &dyn ReadSystem,
     ledger: &Ledger,
@@ -50,7 +50,7 @@ pub(crate) fn evaluate_refreshes(
         }
         for (cause, before) in &owed.because {
             let image = |entry: &&Entry| {
-                call_kind("check", || entry.resource.behavior().image(system))
+                call_kind_catching_panics("check", || entry.resource.behavior().image(system))
                     .ok()
                     .flatten()
             };

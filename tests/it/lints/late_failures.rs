@@ -1,7 +1,7 @@
 //! Tests the lints for mistakes that surface only after `apply`: in a start script, on the Mesos master, or at the next
 //! deployment.
 
-use super::{ByHand, Case, by_hand, lab, one_host_cluster, with_files};
+use super::{ByHand, Case, by_hand, cluster_with_files, cluster_with_hosts, one_host_cluster};
 use crate::compile::{Recipe, RecipeRole};
 use mesos_iac::lint;
 use mesos_iac::prelude::*;
@@ -48,31 +48,32 @@ fn marathon() -> ByHand {
 }
 
 /// Returns a cluster in which Marathon needs port 9000, and ufw on Marathon's host opens only `ports`.
-fn behind_ufw(ports: &'static str) -> ClusterBuilder {
-    behind_firewall(move |cx| {
+fn cluster_behind_ufw(ports: &'static str) -> ClusterBuilder {
+    cluster_behind_firewall(move |cx| {
         cx.add(ufw().enabled());
         cx.add(ufw_rule().allow().port(ports));
     })
 }
 
-/// Like [`behind_ufw`], but the firewall is firewalld. The host opens the SSH port and also declares `resource`.
-fn behind_firewalld(resource: impl mesos_iac::Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
-    behind_firewall(move |cx| {
+/// Like [`cluster_behind_ufw`], but the firewall is firewalld. The host opens the SSH port and also declares
+/// `resource`.
+fn cluster_behind_firewalld(resource: impl mesos_iac::Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
+    cluster_behind_firewall(move |cx| {
         cx.add(service("firewalld").running());
         cx.add(firewalld_rule().service("ssh"));
         cx.add(resource.clone());
     })
 }
 
-fn behind_firewall(firewall: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> ClusterBuilder {
+fn cluster_behind_firewall(firewall: impl Fn(&mut Cx<'_>) + Send + Sync + 'static) -> ClusterBuilder {
     let recipe = Recipe::new(firewall);
     let role = marathon().file("/etc/default/marathon", "LIBPROCESS_PORT=9000\n");
-    lab([("b", by_hand())]).hosts(host("a").role(role).role(RecipeRole { recipe }))
+    cluster_with_hosts([("b", by_hand())]).hosts(host("a").role(role).role(RecipeRole { recipe }))
 }
 
 /// Returns a cluster of two hosts. The first host runs Marathon and has a file with this path and content.
 fn cluster_with_marathon_and_file(path: &'static str, content: &str) -> ClusterBuilder {
-    lab([("a", marathon().file(path, content)), ("b", by_hand())])
+    cluster_with_hosts([("a", marathon().file(path, content)), ("b", by_hand())])
 }
 
 const IPTABLES_RULES: &str = "*filter\n:INPUT DROP [0:0]\n-A INPUT -i lo -j ACCEPT\n-A INPUT -p tcp --dport 8080 -j ACCEPT\n\
@@ -86,48 +87,48 @@ pub(super) fn firewall_cases() -> Vec<Case> {
     };
     vec![
         blocks(
-            || behind_firewalld(firewalld_rule().port("9000/udp")),
-            || behind_firewalld(firewalld_rule().port("8000-9000/tcp")),
+            || cluster_behind_firewalld(firewalld_rule().port("9000/udp")),
+            || cluster_behind_firewalld(firewalld_rule().port("8000-9000/tcp")),
         ),
         blocks(
-            || behind_firewalld(firewalld_rule().service("https")),
-            || behind_firewalld(firewalld_rule().source("10.0.0.0/8").zone("trusted")),
+            || cluster_behind_firewalld(firewalld_rule().service("https")),
+            || cluster_behind_firewalld(firewalld_rule().source("10.0.0.0/8").zone("trusted")),
         ),
         blocks(
-            || behind_firewalld(firewalld_zone("public").target("DROP")),
-            || behind_firewalld(firewalld_zone("public").target("ACCEPT")),
+            || cluster_behind_firewalld(firewalld_zone("public").target("DROP")),
+            || cluster_behind_firewalld(firewalld_zone("public").target("ACCEPT")),
         ),
         blocks(
-            || behind_firewalld(firewalld_default_zone("public")),
-            || behind_firewalld(firewalld_default_zone("trusted")),
+            || cluster_behind_firewalld(firewalld_default_zone("public")),
+            || cluster_behind_firewalld(firewalld_default_zone("trusted")),
         ),
         blocks(
-            || behind_firewalld(file("/etc/motd").content("")),
-            || behind_firewalld(file("/etc/firewalld/zones/public.xml").content("<zone/>")),
+            || cluster_behind_firewalld(file("/etc/motd").content("")),
+            || cluster_behind_firewalld(file("/etc/firewalld/zones/public.xml").content("<zone/>")),
         ),
         blocks(
-            || behind_firewalld(command(["true"]).refresh_only()),
-            || behind_firewalld(command(["firewall-cmd", "--add-port=9000/tcp"]).refresh_only()),
+            || cluster_behind_firewalld(command(["true"]).refresh_only()),
+            || cluster_behind_firewalld(command(["firewall-cmd", "--add-port=9000/tcp"]).refresh_only()),
         ),
         blocks(
-            || behind_ufw("9001/tcp"),
-            || behind_firewall(|cx| _ = cx.add(nftables_table("host").rules("chain input { policy drop; }"))),
+            || cluster_behind_ufw("9001/tcp"),
+            || cluster_behind_firewall(|cx| _ = cx.add(nftables_table("host").rules("chain input { policy drop; }"))),
         ),
         Case {
             lint: &lints::FIREWALL_OFF,
-            bad: || with_firewalld_replaced_by(nftables_table("host").absent()),
-            good: || with_firewalld_replaced_by(nftables_table("host").rules("chain input {}")),
+            bad: || cluster_with_firewalld_replaced_by(nftables_table("host").absent()),
+            good: || cluster_with_firewalld_replaced_by(nftables_table("host").rules("chain input {}")),
         },
         Case {
             lint: &lints::FIREWALL_OFF,
-            bad: || with_firewalld_replaced_by(ufw().disabled()),
-            good: || with_firewalld_replaced_by(ufw().enabled().default_incoming("allow")),
+            bad: || cluster_with_firewalld_replaced_by(ufw().disabled()),
+            good: || cluster_with_firewalld_replaced_by(ufw().enabled().default_incoming("allow")),
         },
     ]
 }
 
-fn with_firewalld_replaced_by(resource: impl mesos_iac::Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
-    behind_firewall(move |cx| {
+fn cluster_with_firewalld_replaced_by(resource: impl mesos_iac::Add + Clone + Send + Sync + 'static) -> ClusterBuilder {
+    cluster_behind_firewall(move |cx| {
         cx.add(service("firewalld").stopped());
         cx.add(resource.clone());
     })
@@ -137,13 +138,13 @@ pub(super) fn cases() -> Vec<Case> {
     vec![
         Case {
             lint: &lint::BYTE_ORDER_MARK,
-            bad: || with_files([("/opt/run", "\u{feff}#!/bin/sh\n")]),
-            good: || with_files([("/opt/run", "#!/bin/sh\n")]),
+            bad: || cluster_with_files([("/opt/run", "\u{feff}#!/bin/sh\n")]),
+            good: || cluster_with_files([("/opt/run", "#!/bin/sh\n")]),
         },
         Case {
             lint: &lints::UNQUOTED_VARIABLE,
-            bad: || with_files([("/etc/default/mesos-slave", "MESOS_ATTRIBUTES=rack:1;zone:a\n")]),
-            good: || with_files([("/etc/default/mesos-slave", "MESOS_ATTRIBUTES='rack:1;zone:a'\n")]),
+            bad: || cluster_with_files([("/etc/default/mesos-slave", "MESOS_ATTRIBUTES=rack:1;zone:a\n")]),
+            good: || cluster_with_files([("/etc/default/mesos-slave", "MESOS_ATTRIBUTES='rack:1;zone:a'\n")]),
         },
         Case {
             lint: &lints::JAVA_VERSION,
@@ -170,13 +171,13 @@ pub(super) fn cases() -> Vec<Case> {
                 let rules = IPTABLES_RULES.replace("COMMIT", "-A INPUT -p tcp --dport 9000 -j ACCEPT\nCOMMIT");
                 let role = marathon().file("/etc/iptables/rules.v4", rules);
                 let role = role.file("/etc/default/marathon", "LIBPROCESS_PORT=9000\n");
-                lab([("a", role), ("b", by_hand())])
+                cluster_with_hosts([("a", role), ("b", by_hand())])
             },
         },
         Case {
             lint: &lints::FIREWALL_BLOCKS,
-            bad: || behind_ufw("22/tcp"),
-            good: || behind_ufw("22,8000-9000/tcp"),
+            bad: || cluster_behind_ufw("22/tcp"),
+            good: || cluster_behind_ufw("22,8000-9000/tcp"),
         },
         Case {
             lint: &lints::NO_PORT_FOR_UPDATE,
