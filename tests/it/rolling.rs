@@ -836,7 +836,7 @@ fn check_rejects_invalid_settings() {
             with(|cx| {
                 ["a", "b"]
                     .into_iter()
-                    .for_each(|text| declare_drain(cx, "/etc/front", text))
+                    .for_each(|text| declare_drain(cx, "/etc/front", text));
             }),
             "different settings",
         ),

@@ -262,7 +262,7 @@ fn failed_restart_skips_indirect_dependents() {
 }
 
 #[test]
-fn saved_plan_allows_an_unplanned_wait() {
+fn saved_plan_stays_valid_if_a_wait_is_needed() {
     let steps = catalog(cluster(|cx| {
         let wait = cx.add(wait_for().command(["is-up"]));
         cx.add(file("/etc/app").content("1").after(wait));

@@ -138,7 +138,7 @@ impl Sshd {
         !sshd_child_pids(self.server.id()).is_empty()
     }
 
-    /// Kills the server and all its connections, like a crash of the host.
+    /// Kills the server and all its connections.
     pub(crate) fn crash(&mut self) {
         // Kill the listener and its per-connection child processes, but leave the remote commands running.
         let listener = self.server.id();

@@ -58,8 +58,8 @@ impl Converge for DaemonCheck {
             PassCondition::MasterInQuorum { quorum, peers } => {
                 let metrics = daemon.fetch_metrics()?;
                 // `ensemble_size` counts the masters that take part in the replicated log. Require only a quorum, so
-                // that one stopped master does not make the others look unhealthy. Skip a metric that is missing, as it
-                // is in old Mesos releases and on masters without a replicated log.
+                // that one stopped master does not make the others look unhealthy. Skip missing metrics, because old
+                // Mesos releases and masters without a replicated log do not report them.
                 for (name, minimum) in [("registrar/log/recovered", 1), ("registrar/log/ensemble_size", *quorum)] {
                     if let Some(value) = metrics.get(name).filter(|value| *value < minimum.into()) {
                         diff.push(name, value.to_string(), format!("at least {minimum}"));
@@ -71,10 +71,10 @@ impl Converge for DaemonCheck {
                 }
             }
             PassCondition::LeadingMaster => {
-                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::MASTER_ELECTED, &mut diff)
+                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::MASTER_ELECTED, &mut diff);
             }
             PassCondition::RegisteredAgent => {
-                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::AGENT_REGISTERED, &mut diff)
+                add_diff_unless_metric_is_positive(&daemon.fetch_metrics()?, Metrics::AGENT_REGISTERED, &mut diff);
             }
             PassCondition::Ping => daemon.require_success("/ping", &daemon.get("/ping")?)?,
             PassCondition::LeadingFramework { path, address } => {

@@ -356,7 +356,7 @@ impl MesosDrain {
         }
         if let Some((machine, start)) = journal.window {
             edit_schedule(&leader, system, |windows| {
-                remove_machine_from_window(windows, &machine, start)
+                remove_machine_from_window(windows, &machine, start);
             })?;
         }
         Ok(system.remove(&AbsPath::new(JOURNAL_PATH)?)?)

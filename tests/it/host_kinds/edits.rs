@@ -672,8 +672,8 @@ fn broken_marker_error_shows_line_numbers() {
 #[test]
 fn dangling_link_is_reported_in_the_plan() {
     let mut machine = Machine::new("");
-    // This test expects an error, but on a simulated host the plan for a missing file is only "unknown". As a side
-    // effect, `with_real_http` makes the fake host count as a real one.
+    // Call `with_real_http` only because it makes the fake host count as a real one. On a simulated host, the plan
+    // would report a missing file as unknown, but this test expects an error.
     machine.system = machine.system.with_real_http();
     machine.system.write_symlink(&path("/etc/link"), "/etc/gone").unwrap();
     let planned = machine.plan_as_lines(catalog![line("/etc/link").content("a")]);

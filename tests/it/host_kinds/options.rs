@@ -75,7 +75,7 @@ fn postgres_password_is_not_an_argument() {
     for encryption in ["md5", "scram-sha-256"] {
         let system = host_with_secret("hunter2").with_output(PSQL_COMMAND, format!("encryption\t{encryption}\n"));
         let mut commands = apply(&system, |cx| {
-            _ = cx.add(postgres_user("shop").password(&password_secret()))
+            _ = cx.add(postgres_user("shop").password(&password_secret()));
         });
         commands.dedup();
         assert_eq!(commands, [PSQL_COMMAND.join(" ")]);
@@ -91,7 +91,7 @@ fn mysql_password_is_not_an_argument() {
         let rows = format!("login\tshop@localhost\nuser\tshop\tlocalhost\t{plugin}\t\t0\n");
         let system = host_with_secret("hunter2").with_output(MARIADB_COMMAND.split(' '), rows);
         let mut commands = apply(&system, |cx| {
-            _ = cx.add(mysql_user("shop").password(&password_secret()))
+            _ = cx.add(mysql_user("shop").password(&password_secret()));
         });
         commands.dedup();
         assert_eq!(commands, [MARIADB_COMMAND]);

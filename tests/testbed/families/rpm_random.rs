@@ -85,7 +85,7 @@ fn plan_matches_apply(host: &Host<'_>) {
 }
 
 /// Resources of three consecutive runs, which install, upgrade and remove the package `victim`.
-const RESOURCES_PER_STEP: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data=absent"];
+const PACKAGES_OF_EACH_RUN: [&str; 3] = ["victim=1.0", "victim=2.0", "victim=absent victim-data=absent"];
 
 /// Script that prints every part of the host's state that installing, upgrading or removing the package `victim` can
 /// change.
@@ -98,11 +98,11 @@ const KILL_ALL: &str = "kill -9 $(processes)";
 const KILL_TOOL: &str = "kill -9 $(processes | sed 1d)";
 const KILL_AGENT: &str = "kill -9 $(processes | sed 1q)";
 
-/// Applies each of [`RESOURCES_PER_STEP`] without interruption, and returns the state of the host after each step.
+/// Applies each of [`PACKAGES_OF_EACH_RUN`] without interruption, and returns the state of the host after each step.
 fn record_expected_states(host: &Host<'_>) -> [String; 3] {
     host.reset_packages_to("");
     host.sh("rm -rf /var/lib/victim /etc/victim*; echo edited >/etc/victim.conf");
-    RESOURCES_PER_STEP.map(|resources| {
+    PACKAGES_OF_EACH_RUN.map(|resources| {
         host.program_with_resources(resources).run(&["apply"], 0);
         let state = host.sh(PRINT_STATE);
         assert!(state.contains("/etc/victim.conf:edited"), "{state}");
@@ -128,7 +128,7 @@ fn next_run_finishes_killed_transaction(host: &Host<'_>) {
         host.sh("touch /run/victim-pause");
         assert!(apply_and_kill(
             host,
-            RESOURCES_PER_STEP[step],
+            PACKAGES_OF_EACH_RUN[step],
             "until pgrep -fx \"sleep 999\"; do sleep 0.1; done",
             KILL_ALL
         ));
@@ -136,9 +136,12 @@ fn next_run_finishes_killed_transaction(host: &Host<'_>) {
         assert_eq!(host.installed_versions("victim"), versions);
         let repository = host.sh("find /etc -name testbed.repo");
         host.sh(&format!("sed -i s/enabled=1/enabled=0/ {repository}"));
-        host.assert_rejected(RESOURCES_PER_STEP[step], &["cannot finish the interrupted transaction"]);
+        host.assert_rejected(
+            PACKAGES_OF_EACH_RUN[step],
+            &["cannot finish the interrupted transaction"],
+        );
         host.sh(&format!("sed -i s/enabled=0/enabled=1/ {repository}"));
-        assert_eq!(host.converge(RESOURCES_PER_STEP[step]).summary_number("changed"), 1);
+        assert_eq!(host.converge(PACKAGES_OF_EACH_RUN[step]).summary_number("changed"), 1);
         assert_eq!(host.sh(PRINT_STATE), expected[step]);
     }
 }
@@ -147,17 +150,18 @@ fn next_run_recovers_from_random_kills(host: &Host<'_>) {
     let expected = record_expected_states(host);
     let mut hits = 0;
     for round in 0..4 * KILL_COUNT {
-        let step = round % RESOURCES_PER_STEP.len();
+        let step = round % PACKAGES_OF_EACH_RUN.len();
         let delay = random_below((host.name, round), [250, 350, 100][step]);
         let kill = [KILL_ALL, KILL_ALL, KILL_TOOL, KILL_AGENT][round % 4];
         let wait = format!("until test -e /run/victim-busy; do sleep 0.02; done; sleep 0.{delay:03}");
-        hits += usize::from(apply_and_kill(host, RESOURCES_PER_STEP[step], &wait, kill));
-        host.program_with_resources(RESOURCES_PER_STEP[step]).run(&["apply"], 0);
+        hits += usize::from(apply_and_kill(host, PACKAGES_OF_EACH_RUN[step], &wait, kill));
+        host.program_with_resources(PACKAGES_OF_EACH_RUN[step])
+            .run(&["apply"], 0);
         assert_eq!(
             host.sh(PRINT_STATE),
             expected[step],
             "{}: `{kill}` after {delay} ms",
-            RESOURCES_PER_STEP[step]
+            PACKAGES_OF_EACH_RUN[step]
         );
         if hits == rounds(KILL_COUNT) {
             println!(

@@ -46,7 +46,8 @@ fn seeded_key_is_valid_only_for_first_login() {
             "fleet run --inputs in.toml",
         );
         // `launch` generates a host key and puts it into the machine's cloud-init data (the seed). The first login must
-        // accept only that key. Trust the machine's current key, and check that `launch` still rejects it.
+        // accept only that key. cloud-init has not run yet, so the machine still has its old key. Check that `launch`
+        // rejects the old key even after `fleet trust`.
         project.sh("fleet trust first --yes --inputs in.toml").expect(0);
         project.run_and_expect(&launch.replace("30s", "0s"), 5, "the machine has not read its seed");
         project.run_and_expect(&format!("{run} -- true"), 1, "has not completed the first login");

@@ -106,7 +106,7 @@ impl<'c> Run<'c, '_> {
         let Err(error) = self.apply_and_refresh(rule, state) else {
             return true;
         };
-        // A supporting host is one that the user did not select, and reports hide the results of its resources. Emit
+        // The run report hides the resource results of a supporting host (a host that the user did not select). Emit
         // the error as a note, so that the user still sees it.
         if self.exchange.extras().is_supporting {
             self.emit(Event::Noted(format!(

@@ -398,8 +398,8 @@ impl TurnScheduler {
             return is_in_place;
         }
         let (is_open, is_healthy) = (state.status(member).is_open, state.is_healthy(member));
-        // `is_open` means that the member began an update and has not recorded its success. The member may still be
-        // working, because a later run with `--no-rolling` may have completed the update. So treat it as broken only if
+        // `is_open` means that the member began an update and has not recorded its success. The member may be healthy
+        // anyway, because a later run with `--no-rolling` may have completed the update. So treat it as broken only if
         // it is also unhealthy or stopped.
         let is_broken = is_open && matches!(state.status(member).health, Health::Unhealthy | Health::Stopped);
         let has_turn = self

@@ -303,7 +303,7 @@ pub(super) fn expand_replacement(text: &[u8], captures: &Captures<'_>, newline: 
             ReplacementPiece::Byte(b'\n') if !bytes.ends_with(b"\r") => bytes.extend_from_slice(newline),
             ReplacementPiece::Byte(byte) => bytes.push(byte),
             ReplacementPiece::Group(group) => {
-                bytes.extend(captures.get(group).map_or(&[][..], |found| found.as_bytes()))
+                bytes.extend(captures.get(group).map_or(&[][..], |found| found.as_bytes()));
             }
         }
     }

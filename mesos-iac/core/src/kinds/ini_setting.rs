@@ -26,9 +26,9 @@ pub struct IniSettingBuilder {
 ///
 /// Pass `""` as the section for the part before the first header. An existing key keeps its indentation and spacing,
 /// and its duplicates in the section are removed. A new key is inserted after its commented-out default, or else after
-/// the last setting of the section. Any indented lines at that position stay above the new key. A missing section is
-/// added. Names are case-sensitive, and a value extends to the end of its line. The resource fails rather than change
-/// or remove a setting that continues over several lines, through backslashes or deeper indentation.
+/// the last setting of the section. If indented lines follow that default or setting, the key is inserted after them. A
+/// missing section is added. Names are case-sensitive, and a value extends to the end of its line. The resource fails
+/// rather than change or remove a setting that continues over several lines, through backslashes or deeper indentation.
 pub fn ini_setting(path: impl Into<String>, section: &str, key: &str) -> IniSettingBuilder {
     IniSettingBuilder {
         options: EditOptions::new(path.into()),

@@ -47,8 +47,8 @@ pub(crate) struct RoleUpdate {
     /// Resources of the role and of the roles that it includes. An included role is left out if it has its own rolling
     /// update.
     pub(crate) resources: BTreeSet<ResourceId>,
-    /// Resources that only this role declares, or all of its resources if every one is shared. If the host already
-    /// manages one of them, the role was applied before.
+    /// Resources that show whether the role was applied before. It was if the host already manages one of them. The set
+    /// holds the resources that no other role declares or, if there are none, all resources of the role.
     pub(crate) distinctive: BTreeSet<ResourceId>,
     /// The role's services that must be running, each with the name of its systemd unit.
     pub(crate) services: Vec<(ResourceId, String)>,

@@ -104,7 +104,7 @@ impl Database {
                 match cell.name.as_str() {
                     "ip" | "appliance" => record_cell_outcome(cell, Outcome::Carried, program),
                     name if ATTRIBUTE_COLUMNS.contains(&name) => {
-                        self.set_attribute_from_cell(cell, Ok(target.clone()), program)
+                        self.set_attribute_from_cell(cell, Ok(target.clone()), program);
                     }
                     _ => record_cell_outcome(
                         cell,

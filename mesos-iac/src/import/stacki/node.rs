@@ -334,8 +334,8 @@ impl<'a> NodeFile<'a> {
         );
     }
 
-    /// Returns the number of the first unconverted line that may change the resource `spec`. Such a line mentions the
-    /// file's path, or may enable or disable the service.
+    /// Returns the number of the first unconverted line that may change the resource `spec`. For a file, any line that
+    /// mentions its path counts. For a service, any line that may enable or disable it counts.
     pub(super) fn find_unconverted_line_affecting(&self, spec: &ResourceSpec) -> Option<usize> {
         let continues_path = |c: char| c.is_alphanumeric() || "._-/".contains(c);
         let mentions = |text: &str| match spec {

@@ -81,8 +81,8 @@ pub(super) fn render(
             continue;
         }
         let guard = Arc::new(RenderGuard::with_stand_in(stand_in));
-        // A template may only print its secrets, and then its output equals `expected`. Any other output means that the
-        // template inspects a secret. So does a rendering error, unless the test value is a number: even a valid
+        // A template may print a secret, but must not inspect it. Output that differs from `expected` shows that the
+        // template inspects a secret. A rendering error shows the same, unless the test value is a number: even a valid
         // template may fail on a number.
         if render_with_guard(source, &guard, context_to_template_value(context, &guard))
             .map_or(is_text, |text| text != expected)
