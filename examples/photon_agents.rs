@@ -3,10 +3,9 @@
 //! on port 80.
 //!
 //! In the Photon document, the first slave fails to start, because Mesos 0.22 cannot parse the version number of Docker
-//! 1.8. `check` rejects that combination ([`docker::DOCKER_VERSION`](mesos_iac::roles::docker::DOCKER_VERSION)). This
-//! example uses Mesos 0.23, which is also the document's fix. Two things differ from the document. The systemd unit
-//! does not delete the slave's metadata at startup, so tasks survive a restart. Host names come from the definition
-//! instead of DHCP.
+//! 1.8. `check` rejects that combination ([`docker::DOCKER_VERSION`](mesos_iac::roles::docker::DOCKER_VERSION)), so
+//! this example uses Mesos 0.23. Unlike in the document, the systemd unit does not delete the slave's metadata at
+//! startup, so tasks survive a restart. Host names come from the definition instead of DHCP.
 //!
 //! By default, the example assumes Photon's full image, which contains Docker and Mesos. With `PHOTON_IMAGE=minimal`,
 //! the hosts install both as packages.

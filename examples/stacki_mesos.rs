@@ -1,4 +1,4 @@
-//! Cluster of the Stacki use case "Mesos, Marathon, ZooKeeper". Host attributes mark one master and four slaves. The
+//! Cluster of the Stacki use case "Mesos, Marathon, ZooKeeper". Attributes distinguish one master and four slaves. The
 //! hosts run Debian by default. With `STACKI_OS=centos`, they run CentOS 7 and the same packages as in the use case.
 //!
 //! ```text

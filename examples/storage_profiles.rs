@@ -2,7 +2,7 @@
 //! Mesosphere Marathon". Each slave reports its profile to Mesos, and each app runs only on slaves with a suitable
 //! profile. HAProxy runs on all nodes.
 //!
-//! The storage document also upgrades Mesos from 0.21 to 0.22 and Marathon to 0.8, which moves the programs from
+//! The document also upgrades Mesos from 0.21 to 0.22 and Marathon to 0.8. The new packages move the programs from
 //! `/usr/local` to `/usr`. To upgrade here, change [`RELEASE`]: `apply` then upgrades the packages and restarts the
 //! services. On hosts with Upstart, as in the document, `apply` also updates the program paths in the Upstart jobs.
 //! Systemd units need no change.

@@ -74,9 +74,9 @@ impl Settings {
     /// Checks the format of `revoked_keys`. A single malformed entry makes sshd reject every key.
     fn check_revoked_keys(&self, host: &HostView<'_>) -> Result<()> {
         for (number, key) in (1..).zip(self.revoked_keys.iter().map(|key| key.trim())) {
-            // A revoked key must be one line of the form `TYPE BASE64`, where the Base64 data starts with `AAAA`.
-            // `is_bare` checks this form. `known_host` only serves to validate the encoding, because it also accepts
-            // several lines and a leading host name.
+            // `known_host` validates the key's encoding, but also accepts several lines and a leading host name.
+            // `is_bare` therefore requires one line of the form `TYPE BASE64`. The Base64 data of a key always starts
+            // with `AAAA`.
             let is_bare = !key.contains('\n') && key.split(' ').nth(1).is_some_and(|word| word.starts_with("AAAA"));
             if !is_bare || known_host("revoked").key(key.to_owned()).build(host).is_err() {
                 let hint = "copy the line from the `.pub` file";
@@ -139,8 +139,8 @@ impl Declares for SshHardening {
         settings.check_login(cx)?;
         let server = cx.add(package("openssh-server"));
         let lines = |lines: &[String]| lines.iter().flat_map(|line| [line.trim(), "\n"]).collect::<String>();
-        // Write these files before the `sshd_config` that refers to them. If that configuration names a `revoked_keys`
-        // file that does not exist, sshd rejects all keys.
+        // Write these files before `sshd_config`, which refers to them. If the `revoked_keys` file is missing, sshd
+        // rejects all keys.
         let files = [
             ("/etc/ssh/revoked_keys", lines(&settings.revoked_keys)),
             ("/etc/ssh/trusted_user_ca_keys", lines(&settings.trusted_user_ca_keys)),

@@ -84,11 +84,10 @@ fn parse_separator(input: ParseStream<'_>) -> syn::Result<()> {
 /// Creates an identifier for generated code, such as `self` or `host`. Compiler errors about the identifier point to
 /// `location`.
 ///
-/// The identifier takes its source position from `location`, but is resolved where the derive is written. With the full
-/// span of `location`, tokens passed through a `macro_rules!` would make the compiler look for `host` in that macro's
-/// caller, where it is not defined. The downside is that errors about the identifier get an extra note that mentions
-/// the derive. To avoid the note, copy the value into a local variable that has the user's span, and use that variable
-/// where an error is likely.
+/// The identifier takes only its source position from `location`, and is resolved where the derive is written.
+/// Otherwise, if the user's tokens came through a `macro_rules!`, the compiler would look for `host` in that macro's
+/// caller. The downside is that errors about the identifier get an extra note that mentions the derive. Where an error
+/// is likely, avoid the note by first binding the value to a local variable that has the user's span.
 pub(crate) fn create_ident_at(name: &str, location: Span) -> Ident {
     Ident::new(name, Span::call_site().located_at(location))
 }

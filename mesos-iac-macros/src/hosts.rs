@@ -97,8 +97,8 @@ fn generate_impl(input: &DeriveInput, variants: &[(&Ident, HostArgs)]) -> TokenS
     let patterns = variants.iter().map(|(_, args)| &args.pattern);
     let declarations = variants.iter().map(|(_, args)| {
         let pattern = &args.pattern;
-        // Give each generated call the span of the attribute argument that it comes from. When `mesos-iac` reports
-        // where a host or a setting was defined, it then points to that argument.
+        // Give each generated call the span of the attribute argument that it comes from. `mesos-iac` then reports that
+        // argument as the source location of the host or setting.
         let hosts = quote_spanned!(pattern.span()=> ::mesos_iac::hosts(#pattern));
         args.calls.iter().fold(
             hosts,

@@ -35,7 +35,7 @@ pub(crate) fn check(pattern: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Counts the numbers that the text between a pattern's brackets expands to. For example, `1,3-5` gives 4.
+/// Counts the numbers in one pair of brackets of a host pattern. For example, `1,3-5` gives 4.
 fn count_numbers(bracket: &str) -> Result<u64, String> {
     let parse = |text: &str| -> Result<u64, String> {
         let is_number = !text.is_empty() && text.len() <= 18 && text.bytes().all(|b| b.is_ascii_digit());

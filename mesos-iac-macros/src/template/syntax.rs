@@ -23,8 +23,7 @@ pub(crate) const OPTIONAL_FILTERS: [&str; 2] = ["tojson", "urlencode"];
 /// Variables that every `template!` can use in addition to the attributes. Must match `BUILT_INS` in `mesos-iac`.
 pub(crate) const BUILT_INS: [&str; 2] = ["host", "cluster"];
 
-/// Variables that minijinja defines inside loops and macros. There, a template cannot read a struct field of the same
-/// name.
+/// Variables that minijinja defines inside loops and macros, where they shadow a struct field of the same name.
 const LOCAL_VARIABLES: [&str; 2] = ["loop", "caller"];
 
 /// Returns whether `name` is a Jinja keyword or built-in variable. A template could not reliably read a struct field

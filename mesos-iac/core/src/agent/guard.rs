@@ -64,7 +64,7 @@ fn open_system(machinery: &dyn Machinery) -> Result<Box<dyn System>, String> {
     machinery.system(BTreeMap::new()).map_err(|error| error.to_string())
 }
 
-/// Reverts the run that awaits confirmation. A guard process passes the run that it watches as `own`, and then no other
+/// Reverts the run that awaits confirmation. A guard process sets `own` to the run that it watches, so that no other
 /// run is reverted. At boot, `own` is `None`.
 fn revert_run(machinery: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boot: bool) -> Result<(), String> {
     let system = open_system(machinery)?;

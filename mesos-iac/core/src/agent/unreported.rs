@@ -34,8 +34,8 @@ impl PendingReports {
 
     /// Emits the stored reports of earlier runs.
     pub(super) fn emit_earlier_reports(&mut self, emit: &mut dyn FnMut(Event)) {
-        // If the reports cannot be listed, assume that there are none. The run reports an unreadable directory later,
-        // when it opens the host's stored state.
+        // If the stored reports cannot be listed, assume that there are none. An unreadable directory causes an error
+        // later, when the run opens the host's stored state.
         for name in self.reports.names().unwrap_or_default() {
             match self.reports.read(&name) {
                 Ok(report) => emit(Event::Earlier {

@@ -198,9 +198,8 @@ fn remove_old_stripped_copies(own: &Path, stem: &str, current: &Path) {
 mod tests {
     use super::*;
 
-    /// Creates a fake agent that prints `kinds`. A shell writes the file. If this process did, a child process of a
-    /// concurrent test could inherit the open descriptor. Running a file that is still open for writing fails with
-    /// "text file busy".
+    /// Creates a fake agent that prints `kinds`. A shell writes the file. If this process wrote it, a child process of
+    /// a concurrent test could inherit the open descriptor, and running the agent would fail with "text file busy".
     fn create_agent(path: &Path, kinds: &str) {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         let script = "printf '#!/bin/sh\\ncat <<END\\n%s\\nEND\\n' \"$1\" >\"$0\" && chmod 755 \"$0\"";

@@ -16,8 +16,8 @@ use std::process::ExitCode;
 
 /// Runs `forget`: stops managing orphaned resources without removing them from the hosts.
 ///
-/// First asks all selected hosts for their orphaned resources. If one of `resources` is not orphaned on any host, the
-/// command changes nothing.
+/// First asks all selected hosts for their orphaned resources. Changes nothing unless each of `resources` is orphaned
+/// on at least one host.
 pub(in super::super) fn forget(
     session: &Session<'_>,
     target: &TargetArguments,
@@ -48,8 +48,8 @@ pub(in super::super) fn forget(
                 result: HostResult::Planned(plan),
                 ..
             } => orphans.extend(plan.orphans.into_iter().map(|orphan| orphan.id)),
-            // The host returned no plan. Record only its name, for the error message below. If the command gets past
-            // that check, `execute` contacts the host again and prints any error.
+            // The host returned no plan. Record only its name, for `not_orphaned_error`. If the command continues,
+            // `execute` contacts the host again and prints any error.
             FleetEvent::HostFinished { host, .. } => unavailable.push(host),
             _ => {}
         }

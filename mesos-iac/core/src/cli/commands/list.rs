@@ -69,8 +69,7 @@ fn host_rows(session: &Session<'_>, hosts: &[&CompiledHost]) -> Vec<Row> {
     hosts.iter().filter_map(row).collect()
 }
 
-/// Summary of a role: the hosts that have the role, and its rolling update settings. The settings are sets, because
-/// they may differ between hosts.
+/// Summary of a role: the hosts that have the role, and its rolling update settings, which may differ between hosts.
 #[derive(Default)]
 struct RoleSummary<'h> {
     hosts: Vec<&'h HostName>,

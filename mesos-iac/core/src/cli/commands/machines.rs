@@ -324,8 +324,8 @@ fn wait_for_logins(
     }
 }
 
-/// Prints `text` or `event`, depending on the output format. Ignores a broken pipe, so that the command continues.
-/// Returning that error would stop the command halfway, yet with exit code 0.
+/// Prints `text` or `event`, depending on the output format. Ignores a broken pipe, which would otherwise stop the
+/// command halfway with exit code 0.
 fn print_event(terminal: &OutputSettings<'_>, text: &str, event: Json) -> Result<(), CliError> {
     let written = match terminal.format {
         Format::Human => writeln!(std::io::stdout(), "{}", visible(text)),
