@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-/// Success. With `--detailed-exitcode`, this code also means that no changes were made or planned.
+/// Success. With `--detailed-exitcode`, this code also means that there was nothing to change.
 pub const SUCCESS: u8 = 0;
 
 /// Success, with changes: the command changed something, or its plan contains certain or possible changes. Returned

@@ -90,8 +90,8 @@ pub(super) fn execute(
     })
 }
 
-/// Returns a `Stop` handle that signals such as Ctrl-C trigger. For a read-only run, installs no signal handlers,
-/// because such a run is safe to kill.
+/// Installs signal handlers and returns the `Stop` handle that they trigger. A read-only run gets no handlers, because
+/// it is safe to kill.
 pub(super) fn stop_on_interrupt(mode: Mode) -> Stop {
     let stop = Stop::new();
     if !mode.only_looks() && stop_on_signals(&stop).is_err() {

@@ -43,8 +43,8 @@ pub(super) fn compile_session<'e>(
     };
     faulty.extend(remove_unrelated_errors(&mut findings, &cluster, &compiled, selected));
     if !problems.is_empty() {
-        // Some hosts failed to compile, so the lints ran without them. A lint error may therefore be false, and its
-        // hint harmful, such as advice to lower a quorum. Report the compile errors instead.
+        // Report the compile errors instead of any lint errors. The lints ran without the hosts that failed to compile,
+        // so they may report a false error with a harmful hint, such as lowering a quorum.
         if !findings.errors().is_empty() {
             return Err(CliError::from(problems)
                 .with_hint("correct these errors first: without these hosts, the cluster fails the lints"));

@@ -111,9 +111,8 @@ fn print_clap_message(message: &clap::Error, environment: &Environment) -> ExitC
         let printed = message.print().map_err(CliError::from);
         return report_result(printed.map(|()| ExitCode::SUCCESS), environment);
     }
-    // clap's message quotes the user's arguments, which may contain control characters. Escaping them in the colored
-    // message would also escape clap's color codes. So if an argument contains one, print an escaped message without
-    // colors.
+    // clap's message quotes the user's arguments. If they contain control characters, print an escaped message without
+    // colors. Escaping the colored message would also escape clap's color codes.
     let arguments = message.context().map(|(_, value)| value.to_string());
     if arguments.into_iter().any(|value| escape_each_line(&value) != value) {
         Environment::print_to_stderr(&escape_each_line(&message.render().to_string()));
@@ -199,9 +198,9 @@ fn run_built_in_command(
     let inputs = inputs_file::read_inputs(&cli.global.set, &cli.global.inputs)?;
     let needs_lints = cli.command.needs_lints();
     let machines = cli.global.machines.as_path();
-    // Add the addresses and host keys of the machines that `launch` created to the cluster. Skip this for the lab,
-    // whose hosts have their own addresses and keys. Also skip it for `launch` and `terminate`, which compare the
-    // unmodified definition with the existing machines.
+    // Add the addresses and host keys of launched machines to the cluster. Skip this for the lab, whose hosts have
+    // their own addresses and keys. Also skip it for `launch` and `terminate`, which compare the unmodified definition
+    // with the existing machines.
     let adds_launched = !cli.global.lab
         && !matches!(
             cli.command,
@@ -235,8 +234,7 @@ fn run_built_in_command(
     };
     match command {
         Command::Check { deny_warnings } => {
-            // Call `compile` directly instead of `compiled`, which fails on lint errors. `check` prints those errors
-            // itself.
+            // Do not call `compiled`, which fails on lint errors. `check` prints those errors itself.
             match define().and_then(|cluster| compile_and_lint(cluster, terminal, needs_lints)) {
                 Err(problems) if terminal.format == Format::Json => commands::print_compile_errors(&problems),
                 session => commands::check(&session?, deny_warnings),

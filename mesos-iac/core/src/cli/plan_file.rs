@@ -74,9 +74,8 @@ pub(super) fn kind_versions(catalog: &Catalog) -> BTreeMap<String, u32> {
 /// Checks that the definition and the resource kind versions have not changed since the plan was saved. This keeps the
 /// run from making unreviewed changes. Rebuilding the program does not by itself invalidate the plan.
 ///
-/// Returns the hosts that must be applied in the resource order of release 0.1.0, recompiled in that order. That
-/// release ordered some resources differently, and a plan that it saved must run as it was reviewed. For newer plans,
-/// the result is empty.
+/// Release 0.1.0 ordered some resources differently. If the plan is from that release, recompiles the affected hosts in
+/// the old order and returns them, so that the run follows the reviewed plan. For newer plans, the result is empty.
 pub(super) fn check_unchanged_and_restore_order(
     saved: &SavedPlan,
     session: &Session<'_>,

@@ -73,9 +73,9 @@ impl<'a> AutomaticEdgeBuilder<'a> {
         }
     }
 
-    /// Orders the resource at `index` after the resources that may create the directories of `path`. One is the
-    /// resource that manages the nearest ancestor of `path`. The others, such as packages, provide `path` or, if none
-    /// does, the nearest provided ancestor.
+    /// Orders the resource at `index` after the owner of the nearest managed directory above `path`. Also orders it
+    /// after the resources that provide `path`, such as packages. If `path` has no provider, uses the nearest ancestor
+    /// that has one.
     fn add_parent_edges(&mut self, index: usize, path: &AbsPath) {
         let owner = path
             .ancestors()
@@ -201,8 +201,8 @@ impl<'a> AutomaticEdgeBuilder<'a> {
         if reads_repositories && !owned.removes && is_repository(owned) && is_repository(read) {
             return;
         }
-        // An `AssembledFile` joins several fragment files into one file. If `owner` removes a fragment, keep `owner`
-        // first. Otherwise the assembled file would still contain that fragment.
+        // If `owner` removes a fragment of an `AssembledFile`, keep `owner` first. Otherwise the assembled file would
+        // still contain that fragment.
         let resource: &dyn Any = &*self.nodes[reader].draft.parts.resource;
         let reads_fragment = reason == Reason::Path && resource.is::<AssembledFile>();
         let is_reversed = owned.removes && !reads_repositories && !reads_fragment;

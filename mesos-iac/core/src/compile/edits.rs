@@ -37,9 +37,8 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
         }
     }
     for (path, edits) in &files {
-        // Two problems can arise only if no resource owns the edited file. A synchronized directory may overwrite the
-        // edits, whereas it leaves owned files alone. And a secret may end up readable by all users, because no owner
-        // sets the file's mode.
+        // Skip the next two checks if a resource owns the edited file. The owner sets the file's mode, and a
+        // synchronized directory does not overwrite owned files.
         let file = Effect::Path((*path).clone());
         if !nodes.iter().any(|node| node.effects.writes.contains(&file)) {
             if let Some((edit, tree)) = find_overwritten_edit(path, edits, nodes) {
@@ -93,13 +92,14 @@ fn find_exposed_secret<'n>(edits: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     })
 }
 
-/// Returns whether two resources may apply in the same run. They may unless their conditions are mutually exclusive.
+/// Returns whether two resources may apply in the same run. Returns `false` only if their conditions are mutually
+/// exclusive.
 pub(super) fn may_both_apply(one: &Node, two: &Node) -> bool {
     let guards = one.draft.guard.as_ref().zip(two.draft.guard.as_ref());
     !guards.is_some_and(|(one, two)| one.excludes(two))
 }
 
-/// Finds two edits of which one undoes the other, and returns the undone edit first. Edits with different conditions
+/// Finds an edit that another edit undoes. Returns both, with the undone edit first. Edits with different conditions
 /// are not compared, but an edit without a condition is compared with all others.
 fn find_contradiction<'n>(nodes: &[&'n Node]) -> Option<(&'n Node, &'n Node)> {
     let mut guards = Vec::<&Option<Expression>>::new();

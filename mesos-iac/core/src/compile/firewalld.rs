@@ -5,8 +5,8 @@ use super::node::Node;
 use crate::kinds::{FirewalldDefaultZone, FirewalldRule};
 use std::any::Any;
 
-/// Assigns the default zone that the definition declares to each firewalld rule without a zone. Such a rule then goes
-/// into the right zone even while firewalld still has its old default.
+/// Assigns the declared default zone to each firewalld rule without a zone. Such a rule then goes into the right zone
+/// even while firewalld still has its old default.
 ///
 /// Does nothing if the default zone is declared under a condition, because the condition may be false. Rules without a
 /// zone are then applied after the default zone resource, and go into whichever zone is the default by then.

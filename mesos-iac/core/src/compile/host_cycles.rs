@@ -62,9 +62,8 @@ fn dependency_edges(members: &[HostEntry<'_>]) -> Vec<OrderEdge> {
 /// Returns the shortest cycle in `group`. The indices in `group` must be sorted. Each member of the result depends on
 /// the next.
 fn shortest_cycle(group: &[usize], members: &[HostEntry<'_>], wires: &[OrderEdge]) -> Vec<usize> {
-    // A cycle is a path from a node back to itself, but `shortest_path` needs two different nodes. So give each
-    // possible start node `n` a copy with the index `n + copy` and the same incoming edges. A path from `n` to its copy
-    // is then a cycle.
+    // To find a cycle, search for a path from a start node `n` to a copy of `n`. The copy has the index `n + copy` and
+    // the same incoming edges as `n`.
     let copy = members.len();
     let mut dependencies = HashMap::<usize, Vec<usize>>::new();
     let is_reader = |member: usize| members[member].1.as_kind::<ValueReader>().is_some();

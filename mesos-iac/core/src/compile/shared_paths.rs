@@ -8,8 +8,8 @@ use crate::model::{Effect, Problems};
 use crate::words::HostName;
 use std::any::Any;
 
-/// Finds conflicts between an `Acl` or `KnownHost`, which changes one part of a file or directory, and a resource that
-/// manages all of it. That resource would undo the change in every run.
+/// Finds `Acl` and `KnownHost` resources that change part of a file or directory that another resource manages
+/// entirely. The other resource would undo the change in every run.
 pub(super) fn find_path_conflicts(nodes: &[Node], host: &HostName) -> Problems {
     let mut problems = Problems::new();
     for node in nodes {

@@ -1,5 +1,5 @@
-//! Confirms a host's changes at the end of each of its turns when `apply --confirm` runs a rolling update. An
-//! interrupted run therefore reverts only the batch of hosts that it was updating.
+//! Confirms a host's changes after each turn of a rolling update under `apply --confirm`. An interrupted run therefore
+//! reverts only the batch of hosts that it was updating.
 
 use super::event::Event;
 use super::executor::Run;
@@ -76,13 +76,13 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Keeps only the changes in the undo index that still wait for a refresh. For example, a new connection does not
-    /// test a changed `sshd` configuration until `sshd` has restarted. Returns the ledger to restore if these changes
-    /// are reverted.
+    /// Reduces the undo index to the untested changes, which are those that still wait for a refresh. For example, a
+    /// new connection does not test a changed `sshd` configuration until `sshd` has restarted. Returns the ledger to
+    /// restore if these changes are reverted.
     ///
-    /// Reverting such a change may also require a refresh in a role with a rolling update. All hosts of the role would
-    /// perform that refresh at once. So the returned ledger marks it as pending instead, and the next run performs it
-    /// during the host's turn.
+    /// A revert must not refresh a role with a rolling update, because all hosts of the role would perform that refresh
+    /// at once. The returned ledger marks the refresh as pending instead, and the next run performs it during the
+    /// host's turn.
     fn retain_untested_changes(&mut self, catalog: &Catalog) -> Ledger {
         let mut ledger = self.store.ledger().clone();
         let pending = &self.store.ledger().owed;

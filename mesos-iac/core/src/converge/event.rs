@@ -55,7 +55,7 @@ pub enum Event {
     OrphanFinished {
         /// The resource.
         id: ResourceId,
-        /// Origin of the resource, such as created by a run or adopted.
+        /// Origin of the resource, such as whether a run created or adopted it.
         ownership: Ownership,
         /// The result.
         outcome: OrphanOutcome,

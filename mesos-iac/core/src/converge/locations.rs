@@ -92,8 +92,8 @@ impl<'c> Run<'c, '_> {
             }
             resources.push((index, entry));
         }
-        // Two resources conflict if their paths resolve to the same file. The run looked for such conflicts when it
-        // started. Look again only if a path may now resolve differently.
+        // Look for new conflicts only if a path may now resolve differently. All other conflicts were found at the
+        // start of the run.
         let mut conflicts = match may_have_moved {
             true => locations.current.conflicts_at(&paths, system),
             false => HashMap::new(),

@@ -63,8 +63,7 @@ impl<'c> Run<'c, '_> {
         }]);
     }
 
-    /// If the change has failed, stops managing its resource under the conditions of
-    /// [`Self::stop_managing_if_untouched`].
+    /// Calls [`Self::stop_managing_if_untouched`] if the change has failed.
     pub(super) fn stop_managing_if_failed_and_untouched(&mut self, change: &Change<'c>, result: &Result<()>) {
         // `Unknowable` means that the system, such as a sandbox, cannot tell whether the change would succeed. Do not
         // count that as a failure.
@@ -92,9 +91,8 @@ impl<'c> Run<'c, '_> {
         else {
             return Ok(false);
         };
-        // The inverse is the resource that pruning applies to undo this one. If the inverse would change anything, an
-        // earlier run may have left part of this resource on the host. Keep the resource managed, so that pruning can
-        // remove that part.
+        // If the inverse (the resource that pruning applies) would change anything, an earlier run may have left part
+        // of this resource on the host. Keep the resource managed, so that pruning can remove that part.
         if let Some(inverse) = &owned.inverse {
             let inverse = inverse.resource().map_err(Error::message)?;
             if call_kind_catching_panics("check", || inverse.behavior().check(system))? != Check::NoChange {
@@ -105,9 +103,8 @@ impl<'c> Run<'c, '_> {
         if !matches!(&checked, Check::Change(diff) if *diff == change.diff) {
             return Ok(false);
         }
-        // The ledger records whether a run created this resource or adopted an existing one. If the resource is
-        // forgotten, the next run must work that out again from the host. So return `true` only if that run would reach
-        // the same answer.
+        // If the resource is forgotten, the next run must determine again whether it was created or adopted. Return
+        // `true` only if that answer would match the ledger.
         let is_provider_created = self.was_provider_created_by_run(entry);
         let creates = call_kind_catching_panics("check", || {
             entry

@@ -13,8 +13,8 @@ use std::time::Instant;
 /// Removes packages in one transaction, and then installs packages in another one. `versions` contains the exact
 /// package versions that a saved plan requires.
 ///
-/// dpkg also fails a transaction if it cannot configure an unrelated package. So the result of each package is read
-/// from the package database. If a transaction failed but every requested change was made, the second return value
+/// The result of each package is read from the package database, because dpkg also fails a transaction if it cannot
+/// configure an unrelated package. If a transaction failed but every requested change was made, the second return value
 /// holds the transaction's error.
 pub(super) fn apply_package_changes<'c>(
     system: &dyn System,
@@ -86,9 +86,8 @@ pub(super) fn apply_single_change(
 pub(super) fn applied_diff(system: &dyn System, entry: &Entry, diff: Diff) -> Diff {
     match entry.resource.behavior().work(&diff) {
         Work::Install(request) => match system.package(&request.name) {
-            // Several versions of a kernel can be installed at once, and `System::package` returns the newest. After
-            // installing an older kernel, `version` is therefore the same as before the change. It is not the version
-            // just installed, so leave the diff as it is.
+            // Keep the diff if the host still reports the version from before the change. This happens when an older
+            // kernel is installed next to a newer one, because `System::package` returns the newest version.
             Ok(Some(version))
                 if diff
                     .change("version")

@@ -25,7 +25,7 @@ impl WorkShares {
         Self(shares)
     }
 
-    /// Returns the next index for a worker. If the worker's range is empty, it first takes over the second half of the
+    /// Returns the next index for a worker. A worker whose range is empty first takes over the second half of the
     /// largest range.
     fn next(&mut self, worker: usize) -> Option<usize> {
         if self.0[worker].is_empty() {
@@ -57,9 +57,8 @@ pub(super) fn map<T: Send, R: Send>(workers: NonZeroUsize, items: Vec<T>, work: 
     let process_all = |worker| while process_next(worker).is_some() {};
     std::thread::scope(|scope| {
         let (working, finished) = channel::<()>();
-        // The calling thread is worker 0 and starts alone. It may be stuck in one slow item when `WORKER_START_DELAY`
-        // ends, so a second thread waits out the delay. If the work is not done by then, that thread starts the other
-        // workers and becomes worker 1.
+        // A separate thread starts the other workers after `WORKER_START_DELAY`. The calling thread cannot do that,
+        // because it may be busy with one slow item when the delay ends.
         scope.spawn(move || {
             if finished.recv_timeout(WORKER_START_DELAY) == Err(RecvTimeoutError::Timeout) {
                 for worker in 2..workers {

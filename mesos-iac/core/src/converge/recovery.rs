@@ -73,8 +73,8 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Reverts an earlier `--confirm` run that was never confirmed, if there is one. Such a run leaves a guard process
-    /// on the host to do this. This function is the fallback in case that process has exited early.
+    /// Reverts an earlier `--confirm` run that was never confirmed, if there is one. A guard process on the host
+    /// normally reverts such a run. This function is the fallback in case that process has exited early.
     fn revert_unconfirmed(&mut self) {
         let (Some(_), Some(log)) = (self.store.unconfirmed(), self.store.undo_log()) else {
             return;

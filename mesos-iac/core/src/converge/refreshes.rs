@@ -207,8 +207,8 @@ impl<'c> Run<'c, '_> {
         Ok(caused)
     }
 
-    /// Cancels the refreshes of `targets` that are pending because of `cause`. Refreshes are recorded before `cause` is
-    /// changed or refreshed, so call this if that did not happen after all.
+    /// Cancels the refreshes of `targets` that are pending because of `cause`. Refreshes are recorded in advance, so
+    /// call this function if `cause` was not changed or refreshed after all.
     pub(super) fn cancel_refreshes(&mut self, cause: &ResourceId, targets: &[ResourceId]) {
         let canceled = targets.iter().map(|target| LedgerRecord::Forgiven {
             target: target.clone(),
