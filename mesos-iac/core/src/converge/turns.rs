@@ -37,8 +37,8 @@ pub(super) struct Turns<'c> {
     partial_roles: BTreeSet<usize>,
     /// Roles that get no further turn in this run, each with the outcome that was reported for it.
     abandoned: BTreeMap<usize, TurnOutcome>,
-    /// Resources that are postponed to a later run, because their role got no turn. A role that depends on such a
-    /// resource cannot be updated either, and reports the outcome stored here.
+    /// Resources that are postponed to a later run, because their role gets no further turn. A role that depends on
+    /// such a resource cannot be updated either, and reports the outcome stored here.
     pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
 }
 
@@ -210,8 +210,9 @@ impl<'c> Run<'c, '_> {
         false
     }
 
-    /// Ends the rolling updates on this host. Resources that still wait for a turn are postponed to a later run;
-    /// returns whether there were any. An unfinished turn stays recorded, so that the next run continues it.
+    /// Ends the rolling updates on this host. Resources that still wait for a turn are postponed to a later run.
+    /// Returns whether any resource was postponed. An unfinished turn stays recorded, so that the next run continues
+    /// it.
     fn end_rolling_updates(&mut self) -> bool {
         self.turns.is_active = false;
         for role in 0..self.turns.updates.len() {
@@ -354,8 +355,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Postpones the resources that wait for a turn to a later run, if their role gets no further turn in this run.
-    /// Returns whether any resource was postponed.
+    /// Postpones resources to a later run if they wait for a turn that their role will not get in this run. Returns
+    /// whether any resource was postponed.
     fn postpone_abandoned_resources(&mut self) -> bool {
         let deferred = self.turns.gate.deferred.clone();
         for (&index, &entry) in &deferred {
@@ -379,9 +380,9 @@ impl<'c> Run<'c, '_> {
         self.turns.gate.deferred.len() < deferred.len()
     }
 
-    /// Performs the refreshes that would normally wait for the end of the run, for all finished resources. If no
-    /// resource is left, also handles the orphans. Call this before ending a turn or reporting the host's status,
-    /// because other hosts then assume that this host's services are ready.
+    /// Performs the refreshes of finished resources now, instead of at the end of the run. If all resources are
+    /// finished, also handles the orphans. Call this before ending a turn or reporting the host's status, because other
+    /// hosts then assume that this host's services are ready.
     fn run_delayed_refreshes_and_prune(&mut self, catalog: &'c Catalog) {
         let is_last = self.schedule.is_complete();
         if is_last && !self.prune_needs_turn(catalog) {

@@ -300,8 +300,8 @@ impl Rollback<'_> {
                 true
             }
             Err(error) => {
-                // Mark the revert as incomplete, so that it is retried. If the error is a missing secret, a retry is
-                // useless, because secrets are never available during a revert.
+                // Mark the revert as incomplete, so that it is retried. A missing secret is the exception, because
+                // secrets are never available during a revert.
                 self.is_incomplete |= !matches!(error, Error::System(SystemError::NoSecret(_)));
                 self.failed.push(format!("cannot {infinitive} {object}: {error}"));
                 false

@@ -18,8 +18,7 @@ impl<'c> Run<'c, '_> {
         self.schedule.finish(index);
     }
 
-    /// Returns whether this run is responsible for the pending refresh. A run that `--only` limits to part of the
-    /// catalog may not be.
+    /// Returns whether the pending refresh belongs to the part of the catalog that this run covers (see `--only`).
     pub(super) fn is_refresh_selected(&self, entry: &Entry, pending: &OwedRefresh) -> bool {
         self.part.will_refresh(&entry.id, pending.because.keys())
     }

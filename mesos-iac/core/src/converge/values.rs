@@ -63,8 +63,8 @@ impl<'c> RunValues<'c> {
         }
     }
 
-    /// Stores and returns a copy of `entry` that holds `resource`, which is the entry's resource with the observed
-    /// values inserted.
+    /// Stores and returns a copy of `entry` that holds `resource`. The observed values are already inserted into
+    /// `resource`.
     fn store_resolved(&mut self, index: usize, entry: &'c Entry, resource: Box<dyn Resource>) -> &'c Entry {
         let resolved = self.storage[index].get_or_init(|| {
             Box::new(Entry {
@@ -152,8 +152,8 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    /// Reports each entry that still waits for a value from another host as failed, or as not reached if the run was
-    /// stopped. Call this when no more values can arrive.
+    /// Finishes each entry that still waits for a value from another host. The entry fails, or counts as not reached if
+    /// the run was stopped. Call this when no more values can arrive.
     pub(super) fn abandon_awaited_values(&mut self, error: &WaitError) {
         for (index, entry, _) in std::mem::take(&mut self.values.awaited) {
             let outcome = match error {

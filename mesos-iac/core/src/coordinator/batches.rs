@@ -112,8 +112,8 @@ enum OrderException {
 #[derive(Debug)]
 struct BatchCapacity {
     limit: usize,
-    /// Number of unavailable members of each rank. An unavailable member that has no pending update counts as
-    /// `Rank::Down`, so that it counts against the limit for all higher ranks.
+    /// Number of unavailable members of each rank. An unavailable member that has no pending update is ranked
+    /// `AvailabilityRank::Down`, so that it counts against the limit for all higher ranks.
     unavailable: BTreeMap<AvailabilityRank, usize>,
     /// Number of healthy members that can go down without breaking the quorum.
     spare: usize,
@@ -406,8 +406,8 @@ impl UpdateState {
                 .requested_members(*host)
                 .any(|member| self.status(member).is_leader);
             let urgency = ranks.fold(AvailabilityRank::Healthy, AvailabilityRank::min);
-            // A host with `drains`, such as a load balancer, takes other hosts out of service for their updates. It
-            // cannot do that while it is down, so update it first.
+            // A host with `drains`, such as a load balancer, takes other hosts out of service for their updates. If
+            // such a host is down, update it first, because it cannot drain any host until it is back.
             let blocks_drains = urgency == AvailabilityRank::Down && !self.hosts[*host].drains.is_empty();
             (
                 urgency,

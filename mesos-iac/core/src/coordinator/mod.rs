@@ -1,8 +1,7 @@
 //! Coordinates the hosts of a run: starts up to `--parallel` hosts at once, relays values between hosts, and decides
 //! when each host has its turn in a rolling update.
 //!
-//! [`Coordinator`] is a state machine without I/O. The same coordinator drives hosts over SSH, sandboxes and fake
-//! hosts.
+//! [`Coordinator`] is a state machine without I/O. The same coordinator drives SSH hosts, sandboxes and fake hosts.
 
 mod batches;
 mod dispatch;

@@ -217,9 +217,9 @@ impl<'c> Roster<'c> {
     }
 }
 
-/// Makes each role's triggers change only during the role's turn in the rolling update. A trigger is a resource outside
-/// the role that restarts or reloads the role when it changes. An unconfirmed run reverts its changes, which also fires
-/// the triggers. Without turns, that revert could restart the role on all hosts at once.
+/// Adds each role's triggers to its rolling update, so that they change only during the role's turn. A trigger is a
+/// resource outside the role whose change restarts or reloads the role. Reverting an unconfirmed run also fires the
+/// triggers. Without turns, that revert could restart the role on all hosts at once.
 fn add_triggers_to_updates(updates: &mut HostUpdates, catalog: &Catalog) {
     let rolling: BTreeSet<_> = updates.roles.iter().flat_map(|role| role.resources.clone()).collect();
     for role in &mut updates.roles {

@@ -22,8 +22,8 @@ pub(crate) struct RollingUpdateOptions {
     pub(crate) is_disabled: bool,
     /// Number of hosts per role that may fail without stopping the update.
     pub(crate) max_failures: usize,
-    /// Number of unavailable hosts per role to ignore when checking how many hosts of the role may be unavailable at
-    /// once (`--allow-down`).
+    /// Number of unavailable hosts per role that do not count against the role's limit on unavailable hosts
+    /// (`--allow-down`).
     pub(crate) allowed_down: usize,
     /// Number of batches after which the rolling updates pause, so that no further host is updated.
     pub(crate) pause_after: Option<usize>,
@@ -359,8 +359,8 @@ impl TurnScheduler {
             .pause_after
             .is_some_and(|batches| self.started_batches >= batches);
         let mut members = state.groups.iter().flat_map(|group| &group.members);
-        // A pause leaves the update of a role incomplete, and `reasons` may report this as the reason why later roles
-        // cannot start. If no host has failed, the real cause is the pause, so ignore `reasons` and report the pause.
+        // A pause leaves a role's update incomplete, so `reasons` may blame that update for blocking later roles. If no
+        // host has failed, the real cause is the pause, so report the pause instead.
         let is_only_paused = is_paused && !members.any(|member| state.has_failed(*member));
         for host in state.hosts_requesting_turns() {
             let reason = state

@@ -65,7 +65,7 @@ pub enum HostError {
     /// The run was stopped before it reached this host.
     #[error("not started: the run was stopped before it reached this host")]
     Stopped,
-    /// The run never reached this host, because it stopped after a failure on the named host.
+    /// The run stopped after a failure on the named host, and never reached this host.
     #[error("not started: the run stopped after a failure on {0}")]
     StoppedAfter(HostName),
     /// A command was still running after its timeout had expired.

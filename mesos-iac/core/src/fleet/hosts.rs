@@ -247,8 +247,8 @@ struct HostRun<'a> {
     /// Notified when the host, during its turn in a rolling update, asks the controller to test a new connection. A
     /// successful test confirms the changes of that turn.
     test_request: &'a Notify,
-    /// True if the host has sent events whose receipt the controller must acknowledge. Otherwise, the host assumes that
-    /// the events were lost, and keeps them to report in the next run.
+    /// True if the host has sent events that the controller must acknowledge. Without an acknowledgment, the host
+    /// assumes that the events were lost, and keeps them to report in the next run.
     has_report: bool,
     revert: RevertState,
     /// True once the run is over and the controller has begun to confirm it. From then on, messages come from the agent
@@ -548,8 +548,8 @@ enum AgentOutcome {
 }
 
 /// Writes `requests` to the agent's input, and then keeps the input open to send heartbeats, `files`, `messages`, and a
-/// stop request if the run is stopped. The first request on `last_requests` is the last one sent: the input is then
-/// closed. The input is also closed if that channel closes.
+/// stop request if the run is stopped. Closes the input after forwarding one request from `last_requests`, or when that
+/// channel closes.
 async fn send_requests(
     mut stdin: Pin<Box<dyn AsyncWrite>>,
     requests: Vec<u8>,

@@ -16,8 +16,8 @@ const HEADER_BYTES: u64 = 64 * 1024;
 pub struct AgentProgram {
     path: PathBuf,
     bytes: Vec<u8>,
-    /// Open file from which to read the rest of the executable if `bytes` holds only the header. `None` if `bytes`
-    /// holds the whole executable.
+    /// Open file from which to read the rest of the executable. `None` if `bytes` holds the whole executable, not just
+    /// the header.
     rest: Option<File>,
     digest: String,
     elf: Elf,

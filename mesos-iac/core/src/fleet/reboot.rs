@@ -78,7 +78,7 @@ impl<'a> HostReboot<'a, '_> {
             || std::fs::read_to_string(BOOT_ID_PATH).is_ok_and(|own| own.trim() == self.suspension.boot)
     }
 
-    /// Returns whether the host has begun to shut down. The exit code of `systemctl reboot` does not tell: the shutdown
+    /// Returns whether the host has begun to shut down. The exit code of `systemctl reboot` is unreliable: the shutdown
     /// can close the command's D-Bus connection, and the command then fails although the reboot has started.
     async fn is_shutting_down(&self, login: &Login<'_>) -> bool {
         !self

@@ -82,7 +82,8 @@ impl Stop {
         }
     }
 
-    /// Returns an error with the reason if the run has been stopped. The caller must then not start another host.
+    /// Fails if the run has been stopped, in which case the caller must not start another host. The error gives the
+    /// reason for the stop.
     pub(super) fn check_not_stopped(&self) -> Result<(), HostError> {
         if self.is_requested() {
             return Err(HostError::Stopped);

@@ -10,8 +10,8 @@ use serde_json::Value as Json;
 #[derive(Clone)]
 pub(super) struct ConvertedValue {
     pub(super) value: Value,
-    /// Warning for the user if Ansible reads the imported text differently, such as `1.10` as the number 1.1. `None` if
-    /// Ansible reads the same value as `value`.
+    /// Warning for the user if Ansible reads the imported text as something other than `value`. For example, Ansible
+    /// reads `1.10` as the number 1.1.
     pub(super) difference: Option<String>,
 }
 

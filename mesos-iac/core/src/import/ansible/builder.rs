@@ -18,8 +18,8 @@ pub(super) struct InventoryBuilder {
     groups: Vec<InventoryGroup>,
     host_indexes: HashMap<String, usize>,
     group_indexes: HashMap<String, usize>,
-    /// Parents of each group, in the same order as `groups`. Each map leads from a parent's index to the place where
-    /// the inventory declares the group as a child of that parent.
+    /// Parents of each group, in the same order as `groups`. In each map, the key is a parent's index, and the value is
+    /// the location where the inventory declares the relationship.
     parents: Vec<BTreeMap<usize, Location>>,
     priorities: HashMap<usize, i64>,
     values: usize,
@@ -262,8 +262,8 @@ impl InventoryBuilder {
         }
     }
 
-    /// Returns the error for a cycle in the group hierarchy. `waiting` is nonzero for each group that is in a cycle or
-    /// below one. To find the cycle, walks from `start` up through such parents until a group repeats.
+    /// Returns the error for a cycle in the group hierarchy. To find the cycle, walks upward from `start` until a group
+    /// repeats. Follows only parents with a nonzero `waiting` count, which are in a cycle or below one.
     fn cycle_error(&self, start: usize, waiting: &[usize]) -> Problem {
         let parent = |group: usize| self.parents[group].iter().find(|(parent, _)| waiting[**parent] > 0);
         let ancestors = |group| std::iter::successors(Some(group), |group| Some(*parent(*group)?.0));
