@@ -101,8 +101,8 @@ impl Data {
         })
     }
 
-    /// Checks whether the value contains something that cannot be assigned to an attribute. If so, returns its
-    /// description: `a Jinja template` or `an encrypted value`.
+    /// Returns `a Jinja template` or `an encrypted value` if the value contains one. Neither can be assigned to an
+    /// attribute.
     #[must_use]
     pub fn unsupported(&self) -> Option<&'static str> {
         self.find_leaf(&|leaf| match leaf {

@@ -229,9 +229,8 @@ impl<'a> ImportState<'a> {
         }
     }
 
-    /// Warns if `.named(…)` or `.address_from(…)` names a variable that no imported file sets, which is probably a
-    /// typo. The correctly spelled variable then stays unmapped. That is normally an error, but `.ignore(["*"])` would
-    /// hide it.
+    /// Warns if `.named(…)` or `.address_from(…)` names a variable that no imported file sets. The name is probably
+    /// misspelled, and `.ignore(["*"])` would silently skip the intended variable.
     fn warn_about_unknown_variables(&mut self) {
         let variables = self.mapping.sections.iter().flat_map(|section| &section.variables);
         let known: BTreeSet<&str> = variables.map(|variable| variable.name.as_str()).collect();
@@ -354,8 +353,8 @@ impl<'a> ImportState<'a> {
     }
 
     /// Converts a variable to an assignment of the attribute `key`. `is_effective` is false if another value overrides
-    /// the variable. An overridden value is only displayed by `explain` and never used, so problems in converting it
-    /// are not reported.
+    /// the variable. Conversion problems are then not reported, because an overridden value appears only in the output
+    /// of `explain`.
     fn convert_to_assignment(&mut self, variable: &Variable, key: String, is_effective: bool) -> Option<Assignment> {
         let spec = self.cluster.keys.get(&key)?;
         let result = self

@@ -78,14 +78,13 @@ pub struct AclBuilder {
 ///
 /// The permissions are `r`, `w` and `x`. The conditional `X` of `setfacl` is not supported.
 ///
-/// The ACL mask is an upper limit on the permissions of all named users and groups. Applying an entry adds the entry's
-/// permissions to the mask, and no others. The mask is stored in the group bits of the path's mode, so setting the mode
-/// also sets the mask. `check` therefore rejects a `file` or `directory` for this path if its group bits lack the
-/// entry's permissions.
+/// The ACL mask limits the permissions of all named users and groups. Applying an entry adds only that entry's
+/// permissions to the mask. The mask is stored in the group bits of the path's mode. `check` therefore rejects a `file`
+/// or `directory` for this path if its group bits lack the entry's permissions.
 ///
 /// As long as a directory has any default entries, new files in it ignore the umask. So when the last default entry for
-/// a named user or group is removed, the default entries for the owner, the owning group and others are removed too.
-/// They are kept only if they differ from the directory's mode.
+/// a named user or group is removed, the remaining default entries are removed too, unless they differ from the
+/// directory's mode.
 pub fn acl(path: impl Into<String>, entry: impl Into<String>) -> AclBuilder {
     AclBuilder {
         path: path.into(),
@@ -253,9 +252,8 @@ impl Acl {
     fn entries_from_mode(&self, system: &dyn ReadSystem) -> Result<AclEntries> {
         let mode = system.entry(&system.resolve(&self.path)?)?.and_then(|entry| entry.mode);
         let bits = |shift: u32| u16::from(mode.map_or(0, |mode| mode.bits() >> shift & 7).to_le_bytes()[0]);
-        // The group bits of the mode normally give the permissions of the owning group. If the path has an access ACL,
-        // they give the ACL mask instead, which is only an upper limit. In that case, read the group's permissions from
-        // the ACL and limit them to the mask.
+        // If the path has an access ACL, the group bits of the mode hold the ACL mask. In that case, read the owning
+        // group's permissions from the ACL and limit them to the mask.
         let access = system.extended_attribute(&self.path, "system.posix_acl_access")?;
         let group = access.and_then(|bytes| decode(&bytes).get(&OWNING_GROUP).copied());
         let base = [
@@ -307,8 +305,8 @@ impl Converge for Acl {
             name: self.name.clone().unwrap_or_default(),
         })?;
         update_entry(&mut list, qualifier, self.permissions);
-        // After an entry is removed, a default ACL may be left with only the three entries that repeat the directory's
-        // mode. Delete such an ACL, because even that ACL makes new files in the directory ignore the umask.
+        // Delete a default ACL that only repeats the directory's mode. Even such an ACL makes new files in the
+        // directory ignore the umask.
         let is_obsolete = self.is_default && self.permissions.is_none() && list == self.entries_from_mode(system)?;
         let value = (!is_obsolete).then(|| encode(&list));
         Ok(system.set_extended_attribute(&self.path, self.extended_attribute_name(), value.as_deref())?)

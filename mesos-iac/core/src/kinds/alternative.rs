@@ -37,8 +37,8 @@ pub struct Alternative {
     path: AbsPath,
     link: Option<AbsPath>,
     priority: Option<i32>,
-    /// Additional links that switch whenever another alternative is selected (`--slave`), such as the link to a manual
-    /// page. Maps each follower's name to its link path and target.
+    /// Additional links that are set while this alternative is selected (`--slave`), such as the link to a manual page.
+    /// Maps each follower's name to its link path and target.
     followers: BTreeMap<String, (AbsPath, AbsPath)>,
     state: DesiredState,
 }

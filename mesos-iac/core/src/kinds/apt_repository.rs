@@ -27,9 +27,8 @@ pub struct AptRepository {
     name: String,
     present: bool,
     sources: File,
-    /// Key files that this resource manages. A present repository has one if the definition supplies the key's content,
-    /// and none otherwise. An absent repository lists both possible files (`.asc` and `.gpg`), so that either one is
-    /// removed.
+    /// Key files that this resource manages: one if the definition supplies the key's content, and none otherwise. If
+    /// the repository must be absent, both possible files (`.asc` and `.gpg`) are listed for removal.
     keys: Vec<File>,
     /// Path of the signing key, if another resource or a package provides the key file.
     signed_by: Option<AbsPath>,
@@ -82,9 +81,9 @@ enum SigningKey {
 /// ```
 ///
 /// When the repository's files change, apt downloads the package lists of this repository only. If the download fails,
-/// the old files are restored, so the next run sees the change again and retries. Packages are installed after all
-/// repositories are set up. Until then, plans report changes to packages as unknown. apt uses its own proxy settings,
-/// or those in `/etc/environment`. Requires apt 1.1 or later (Debian 9).
+/// the old files are restored, so that the next run tries again. Packages are installed after all repositories are set
+/// up. Until then, plans report changes to packages as unknown. apt uses its own proxy settings, or those in
+/// `/etc/environment`. Requires apt 1.1 or later (Debian 9).
 ///
 /// apt rejects a repository if another source file configures the same repository with a different key. Some vendors'
 /// packages install such a file. Either use the key from that file, or remove the file:

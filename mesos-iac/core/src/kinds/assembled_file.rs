@@ -61,9 +61,9 @@ pub struct AssembledFileBuilder {
 /// was removed from the definition: `--prune` deletes it only at the end of a run, so its text stays in the assembled
 /// file until the next run. To avoid this delay, declare the fragment directory with `.exclusive()`.
 ///
-/// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644, or 0600 if any
-/// fragment is private, meaning that not all users can read it. If a fragment is private but the existing file is
-/// world-readable, the run fails unless a mode is declared. If no fragment matches, the run fails instead of emptying
+/// Plans name the fragments but never show their content, which may be secret. A new file has mode 0644, or 0600 if a
+/// fragment or the fragment directory is not accessible to all users. In that case, the run also refuses to write to an
+/// existing world-readable file, unless a mode is declared. If no fragment matches, the run fails instead of emptying
 /// an existing file.
 pub fn assembled_file(path: impl Into<String>) -> AssembledFileBuilder {
     let path = path.into();
@@ -194,8 +194,8 @@ impl AssembledFile {
         Ok(assembly)
     }
 
-    /// Fails if writing would put fragments that not all users can read into a world-readable file with no declared
-    /// mode. Also fails if writing would empty the file because no fragment matches.
+    /// Fails if writing would expose private fragments in a world-readable file with no declared mode. Also fails if
+    /// writing would empty the file because no fragment matches.
     fn require_safe_write(&self, assembly: &AssembledContent, current: &[u8], system: &dyn ReadSystem) -> Result<()> {
         let (path, from) = (&self.path, &self.from);
         if assembly.names.is_empty() && !current.is_empty() && current != assembly.content {

@@ -191,9 +191,8 @@ impl Converge for Assertion {
         )))
     }
 
-    /// Schedules the assertion like a `wait_for` resource that does not wait. Before a run checks such a resource, it
-    /// performs the pending restarts of the resource's dependencies. The assertion therefore sees the restarted
-    /// services.
+    /// Schedules the assertion like a `wait_for` resource with a timeout of zero. A run therefore performs the pending
+    /// restarts of the assertion's dependencies before it checks the assertion.
     fn step(&self) -> Option<Step> {
         Some(Step::Wait {
             timeout: Duration::ZERO,

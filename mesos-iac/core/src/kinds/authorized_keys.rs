@@ -51,10 +51,10 @@ pub struct AuthorizedKeysBuilder {
 /// # }
 /// ```
 ///
-/// Each item of `keys` holds lines in the `authorized_keys` format, with or without options. A blank item is an error,
-/// because it may come from a truncated file. All other keys are removed from the key file, so an empty list removes
-/// all keys. Comment lines are kept, and so are keys that [`authorized_key`](super::authorized_key()) declares as
-/// literal text rather than as observed values. `apply --confirm` reverts a change that locks out the connecting user.
+/// Each item of `keys` holds lines in the `authorized_keys` format, with or without options. All other keys are removed
+/// from the key file, so an empty list removes all keys. A blank item is an error, because it may come from a truncated
+/// file. Comment lines are kept, and so are keys that [`authorized_key`](super::authorized_key()) declares as literal
+/// text rather than as observed values. `apply --confirm` reverts a change that locks out the connecting user.
 /// `--prune` keeps the keys.
 ///
 /// The home directory must exist. If `~/.ssh` is missing, it is created for the user with mode 0700. If
@@ -182,17 +182,16 @@ impl AuthorizedKeys {
         keys
     }
 
-    /// Compares the declared keys with the key file. With `Scope::Exact`, all other keys in the file count as
-    /// differences too. However, a key is then ignored if `has_own_resource` reports that a separate resource manages
-    /// it.
+    /// Compares the declared keys with the key file. With `KeyRequirement::Exact`, undeclared keys count as differences
+    /// too, and keys for which `has_own_resource` returns `true` are skipped, because other resources manage them.
     fn compare(&self, system: &dyn ReadSystem, has_own_resource: &dyn Fn(&Effect) -> bool) -> Result<Check> {
         let file = self.key_file_path(system)?;
         let content = file.as_ref().map(|file| system.read(file)).transpose()?.flatten();
         let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
         let desired = self.desired_keys();
         // Unless the scope is `Exact`, decode only the lines that contain the Base64 text of a declared key. That text
-        // always starts with `AAAA`. A file may have a separate resource for each key, and if every resource decoded
-        // every line, the run would take quadratic time.
+        // always starts with `AAAA`. With one resource per key, decoding every line each time would take quadratic
+        // time.
         let words = self.lines.iter().flat_map(|line| line.split_whitespace());
         let encoded = words.filter(|word| word.starts_with("AAAA")).collect::<Vec<_>>();
         let is_exact = self.scope == KeyRequirement::Exact;

@@ -81,8 +81,8 @@ pub(super) fn validate_ownership(attributes: &PathAttributes) -> Result<()> {
         .try_for_each(|name| validate_owner_or_group(name).map(drop))
 }
 
-/// Returns a user or group ID. `declared` is a literal ID from the definition, and takes precedence. `observed` is the
-/// text of an ID read from a host. Until that read happens, the text is a placeholder, and the result is `None`.
+/// Returns the user or group ID from `declared`, or else parses it from `observed`. Until the value has been read from
+/// a host, `observed` holds a placeholder, which yields `None`.
 pub(super) fn account_id(declared: Option<u32>, observed: Option<&str>) -> Option<u32> {
     declared.or_else(|| observed?.parse().ok())
 }

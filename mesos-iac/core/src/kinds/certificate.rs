@@ -60,10 +60,9 @@ pub struct CertificateBuilder {
 /// ```
 ///
 /// The certificate is renewed if it expires soon, or if its key, subject or names differ from the declaration. It is
-/// also renewed if the issuer's key or subject has changed. Only a run renews it, so at least one run must take place
-/// during the renewal period before it expires. The new certificate is verified before it replaces the old one. To
-/// avoid data loss, the resource fails if the existing file contains a private key, or has content but no PEM
-/// certificate.
+/// also renewed if the issuer's key or subject has changed. Renewal happens only during a run, so the time between runs
+/// must be shorter than the renewal period. The new certificate is verified before it replaces the old one. To avoid
+/// data loss, the resource fails if the existing file contains a private key, or has content but no PEM certificate.
 ///
 /// By default, a certificate is valid for 365 days, and is renewed in its last 30 days.
 ///
@@ -233,9 +232,8 @@ impl Converge for Certificate {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (mut diff, path) = (Diff::new(), self.path.as_str());
         let current = Description::read_existing(system, "x509", &self.path, &mut diff)?;
-        // The certificate is missing, and so is the key or signing request to create it from (`source`). Do not fail
-        // here, because an earlier resource may still create `source`. If none does, the plan reports the error,
-        // because `Self::requires` returns that path.
+        // The certificate is missing, and so is its key or signing request (`source`). Do not fail here, because an
+        // earlier resource may still create `source`. If none does, `Self::requires` makes the plan fail.
         if current.is_none() && !openssl::exists(system, &self.source)? {
             return generated::add_attribute_differences(&self.file, diff, system);
         }

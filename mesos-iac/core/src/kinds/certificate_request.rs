@@ -45,8 +45,7 @@ pub struct CertificateRequestBuilder {
 ///
 /// The host needs OpenSSL 1.1.1 or later. The request is replaced if its key, subject or names differ from the
 /// declaration. To avoid data loss, the resource fails if the existing file contains a private key, or has content but
-/// no PEM request. You need no request for a [`certificate`](super::certificate()) that is signed on the host that
-/// holds its private key.
+/// no PEM request. A [`certificate`](super::certificate()) needs no request if its private key is on the same host.
 pub fn certificate_request(path: impl Into<String>) -> CertificateRequestBuilder {
     let path = path.into();
     CertificateRequestBuilder {

@@ -340,8 +340,7 @@ impl Converge for ComposeProject {
                 diff.push("exists", true, Shown::Absent);
             }
         } else if containers.is_empty() {
-            // Discard the digest. Computing it runs `compose config`, which makes the plan fail if a Compose file is
-            // invalid.
+            // Compute the digest only to run `compose config`, which makes the plan fail if a Compose file is invalid.
             self.compute_configuration_digest(system)?;
             diff.push("exists", Shown::Absent, true);
         } else {

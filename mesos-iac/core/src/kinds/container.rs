@@ -144,7 +144,8 @@ impl ContainerBuilder {
     }
 
     /// Connects the container to a network. The name `host` shares the host's network, and `container:NAME` shares the
-    /// network of another container. `host`, `container:NAME` and `none` cannot be combined with other networks.
+    /// network of another container. The names `host`, `container:NAME` and `none` cannot be combined with other
+    /// networks.
     pub fn network(self, name: impl Into<String>) -> Self {
         self.add_option_value("networks", name)
     }
@@ -500,8 +501,7 @@ impl Container {
             ("running", Goal::BecomeHealthy(_)) => diff.compare("health", health_status(current), Some("healthy")),
             _ => diff.compare("running", Some(is_running(current)), Some(must_run)),
         }
-        // Treat a paused container like a running one. Docker reports it as unhealthy, and keeps that status after it
-        // resumes, until the next health check.
+        // Include paused containers: Docker reports them as unhealthy until the first health check after they resume.
         let is_unhealthy = (is_running(current) || is_paused(current)) && health_status(current) == Some("unhealthy");
         if matches!(goal, Goal::BecomeHealthy(_)) && is_unhealthy && !diff.has("container") {
             diff.push(RESTARTED_PROPERTY, false, true);
@@ -767,7 +767,7 @@ impl Converge for Container {
             DesiredState::Absent => self.remove_if_exists(system, &self.name),
             _ if current.is_none() || is_interrupted || diff.has("container") => {
                 // An interrupted run may have stopped the old container while replacing it. If the container is
-                // declared as running, treat it as if it still ran, so that it is started again if this replacement
+                // declared as running, assume that it was running, so that it is started again if this replacement
                 // fails too.
                 let was_running =
                     current.as_ref().is_some_and(is_running) || is_interrupted && self.state == DesiredState::Running;
@@ -818,8 +818,8 @@ impl Converge for Container {
         let engine = &self.engine;
         let mut effects = engine.effects("container", &self.name, self.state != DesiredState::Absent);
         if self.state != DesiredState::Absent {
-            // The container is already in `writes`. If it is also in `provides`, a plan assumes that a change replaces
-            // the container, which affects the containers that share its namespaces.
+            // List the container in `provides` as well as in `writes`. A plan then assumes that a change replaces the
+            // container, which affects the containers that share its namespaces.
             effects.provides.push(engine.object_effect("container", &self.name));
         }
         effects.reads.extend(
@@ -847,9 +847,8 @@ impl Converge for Container {
         }
         let listens = self.state == DesiredState::Running && !self.is_one_shot();
         for port in self.settings.ports().filter(|port| listens && port.protocol == "tcp") {
-            // Two resources conflict if both have a port in `writes`. That is correct for a port that is published on
-            // all addresses (`address` is empty). Otherwise, use `provides`, because containers can publish the same
-            // port on different addresses.
+            // Claim a port exclusively (`writes`) only if it is published on all addresses. Several containers can
+            // publish the same port on different addresses.
             let list = if port.address.is_empty() {
                 &mut effects.writes
             } else {

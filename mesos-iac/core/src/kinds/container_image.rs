@@ -153,8 +153,8 @@ impl ContainerImage {
     }
 
     /// Returns whether an archive contains the image with this ID. Depending on how the engine stores images, the ID is
-    /// the digest of either the image's configuration or its manifest. The first kind is listed in `manifest.json`. The
-    /// second is listed in `index.json`, which only newer archives have.
+    /// the digest of either the image's configuration or its manifest. The configuration's digest is in
+    /// `manifest.json`. The manifest's digest is in `index.json`, which only newer archives have.
     fn is_in_archive(system: &dyn ReadSystem, archive: &AbsPath, id: &str) -> Result<bool> {
         let words = ["tar", "-xOf", archive.as_str(), "manifest.json", "index.json"];
         let call = Self::tool_with_long_timeout().prepare_call(system, "tar", &words)?;

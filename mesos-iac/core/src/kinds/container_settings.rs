@@ -9,9 +9,9 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// Container label that stores the settings that were declared when the container was created. A check compares the
-/// current declaration with this label. The settings that the engine reports are unsuitable, because they include
-/// defaults, which would show up as differences.
+/// Container label that records the declared settings when the container is created. A check compares the current
+/// declaration with this label. The settings that the engine reports are unsuitable, because they include defaults,
+/// which would show up as differences.
 pub(super) const DECLARATION_LABEL: &str = "mesos-iac.declaration";
 
 /// Space-separated names of the resource limits that Docker and Podman accept.

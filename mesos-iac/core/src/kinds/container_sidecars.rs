@@ -1,8 +1,8 @@
 //! Keeps sidecars in sync with their parents. A sidecar is a container that joins a namespace of another container, its
 //! parent.
 //!
-//! A sidecar refers to its parent by ID, so the sidecar must be recreated whenever the parent is recreated. The parent
-//! gets new namespaces each time it starts, so the sidecar must then be restarted too.
+//! A sidecar refers to its parent by ID, so the sidecar must be recreated whenever the parent is recreated. Each time
+//! the parent starts, it gets new namespaces, so the sidecar must be restarted too.
 
 use super::container_engine::{Engine, json_text, short_id};
 use super::container_settings::{DECLARATION_LABEL, Settings};
@@ -35,8 +35,8 @@ pub(super) fn compare_parents(
     Ok(())
 }
 
-/// Returns whether a running sidecar uses outdated namespaces. A parent gets new namespaces each time it starts, so
-/// they are outdated if the parent started later than the sidecar.
+/// Returns whether a running sidecar uses outdated namespaces. This happens if a parent started later than the sidecar,
+/// because each start creates new namespaces.
 pub(super) fn has_outdated_namespace(
     system: &dyn ReadSystem,
     engine: &Engine,

@@ -116,8 +116,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn read_record(&mut self) -> Result<Vec<String>, Problem> {
         let at = self.source.at(self.line);
-        // A comment line may contain unbalanced quotes, which would be an error at the start of a cell. So use the line
-        // break as the separator, which reads the whole comment as one cell.
+        // Read a comment line as a single cell, because a comment may contain unbalanced quotes.
         let separator = if self.rest.starts_with('#') {
             '\n'
         } else {

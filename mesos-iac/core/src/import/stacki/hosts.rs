@@ -39,8 +39,8 @@ pub struct TableHost {
     /// Location of the host's first row in the table.
     pub at: Location,
     /// Non-blank cells of the host, except those in the columns `NAME` and `DEFAULT`. Each variable is named after its
-    /// column in lower case, such as `rack`. A host has one row per network interface. The default interface's cells
-    /// get plain names, such as `ip`. For other interfaces, the name has a prefix, such as `eth1.ip`.
+    /// column in lower case, such as `rack`. Cells of the default network interface get plain names, such as `ip`.
+    /// Cells of other interfaces get the interface name as a prefix, such as `eth1.ip`.
     pub variables: Vec<Variable>,
 }
 
@@ -203,9 +203,8 @@ impl HostTable {
             .map(|(name, rows)| TableHost::from_rows(name, rows))
             .collect::<Result<Vec<_>, _>>()?;
         hosts.sort_by_key(|host| host.at.line);
-        // If any host has a value in the column `APPLIANCE`, require one for every host. An entry without one is
-        // probably not a real host: it may be a spreadsheet's row of totals, or an extra interface row with a
-        // misspelled host name.
+        // If any host has an appliance, require one for every host. Otherwise, a spreadsheet's row of totals, or an
+        // interface row with a misspelled host name, would silently become a new host.
         if hosts.iter().any(|host| host.appliance().is_some())
             && let Some(host) = hosts.iter().find(|host| host.appliance().is_none())
         {
@@ -266,8 +265,8 @@ fn convert_interface_cells(host: &str, mut interfaces: Vec<Row>) -> Result<Vec<V
         }
     }
     if defaults.is_empty() {
-        // Files from Stacki 1.0 have no column `DEFAULT`, because that release takes a host's address from the network
-        // `private`. So if no interface is marked as the default, use the interface on that network.
+        // No interface is marked as the default, so use the interface on the network `private`. Stacki 1.0 has no
+        // column `DEFAULT`, and takes a host's address from that network.
         defaults.extend(
             (0..interfaces.len()).filter(|index| cell_text(&interfaces[*index].cells, "network") == Some("private")),
         );
