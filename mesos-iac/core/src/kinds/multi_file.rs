@@ -32,7 +32,7 @@ pub(super) fn apply(file: &File, diff: &Diff, system: &dyn System) -> Result<boo
 }
 
 /// Calls the closure `change`, which writes `files` and then activates them. Restores the old files if the closure
-/// fails. Otherwise, the next run would find the files up to date and would not retry the activation.
+/// fails. If the new files stayed, the next run would find them up to date and would not retry the activation.
 pub(super) fn revert_on_error<'f>(
     files: impl Iterator<Item = &'f File>,
     system: &dyn System,

@@ -105,8 +105,8 @@ impl MysqlPrivileges {
         }
     }
 
-    /// Returns the privileges that the account has, and the target to write after `ON` in a `GRANT` statement. If the
-    /// account does not exist, returns `None`, or fails if the resource has privileges to grant.
+    /// Returns the privileges that the account has, and the target to write after `ON` in a `GRANT` statement. Returns
+    /// `None` if the account is missing and there is nothing to grant. Otherwise, a missing account is an error.
     fn read_held_privileges(&self, system: &dyn ReadSystem) -> Result<Option<(HeldPrivileges, String)>> {
         let rows = self.server.account_rows(system)?;
         if !rows.has(&["user", &self.user, &self.host]) {

@@ -33,8 +33,8 @@ pub struct MysqlUserBuilder(MysqlUser);
 
 /// Ensures that a `MySQL` or `MariaDB` account exists.
 ///
-/// An account needs either `.password(…)` or `.unix_socket()`. Pass `""` as the name for the anonymous account, which
-/// must be declared with `.absent()`.
+/// An account needs either `.password(…)` or `.unix_socket()`. The name `""` selects the anonymous account, which can
+/// only be declared with `.absent()`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -108,9 +108,8 @@ impl Converge for PackageAutoremove {
     }
 
     fn effects(&self) -> Effects {
-        // Reading `Effect::Packages` orders this resource after the declared packages. For a package that is being
-        // removed, that order is normally reversed, but this resource must follow removals too. Resources that read
-        // `Effect::Repositories` are exempt from the reversal, so read that effect as well.
+        // Run after the declared packages are installed or removed. A resource normally runs before the removal of its
+        // dependencies, but reading `Effect::Repositories` turns that rule off.
         Effects::none().read(Effect::Repositories).read(Effect::Packages)
     }
 }

@@ -24,7 +24,7 @@ pub struct PackageLists {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct PackageListsBuilder(Duration);
 
-/// Ensures that the package lists of all repositories were downloaded within the last `max_age`.
+/// Ensures that a run has downloaded the package lists of all repositories within the last `max_age`.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

@@ -254,7 +254,7 @@ fn parse_include(line: &str) -> Option<(&str, bool)> {
     found.next().filter(|(file, _)| !file.contains("://"))
 }
 
-/// The digest and the packages of a requirements file, together with the files that it includes.
+/// The combined digest and package list of a requirements file and its included files.
 struct Requirements {
     digest: String,
     packages: Vec<(String, Option<String>)>,
@@ -337,9 +337,9 @@ impl PipPackage {
             let read = |directories| self.read_versions(system, directories).map(Arc::new);
             directories.map(read).transpose()
         })?;
-        // With a requirements file, run Python even if `from_files` already has the versions. The planner treats the
-        // result of a check that runs a command as unknown if one of its dependencies changes. That is needed here,
-        // because a dependency may change the requirements file.
+        // With a requirements file, run Python even if `from_files` already has the versions. A dependency may change
+        // that file. If the check runs a command, the planner treats the result as unknown whenever a dependency
+        // changes.
         if let Some(installed) = &*from_files
             && (self.requirements.is_none() || !self.is_environment_ready(system)?)
         {

@@ -31,9 +31,9 @@ const DATABASE_OBJECTS_QUERY: &str = "\
     UNION ALL SELECT 'future ' || lower(defaclobjtype::text), nspname, pg_get_userbyid(defaclrole), defaclacl \
     FROM pg_default_acl JOIN pg_namespace n ON n.oid = defaclnamespace";
 
-/// Returns a query that selects `tag` and `columns` from `source`. In the output, tabs and line breaks separate columns
-/// and rows, so a crafted table name could forge rows. The query therefore replaces them in values with `\x01`, which
-/// no declared name contains.
+/// Returns a query that selects `tag` and `columns` from `source`. The query replaces tabs and line breaks in values
+/// with `\x01`, which no declared name contains. Otherwise, a crafted table name could forge columns and rows in the
+/// output.
 fn select(tag: &str, columns: &[&str], source: &str) -> String {
     let escape = |column| format!(r", translate(({column})::text, E'\t\n\r', E'\x01\x01\x01')");
     let columns: Vec<String> = columns.iter().map(escape).collect();

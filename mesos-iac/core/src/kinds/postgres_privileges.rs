@@ -177,8 +177,8 @@ impl PostgresPrivileges {
             .chain(creator)
     }
 
-    /// Reads the privileges that the user has. If the database, a user or a target object does not exist, returns
-    /// `None`, or fails if the resource has privileges to grant.
+    /// Reads the privileges that the user has. A missing database, user or target object is an error if there are
+    /// privileges to grant, and gives `None` otherwise.
     fn read_held_privileges(&self, system: &dyn ReadSystem) -> Result<Option<HeldPrivileges>> {
         let missing = |noun, name| match self.privileges.grant.is_empty() {
             true => Ok(None),

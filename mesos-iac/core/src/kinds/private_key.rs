@@ -74,9 +74,9 @@ pub struct PrivateKeyBuilder {
 ///
 /// The key has no passphrase. By default, it uses ECDSA with the curve P-256, and its file has mode 0600.
 ///
-/// An existing file is never replaced. The resource fails if the file is not a key, or if the key does not use the
-/// declared algorithm. To rotate a key, rename the old file or declare another path. Neither `--prune` nor a revert by
-/// `--confirm` removes the key.
+/// An existing file is never replaced. The resource fails if the file is not a key, or if an algorithm is declared and
+/// the key uses a different one. To rotate a key, rename the old file or declare another path. Neither `--prune` nor a
+/// revert by `--confirm` removes the key.
 pub fn private_key(path: impl Into<String>) -> PrivateKeyBuilder {
     let path = path.into();
     PrivateKeyBuilder {

@@ -195,8 +195,8 @@ impl Postgres {
         Effect::Object(format!("PostgreSQL {noun}"), self.resource_key(name))
     }
 
-    /// Returns an effect that only orders resources. A resource that reads this effect is applied first, and the users
-    /// that are declared with `.absent()` are dropped afterwards.
+    /// Returns the effect that every user declared with `.absent()` provides. A resource that reads this effect is
+    /// applied before those users are dropped.
     pub(super) fn dropped_users_effect(self) -> Effect {
         self.object_effect("users", "to drop")
     }
@@ -406,8 +406,8 @@ pub(super) use port_method;
 /// Defines a builder's `option_file` method. The builder must wrap a resource that has a `server` field.
 macro_rules! option_file_method {
     () => {
-        /// Makes the client read its socket, user and password from this option file, in addition to its default option
-        /// files.
+        /// Makes the client read this option file in addition to the default ones. The file can set the socket, user
+        /// and password.
         pub fn option_file(mut self, path: impl Into<String>) -> Self {
             self.0.server.option_file = Some(path.into());
             self

@@ -197,8 +197,8 @@ impl Privileges {
         Ok(statements)
     }
 
-    /// Returns whether all privileges to grant are new to the user. Only then may pruning revoke them later. Otherwise,
-    /// pruning would take away a privilege that this resource did not add.
+    /// Returns whether all privileges to grant are new to the user. Only then can pruning revoke them without taking
+    /// away a privilege that the user already had.
     pub(super) fn are_all_grants_new(&self, held: &HeldPrivileges) -> Result<bool> {
         let grant = self.resolve_grants_and_revokes(held)?.0;
         Ok(!grant.is_empty() && grant.iter().all(|name| held.counts_of(name).0 == 0))

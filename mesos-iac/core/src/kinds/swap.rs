@@ -17,7 +17,7 @@ const ALL_AREAS: &str = "*";
 /// Name of the diff property for the swap file, or for the swap signature of a device.
 const AREA_PROPERTY: &str = "swap area";
 
-/// Name of the diff property for whether the kernel currently uses the swap area.
+/// Name of the diff property that shows whether the kernel currently uses the swap area.
 const ACTIVE_PROPERTY: &str = "active";
 
 const MEBIBYTE: u64 = 1 << 20;

@@ -298,8 +298,8 @@ impl Converge for SynchronizedDirectory {
 
     fn inverse(&self) -> Option<Box<dyn Resource>> {
         self.present.then(|| {
-            // The inverse resource needs only the names of the entries to remove them. Use `Entry::Directory` as a
-            // placeholder for every entry, so that the ledger, which stores the inverse, holds no file contents.
+            // The inverse resource needs only the names of the entries. Use `Entry::Directory` as a placeholder for
+            // every entry, so that no file contents are stored in the ledger.
             let names = self.entries.keys().map(|name| (name.clone(), Entry::Directory));
             Box::new(Self {
                 path: self.path.clone(),

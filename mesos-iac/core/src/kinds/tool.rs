@@ -143,8 +143,8 @@ impl ToolEnvironment {
         tool
     }
 
-    /// Creates the directory `path` if it is missing, owned by the user who runs the tool. That user may lack the
-    /// permission to create the directory, so this cannot be left to the tool.
+    /// Creates the directory `path` if it is missing, and makes the tool's user its owner. The tool itself may lack the
+    /// permission to create the directory.
     pub(super) fn create_directory(&self, system: &dyn System, path: &AbsPath) -> Result<()> {
         if system.entry(path)?.is_some() {
             return Ok(());

@@ -196,8 +196,8 @@ impl Converge for Ufw {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let switches = diff.has("enabled") || diff.has("running");
-        // Disable ufw first in two cases. Either ufw should be off, or ufw is enabled in its configuration but not
-        // running. In the second case, ufw cannot change its settings until it is disabled.
+        // If ufw should be off, disable it before the other changes. Also disable ufw if it is enabled but not running,
+        // because it cannot change its settings in that state.
         if switches && (self.enabled == Some(false) || diff.has("running")) {
             run(system, &["ufw", "disable"])?;
         }
