@@ -315,8 +315,7 @@ impl Request {
     fn compare_response(&self, status: u16, body: &str, system: &dyn ReadSystem) -> Result<RequestOutcome> {
         let is_success = (200..300).contains(&status);
         if !self.expects_status(status) {
-            // The status is unexpected, so the description quotes the body to help explain it. Omit the body if the
-            // status is 2xx, because it may then contain confidential data.
+            // Do not quote the body of a 2xx response, because it may contain confidential data.
             let quoted = match is_success {
                 true => String::new(),
                 false => format_error_suffix(&self.hide_credentials(body, system)?, system),

@@ -49,7 +49,7 @@ pub struct DpkgDivertBuilder {
 /// ```
 ///
 /// An existing file is moved to `PATH.distrib`, and is moved back when the diversion is removed. No file is ever
-/// overwritten. If another resource manages `path`, as `file` does above, it is applied after the diversion.
+/// overwritten. A resource that manages `path`, such as `file` above, is applied after the diversion.
 pub fn dpkg_divert(path: impl Into<String>) -> DpkgDivertBuilder {
     DpkgDivertBuilder {
         path: path.into(),
@@ -223,9 +223,8 @@ impl Converge for DpkgDivert {
         Effects::none()
             .write(Effect::Path(self.to.clone()))
             .provide(Effect::Path(self.path.clone()))
-            // A resource that uses a path is ordered only after the closest provider of that path. For the diverted
-            // file, that is now this diversion instead of the package that provides the file's directory. Depend on
-            // that directory, so that the order is: package, diversion, users of the file.
+            // Depend on the parent directory, so that the order is: package, diversion, resources that use the file.
+            // Those resources depend only on the file's closest provider, which is this diversion and not the package.
             .read_if(self.path.parent().map(Effect::Path))
             .removing(!self.present)
     }

@@ -37,8 +37,8 @@ pub struct Edit {
     absent: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     create: bool,
-    /// True if the edited lines may contain a secret and must be hidden in diffs. `content` alone cannot tell: an edit
-    /// without content may remove a line that holds a secret.
+    /// True if the edited lines may contain a secret and must be hidden in diffs. The flag cannot be derived from
+    /// `content`: an edit without content may remove a line that holds a secret.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     secret: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -158,7 +158,7 @@ impl Edit {
         &self.target.0
     }
 
-    /// Returns whether the edit writes a secret. A file with a secret must be readable only by its owner.
+    /// Returns whether the edit writes a secret. If such an edit creates the file, only the file's owner can read it.
     pub(crate) const fn writes_secret(&self) -> bool {
         self.secret && !self.absent && !matches!(self.rule, Rule::Host(_))
     }
@@ -327,8 +327,8 @@ impl Edit {
         })
     }
 
-    /// Returns whether a file must not be edited, given the resource `owner` that manages the file. Edits are ruled out
-    /// if `owner` removes the file or sets its whole content.
+    /// Returns whether `owner`, the resource that manages a file, rules out edits by removing the file or setting its
+    /// whole content.
     pub(crate) fn is_ruled_out_by(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
         let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
@@ -336,8 +336,8 @@ impl Edit {
         owner.behavior().effects().removes || !(keeps_content || any.is::<Symlink>())
     }
 
-    /// Finds an edit in `catalog` that now manages the lines of an orphaned edit (one that was removed from the
-    /// definition). `inverse` is the resource with which `--prune` would remove these lines.
+    /// Finds an edit in `catalog` that now manages the lines of an orphaned edit. `inverse` is the resource with which
+    /// `--prune` would remove these lines.
     pub(crate) fn find_edit_managing_orphaned_lines<'c>(
         inverse: &dyn Resource,
         catalog: &'c Catalog,

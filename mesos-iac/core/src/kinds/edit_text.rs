@@ -145,8 +145,8 @@ impl<'t> Lines<'t> {
         for operation in diff_lines(&old, &new) {
             let (tag, from, to) = operation.as_tag_tuple();
             if tag != DiffTag::Equal {
-                // If either side of the change has several lines, `show` ends both sides with a newline. If only one
-                // side ended with a newline, the diff would report that the other side lacks it.
+                // If either side of the change has several lines, `show` ends both sides with a newline. Otherwise, the
+                // diff would report a missing final newline.
                 let is_multiline = from.len().max(to.len()) > 1;
                 let property = format!("line {}", to.start + 1);
                 diff.push(&property, show(&old[from], is_multiline), show(&new[to], is_multiline));

@@ -167,8 +167,9 @@ pub(super) fn remove_listed_entries(directory: &AbsPath, diff: &Diff, system: &d
 }
 
 /// Rejects the target directory of an archive if packages, users or the system may have files in it. As an exception,
-/// allows deeper directories in `/usr`, `/lib` and `/lib64`, such as `/usr/lib/jvm/jdk-17`. This is safe because
-/// unpacking replaces a directory only if it is empty or came from an archive.
+/// allows directories at least two levels below `/usr`, `/lib` or `/lib64`, such as `/usr/lib/jvm/jdk-17`, unless they
+/// are in `SHARED_DIRECTORIES`. This is safe because unpacking replaces a directory only if it is empty or came from an
+/// archive.
 pub(super) fn reject_shared_archive_directory(path: &AbsPath) -> Result<()> {
     let depth = path.as_str().split('/').filter(|part| !part.is_empty()).count();
     let is_packaged = ["/lib/", "/lib64/", "/usr/"]

@@ -35,8 +35,8 @@ pub(super) fn is_link_a_setting(path: &AbsPath) -> bool {
 }
 
 /// Fails if the link at `path` points to a `target` where changes would not last: one that belongs to a package or the
-/// kernel, or is lost at boot. To change such a target anyway, a definition must declare the target's own path. The
-/// error suggests that fix, and also the one in `way_out`.
+/// kernel, or is lost at boot. To change such a target anyway, a definition must declare the target's own path.
+/// `way_out` is an alternative fix to include in the error message.
 pub(super) fn require_lasting_target(path: &AbsPath, target: &AbsPath, way_out: &str) -> Result<()> {
     let leads_to = |directories: &[&str]| is_below_any(target, directories) && !is_below_any(path, directories);
     let reason = if leads_to(&PACKAGE_DIRECTORIES) && !is_below_any(target, &["/usr/local"]) {

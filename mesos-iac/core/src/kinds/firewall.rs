@@ -64,9 +64,8 @@ pub(super) fn run(system: &dyn System, words: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Runs a read-only command, and returns its output. Some commands fail as their way of answering "no". If the command
-/// fails, `is_no` gets its exit status and standard error. If `is_no` returns `true`, the result is `None` instead of
-/// an error.
+/// Runs a read-only command, and returns its output. Some commands answer "no" by failing. Returns `None` if `is_no`
+/// recognizes such an answer from the exit status and standard error.
 pub(super) fn query(system: &dyn ReadSystem, words: &[&str], is_no: fn(Ended, &str) -> bool) -> Result<Option<String>> {
     let probe = crate::model::probe(words.iter().copied())?.read_only();
     let Output { ended, stdout, stderr } = system.capture(&probe.invocation, 64 << 20)?;

@@ -35,9 +35,9 @@ pub struct FirewalldDefaultZoneBuilder(FirewalldDefaultZone);
 /// # }
 /// ```
 ///
-/// Rules without `.zone(…)` belong to this zone. The zone becomes the default only after it and all its rules have been
-/// applied successfully. A new zone admits no connections, so declare a rule for SSH. Keep that rule until another zone
-/// is the default: `--prune` would remove the rule, but would not restore the previous default zone.
+/// Rules without `.zone(…)` belong to this zone. The zone becomes the default only after the zone and all its rules
+/// have been applied successfully. A new zone admits no connections, so declare a rule for SSH. Keep that rule until
+/// another zone is the default: `--prune` would remove the rule, but would not restore the previous default zone.
 pub fn firewalld_default_zone(name: impl Into<String>) -> FirewalldDefaultZoneBuilder {
     FirewalldDefaultZoneBuilder(FirewalldDefaultZone { name: name.into() })
 }

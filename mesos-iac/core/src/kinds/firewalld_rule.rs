@@ -99,8 +99,7 @@ impl FirewalldRuleBuilder {
     /// Assigns the traffic from an address or network to the zone. Requires [`zone`](Self::zone).
     pub fn source(self, source: impl ToString) -> Self {
         let source = source.to_string();
-        // Call `normalize_network` only to validate the source, and store the text as it was declared. firewalld
-        // compares sources as text, so it would treat the normalized form as a different source.
+        // Validate the source but keep its declared spelling, because firewalld compares sources as text.
         self.add_item(normalize_network(&source).map(|_| ZoneItem::Source(source)))
     }
 
@@ -147,9 +146,8 @@ impl FirewalldRuleBuilder {
             ));
         };
         let (item, zone) = (item.clone()?, self.zone.as_deref().map(validate_zone_name).transpose()?);
-        // A source needs an explicit zone. Without one, the rule would add the source to the default zone. If the
-        // default zone later changed, adding the source to the new zone would fail, because firewalld allows a source
-        // in only one zone.
+        // A source needs an explicit zone, because firewalld allows a source in only one zone. If the default zone
+        // changed, the source would stay in the old zone, and adding it to the new one would fail.
         if let ZoneItem::Source(source) = &item
             && self.present
             && zone.is_none()
@@ -297,8 +295,8 @@ fn call_daemon(system: &dyn ReadSystem, call: &[&str]) -> Result<String> {
 }
 
 impl FirewalldRule {
-    /// Returns the TCP ports that the rule opens, or `None` if the declaration alone does not tell. They are unknown
-    /// for sources, rich rules, and services other than `ssh`, `http` and `https`.
+    /// Returns the TCP ports that the rule opens, or `None` if they are unknown. They are unknown for sources, rich
+    /// rules, and services other than `ssh`, `http` and `https`.
     #[must_use]
     pub fn tcp_ports(&self) -> Option<Vec<RangeInclusive<u16>>> {
         let range = match &self.item {
@@ -364,9 +362,9 @@ impl FirewalldRule {
         };
         let (what, name) = (what.to_owned(), name.to_owned());
         Err(match self.item {
-            // An earlier resource may still create the file that defines the service. After `SystemError::Missing`, a
-            // plan considers only certain resources, such as packages, as a possible fix, and would overlook that file.
-            // Return a plain message instead, for which a plan considers every dependency that changes.
+            // An earlier resource may still create the file that defines the service. Return a plain message, so that a
+            // plan considers every changing dependency as a possible fix. For `SystemError::Missing`, a plan would
+            // overlook that file.
             ZoneItem::Service(_) if has_zone => Error::message(SystemError::Missing { what, name }.to_string()),
             _ => SystemError::Missing { what, name }.into(),
         })

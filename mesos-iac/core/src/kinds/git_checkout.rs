@@ -401,7 +401,7 @@ impl GitCheckout {
         )?;
         if self.options.submodules && local.is_empty() {
             // Look for local commits in each submodule too. `git submodule foreach` sets `$sha1` to the commit that the
-            // parent repository expects, which does not count as local.
+            // parent repository expects. That commit does not count as local.
             let script = "git rev-list --max-count=1 --ignore-missing HEAD --not --remotes --tags --branches \
                           '--glob=refs/mesos-iac/*' $sha1";
             local = self.read_git_output(system, &["submodule", "--quiet", "foreach", "--recursive", script])?;

@@ -68,14 +68,14 @@ impl Declare for GroupMemberBuilder {
     }
 }
 
-/// Returns the effect that represents the membership of `user` in `group`. Every `group_member` resource lists it as
-/// written, whether the resource adds or removes the user.
+/// Returns the effect that represents the membership of `user` in `group`. Every `group_member` resource writes this
+/// effect, whether it adds or removes the user.
 pub(super) fn membership_effect(group: &str, user: &str) -> Effect {
     Effect::Object("group member".to_owned(), format!("{group}:{user}"))
 }
 
-/// Returns the effect that only `group_member(…).absent()` lists as written. The `user` resource looks for this effect
-/// to detect a conflict with `.groups(…)`.
+/// Returns the effect that marks `user` as excluded from `group`. Only `group_member(…).absent()` writes this effect.
+/// The `user` resource looks for it to detect a conflict with `.groups(…)`.
 pub(super) fn absent_membership_effect(group: &str, user: &str) -> Effect {
     Effect::Object("absent group member".to_owned(), format!("{group}:{user}"))
 }

@@ -1,5 +1,5 @@
-//! Inputs of commands, and guards (commands that answer a yes-or-no question). The values of some inputs, such as
-//! secrets, are known only on the host.
+//! Guards (commands that answer a yes-or-no question) and command inputs. The values of some inputs, such as secrets,
+//! are known only on the host.
 
 use crate::model::{
     Content, ContentSource, Effects, Ended, Error, HostView, Output, PrivateData, Probe, ReadSystem, Result,

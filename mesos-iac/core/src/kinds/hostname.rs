@@ -34,8 +34,8 @@ pub struct HostnameBuilder(String);
 /// ```
 ///
 /// The name is stored in `/etc/hostname`; `/etc/hosts` is not changed. If the host uses cloud-init, set
-/// `preserve_hostname: true` there, or cloud-init replaces the name at boot. The host keeps the name if the resource is
-/// removed from the definition.
+/// `preserve_hostname: true` in the cloud-init configuration. Otherwise, cloud-init replaces the name at boot. The host
+/// keeps the name if the resource is removed from the definition.
 pub fn hostname(name: impl Into<String>) -> HostnameBuilder {
     HostnameBuilder(name.into())
 }

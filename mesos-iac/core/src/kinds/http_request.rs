@@ -9,7 +9,7 @@ use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
-/// Pause before a check or guard request is repeated.
+/// Pause before repeating a check or a guard request.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Name of a diff property. A diff has this property if an object already existed at the guard's URL before the change.
@@ -204,9 +204,8 @@ impl HttpRequestBuilder {
 
     /// Sends this request unless `guard` gets its expected response. The guard is also sent during planning.
     ///
-    /// If the guard gets a status that it does not expect, the resource fails. The statuses 200-299, 404 and 410 are
-    /// exceptions: they mean that the change is needed. After the change, the guard is sent again and must confirm that
-    /// the change took effect.
+    /// If the guard gets an unexpected status other than 200-299, 404 or 410, the resource fails. After the change, the
+    /// guard is sent again and must confirm that the change took effect.
     pub fn unless(mut self, guard: Self) -> Self {
         self.guards.push((guard, false));
         self
@@ -289,8 +288,7 @@ impl Declare for HttpRequestBuilder {
     type Out = HttpRequest;
 
     fn identity(&self) -> Result<ResourceId> {
-        // The name of the resource defaults to a text that includes the URL. Validate the request first, so that a URL
-        // with a password is rejected before it can appear in that name.
+        // Validate the request first, so that a URL with a password never appears in the resource's default name.
         self.request.validate()?;
         let name = self.name.clone().unwrap_or_else(|| self.request.to_string());
         Ok(ResourceId::new("core.http-request", name)?)
@@ -356,8 +354,8 @@ impl HttpRequest {
         Ok(self.send_guard_request(system)?.is_due)
     }
 
-    /// Sends the guard request. An error response, such as status 500, fails the resource and does not count as a need
-    /// for the change.
+    /// Sends the guard request. An error response, such as status 500, fails the resource instead of triggering the
+    /// change.
     fn send_guard_request(&self, system: &dyn ReadSystem) -> Result<GuardResult> {
         let result = |is_due, exists| Ok(GuardResult { is_due, exists });
         let Some(RequestGuard { request, is_only_if }) = &self.guard else {

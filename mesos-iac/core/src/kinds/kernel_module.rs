@@ -47,7 +47,7 @@ pub struct KernelModuleBuilder {
     deferred_error: DeferredError,
 }
 
-/// Ensures that a kernel module is loaded, now and after each boot. Can also block a module from loading.
+/// Ensures that a kernel module is loaded, now and after each boot, or that it is blocked from loading.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;
@@ -75,8 +75,8 @@ pub fn kernel_module(name: impl Into<String>) -> KernelModuleBuilder {
 }
 
 impl KernelModuleBuilder {
-    /// Sets a parameter of the module. If the module is already loaded, the new value takes effect the next time it is
-    /// loaded.
+    /// Sets a parameter of the module. If the module is already loaded, the new value takes effect the next time the
+    /// module is loaded.
     pub fn option(mut self, name: &str, value: impl ToString) -> Self {
         self.deferred_error.catch(check_word("module parameter", name, "_-."));
         self.options.insert(name.to_owned(), value.to_string());

@@ -68,7 +68,7 @@ impl LineBuilder {
     create_method!();
     verify_method!();
 
-    /// Removes all lines that match the pattern or, without a pattern, all lines that equal the content.
+    /// Ensures that no line matches the pattern or, without a pattern, that no line equals the content.
     pub const fn absent(mut self) -> Self {
         self.options.absent = true;
         self
@@ -153,8 +153,8 @@ impl Line {
             }
             return Ok(());
         }
-        // The desired text may not match the pattern. Count a line that equals this text as a match anyway. Otherwise,
-        // the next run would not recognize the line, and would add or replace another one.
+        // A line that equals the desired text counts as a match, even if the pattern does not match it. Otherwise, the
+        // next run would not recognize the line, and would add or replace another one.
         let is_own = |line: &[u8]| match &matcher {
             Some(matcher) if line != text => matcher.is_match(line),
             _ => Ok(line == text),

@@ -69,10 +69,10 @@ pub struct MountBuilder {
 /// # }
 /// ```
 ///
-/// A missing mount point is created, but is never removed again. A `directory` resource at or below the mount point is
+/// A missing mount point is created, but is never removed. A `directory` resource at or below the mount point is
 /// applied after the mount. The `/etc/fstab` entry is written only after the mount has succeeded, and other lines in
-/// that file are kept. If the path is already mounted, no mount tests a new entry. The resource then verifies that the
-/// entry names an existing device and the correct file system type.
+/// that file are kept. If the path is already mounted, the resource instead verifies that a new entry names an existing
+/// device and the correct file system type.
 ///
 /// An existing entry keeps its trailing comment. If `/etc/fstab` has several entries for the path, they are replaced by
 /// one entry.
@@ -277,7 +277,7 @@ impl Mount {
     }
 
     /// Returns whether the mounted source is known to differ from the declared source. Different names are no proof,
-    /// because the kernel often lists a source under another name than the declared one. In doubt, returns `false`,
+    /// because the kernel often lists a source under another name. Returns `false` if the comparison is inconclusive,
     /// because a wrong `true` would unmount the file system in every run.
     fn has_other_source(
         &self,
@@ -326,8 +326,8 @@ impl Mount {
         // Ignore small differences in size, because the kernel rounds sizes up to whole pages.
         let sizes = size_option(&self.options).zip(size_option(&current.options));
         let size_differs = sizes.is_some_and(|(desired, current)| desired.abs_diff(current) >= 64 * 1024);
-        // Apart from flags and the size, the kernel's mount table may rewrite or omit options. To detect a change in
-        // those options, compare the declaration with the old `/etc/fstab` entry.
+        // The kernel's mount table may rewrite or omit options other than the flags and the size. To detect a change in
+        // such options, compare the declaration with the old `/etc/fstab` entry.
         let old = old.map_or("", |old| &old.options);
         let is_added = |option| !contains_option(old, option) && !current.has_option(option);
         let is_dropped = |option: &str| !option.is_empty() && !contains_option(&self.options, option);
@@ -467,8 +467,8 @@ impl Mount {
         let (old, current) = (self.current_fstab_entries(system)?.pop(), self.current_mount(system)?);
         let mut options = vec!["remount"];
         options.extend(self.is_bind().then_some("bind"));
-        // Decide on the flags that the declaration does not mention. Clear those that the old `/etc/fstab` entry set,
-        // and clear `ro` unless this is a bind mount. Keep all other current flags, such as `nosuid` on `/dev/shm`.
+        // Handle the flags that the declaration does not mention. Clear those that the old `/etc/fstab` entry set, and
+        // clear `ro` unless this is a bind mount. Keep all other current flags, such as `nosuid` on `/dev/shm`.
         for (set, clear) in MOUNT_FLAGS
             .into_iter()
             .filter(|flag| self.declared_flag(*flag).is_none())
