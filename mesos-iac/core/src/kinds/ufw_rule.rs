@@ -345,8 +345,7 @@ impl UfwRule {
             words.extend(log);
         }
         let mut arguments = self.traffic.arguments();
-        // ufw expects the word `log` after the direction and the interface. `from` is the next word after those, so
-        // move `log` directly before `from`.
+        // Move `log` directly before `from`, because ufw expects `log` after the direction and the interface.
         let from = arguments.iter().position(|word| *word == "from").unwrap_or_default();
         let log = words.pop_if(|word| word.starts_with("log"));
         arguments.splice(from..from, log);

@@ -79,7 +79,7 @@ pub(super) fn check_lvm_name(label: &str, name: &str) -> Result<()> {
     check_word(label, name, "+_.-")
 }
 
-/// A row of `pvs`, `vgs` or `lvs` output: the object's name, its volume group, and `N` numbers.
+/// A row of `pvs`, `vgs` or `lvs` output: the object's name or UUID, its volume group, and `N` numbers.
 pub(super) struct ReportRow<const N: usize> {
     pub(super) name: String,
     pub(super) group: String,
@@ -159,9 +159,9 @@ impl Converge for VolumeGroup {
             let problem = match volume {
                 Some(volume) if volume.group == self.name => {
                     let [size, device_size, start, extent] = volume.numbers;
-                    // Report that the device has grown only if it has room for at least one more extent. `start` is the
-                    // size of the LVM metadata at the beginning of the device. Count it twice, because the end of the
-                    // device may hold a second copy.
+                    // Treat the device as enlarged only if at least one more extent fits. `start` is the size of the
+                    // LVM metadata at the beginning of the device. Count it twice, because the end of the device may
+                    // hold a second copy.
                     if device_size >= size + 2 * start + extent {
                         diff.push(device, format_size(size), "the whole device");
                     }

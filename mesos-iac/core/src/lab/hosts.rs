@@ -116,9 +116,8 @@ impl Lab {
         self
     }
 
-    /// Puts all hosts in the subnet 198.18.0.0/16, and uses `namespace` as the name of the lab's network namespace.
-    /// Hosts then have no route beyond that subnet, and cannot resolve each other's names. They reach the machine that
-    /// runs the lab at 198.18.0.1.
+    /// Limits the hosts' routes to the subnet 198.18.0.0/16, and uses `namespace` as the name of the lab's network
+    /// namespace. Hosts then cannot resolve each other's names. They reach the machine that runs the lab at 198.18.0.1.
     #[must_use]
     pub fn single_subnet(mut self, namespace: &HostName) -> Self {
         self.network = Network {
@@ -205,9 +204,9 @@ impl Lab {
             .or_else(|error| self.require_hosts(std::slice::from_ref(host)).and(Err(error)))
     }
 
-    /// Makes the given kernel parameters writable on a running host, until the host next boots. Writing most parameters
-    /// would also affect the machine that runs the lab, so these are simulated by plain files. Returns the names of the
-    /// simulated parameters.
+    /// Makes the given kernel parameters writable on a running host, until the host next boots. A parameter that the
+    /// host shares with the machine that runs the lab is simulated by a plain file. Returns the names of the simulated
+    /// parameters.
     pub(crate) fn make_sysctls_writable(&self, host: &HostName, names: &[&str]) -> Result<Vec<String>> {
         let Some(init) = Container::new(self, host).init_pid() else {
             return Ok(Vec::new());

@@ -52,8 +52,8 @@ impl Destination {
     }
 
     /// Returns the destinations that the proxy must allow so that hosts can download from an HTTP or HTTPS URL. Omits
-    /// loopback and link-local addresses. The proxy connects from outside the lab, so `localhost`, for example, would
-    /// reach the machine that runs the lab instead of the lab host.
+    /// loopback and link-local addresses. The proxy connects from outside the lab, so such an address would reach the
+    /// machine that runs the lab, or its network, instead of the lab host.
     pub fn for_downloads(url: &str) -> BTreeSet<Self> {
         let mut servers = Url::parse(url)
             .and_then(|url| Self::parse_all(url.server).ok())

@@ -181,13 +181,13 @@ impl<'c> LintHost<'c> {
         self.endpoints.iter().filter_map(|instance| instance.get())
     }
 
-    /// Returns the text files that have a declared content, in catalog order.
+    /// Returns the text files that have declared content, in catalog order.
     #[must_use]
     pub fn files(&self) -> &[RenderedFile<'c>] {
         &self.files
     }
 
-    /// Returns the file at `path`, if it is a text file with a declared content.
+    /// Returns the file at `path`, if it is a text file with declared content.
     #[must_use]
     pub fn file(&self, path: &str) -> Option<&RenderedFile<'c>> {
         self.by_path.get(path).map(|index| &self.files[*index])

@@ -1,9 +1,9 @@
 //! Lints, which find likely mistakes in a valid definition before any host is contacted.
 //!
 //! A [`Lint`] describes one mistake. A [`Rule`] searches the rendered files and resources of all hosts for one or more
-//! such mistakes. A rule sees every resource, whichever role declared it, and both generated and hand-written files. A
-//! role can also report a finding without a rule, by calling [`Cx::report`](crate::Cx::report). In that case, register
-//! the lint with `lint_rule!([&LINT])`.
+//! such mistakes. A rule sees the resources of every role, and both generated and hand-written files. A role can also
+//! report a finding without a rule, by calling [`Cx::report`](crate::Cx::report). In that case, register the lint with
+//! `lint_rule!([&LINT])`.
 //!
 //! The `check` command shows all findings. Findings of level [`Level::Error`] prevent `plan` and `apply`. The `lints`
 //! command lists all lints, and `lints NAME` describes one. To suppress a finding, pass its lint and a reason to

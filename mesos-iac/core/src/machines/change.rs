@@ -1,4 +1,4 @@
-//! Works out which machines to create, update or destroy, and has the providers make these changes.
+//! Determines which machines to create, update or destroy, and passes these changes to the providers.
 
 use super::error::{MachineError, Result};
 use super::provider::providers;
@@ -192,15 +192,14 @@ impl<'c> Change<'c> {
     }
 }
 
-/// Checks that the launched machine in `record` can be changed to the desired `machine`. After the first login, changes
-/// that would replace the machine are rejected. The login user and login keys are then fixed too, so they are copied
-/// from `record`.
+/// Checks that the launched machine in `record` can be changed to the desired `machine`. After the first login, rejects
+/// changes that would replace the machine, and copies the login user and login keys from `record` to `machine`.
 fn reconcile_with_record(machine: &mut MachineSpec, record: &Record) -> Result<()> {
     if machine.provider != record.spec.provider {
         return Err(immutable_property_error(machine, "provider"));
     }
-    // `Seeded` means that `launch` has not completed its first login to the machine. Allow any other change then, even
-    // one that replaces the machine: the machine has no data yet, and its replacement gets the same initial host key.
+    // Before the first login (`Seeded`), allow any other change, even one that replaces the machine. The machine has no
+    // data yet, and its replacement gets the same initial host key.
     if matches!(record.key, KeyState::Seeded(_)) {
         return Ok(());
     }

@@ -1,10 +1,9 @@
 //! Replaces the initial SSH host key of each new machine. `launch` generates this key, which is also called the seeded
 //! key.
 //!
-//! The seeded key is not secret enough to keep: copies remain in cloud metadata and in the state files of tools such as
-//! Terraform. Each machine therefore generates a new key, which never leaves the machine. The table shows the steps.
-//! Each step can safely be repeated, and the record that `launch` stores for the machine always includes the key in
-//! use.
+//! Copies of the seeded key remain in cloud metadata and in the state files of tools such as Terraform. Each machine
+//! therefore generates a new key, which never leaves the machine. Each step below can safely be repeated, and the
+//! machine's stored record always includes the key in use.
 //!
 //! | step | accepted keys | effect on the machine | record afterwards |
 //! |---|---|---|---|
@@ -214,7 +213,7 @@ fn login_error_to_not_ready_reason(host: &HostName, state: KeyState, error: &Hos
         message: error.to_string(),
         hint,
         // Give up only if the machine presents an unexpected host key after its final key was verified (`Own`). In
-        // earlier states, retry: a new machine may still present the key from its disk image.
+        // earlier states, retry, because a new machine can present the key from its disk image at first.
         is_final: is_other_key && matches!(state, KeyState::Own(_)),
     }
 }

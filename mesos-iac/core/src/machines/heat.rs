@@ -234,7 +234,7 @@ impl Heat {
     }
 
     /// Returns the Heat stack if it exists. Fails if the stack was launched from another machine directory
-    /// (`--machines`). The current directory has no records of that stack's servers, so an update would destroy them.
+    /// (`--machines`). This machine directory has no records of that stack's servers, so an update would destroy them.
     fn find_stack(&self, request: &Request) -> Result<Option<Stack>> {
         let name = self.stack_name(request);
         match openstack_tool(request).run_for_json::<Stack>(&[
@@ -274,9 +274,9 @@ impl Provider for Heat {
         let (name, applied) = (self.stack_name(request), read_applied_template(request)?);
         let stack = self.find_stack(request)?;
         if stack.is_none() && !applied.is_null() {
-            // An earlier `launch` created the stack, but the stack is not found now. It may still exist, if the user
-            // has selected the wrong OpenStack project. Fail, because `terminate` would otherwise drop the records of
-            // machines that are still running.
+            // An earlier `launch` created the stack, but the stack is not found now. The user may have selected the
+            // wrong OpenStack project. Fail, because `terminate` would otherwise drop the records of machines that are
+            // still running.
             let file = request.directory.join(APPLIED_TEMPLATE_FILE);
             return Err(MachineError::invalid(
                 format!("missing stack {name}, which an earlier `launch` created"),

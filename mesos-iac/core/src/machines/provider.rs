@@ -41,8 +41,8 @@ pub trait Provider: Send + Sync + 'static {
     }
 
     /// Creates the requested machines that do not exist yet, and destroys the machines in [`Request::removed`]. If no
-    /// machine is to remain, also destroys what the machines shared, such as networks. Returns the addresses of all
-    /// remaining machines.
+    /// machine remains, also destroys shared objects, such as networks. Returns the addresses of all remaining
+    /// machines.
     ///
     /// # Errors
     /// The tool fails.

@@ -46,7 +46,7 @@ pub struct MachineSpec {
     pub login_keys: Vec<String>,
 }
 
-/// A machine size that a cloud offers, as its name, number of processors and memory in MiB.
+/// A machine size that a cloud offers: its name, number of processors and memory in MiB.
 pub(super) type Flavor = (String, u32, u32);
 
 /// Returns the name of the provider that a host selects.

@@ -262,8 +262,8 @@ pub(super) fn check_addresses(addresses: &Addresses) -> std::result::Result<(), 
     }
 }
 
-/// Adds the addresses, login users and SSH host keys of launched machines to `cluster`. A machine that may still use
-/// its temporary initial host key gets no pinned key.
+/// Adds the addresses, login users and SSH host keys of launched machines to `cluster`. A host key is pinned only after
+/// the machine has replaced its initial key.
 pub(crate) fn with_launched_machines(mut cluster: Cluster, parent: &Path) -> Result<Cluster> {
     let Some(default) = cluster.extensions::<Box<dyn Provider>>().next() else {
         return Ok(cluster);

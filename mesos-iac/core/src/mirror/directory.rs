@@ -94,9 +94,9 @@ fn read_package(directory: &Path, name: &str, format: PackageFormat) -> Result<L
     })
 }
 
-/// Shortens the file list of each rpm package to the paths that other packages may depend on. These are the paths that
-/// a dependency in `packages` names and, as is usual in rpm indexes, the paths that start with `/etc/` or contain
-/// `bin/`.
+/// Shortens the file list of each rpm package to the paths that other packages may depend on. Keeps the paths that
+/// start with `/etc/` or contain `bin/`, as is usual in rpm indexes. Also keeps each path that one of the `packages`
+/// depends on.
 fn shorten_file_lists(packages: &mut [LockedPackage]) {
     let relations = packages.iter().flat_map(|package| &package.relations);
     let dependencies = relations

@@ -5,8 +5,8 @@
 //! the server that has the packages. The package manager verifies every package against the digests in the index, so a
 //! mirror needs no signing key and its server need not be trusted.
 
-// The agent needs only `packages` and `serve`, so all other modules depend on a feature. The modules that cluster
-// definitions use depend on `lint`: despite its name, that feature is enabled in every build that compiles definitions.
+// The agent needs only `packages` and `serve`, so all other modules are behind a feature. The modules for cluster
+// definitions are behind `lint`, because every build that compiles definitions enables that feature.
 #[cfg(feature = "controller")]
 mod deb;
 #[cfg(feature = "lint")]

@@ -157,8 +157,8 @@ impl Header {
         })
     }
 
-    /// Looks up a tag and returns its type, its data and its number of values. The data slice starts at the tag's first
-    /// value but runs to the end of the header, so the caller must read only that many values.
+    /// Looks up a tag and returns its type, its data and its number of values. The data slice runs from the tag's first
+    /// value to the end of the header, so the caller must stop after the tag's last value.
     fn find(&self, tag: u64) -> Option<(u64, &[u8], usize)> {
         let entry = self
             .entries

@@ -216,8 +216,7 @@ fn is_standard_directory(path: &AbsPath) -> bool {
     STANDARD_DIRECTORIES.binary_search(&path.as_str()).is_ok()
 }
 
-/// Returns the paths that resources such as packages, archives, users and commands provide: they create these paths
-/// without owning them.
+/// Returns the paths that resources create but do not own, such as the directories of a package.
 fn provided_paths(host: &LintHost<'_>) -> Vec<AbsPath> {
     let mut paths = Vec::new();
     for entry in host.catalog().resources() {

@@ -14,8 +14,8 @@ pub static CONSTANT_TRIGGER: Lint = Lint {
 
 lint_rule!(check_triggers => [&CONSTANT_TRIGGER]);
 
-/// Describes a resource that counts as changed in every run or in none, as a phrase for the lint message. Returns
-/// `None` for a resource that changes only sometimes, depending on the host's state.
+/// Returns a phrase for the lint message if the resource always or never counts as changed. Returns `None` if that
+/// depends on the host's state.
 fn describe_if_always_or_never_changed(entry: &Entry) -> Option<&'static str> {
     let resource: &dyn Any = &*entry.resource;
     let has_guard = || {
