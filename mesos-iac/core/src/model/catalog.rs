@@ -349,8 +349,8 @@ impl Catalog {
     }
 }
 
-/// Returns the observed values that `json` refers to with a JSON object. Does not find the other form of reference, a
-/// placeholder (`«value.…»`) inside a string.
+/// Returns the observed values that `json` refers to. Finds only references that are JSON objects, not placeholders
+/// (`«value.…»`) inside strings.
 pub(crate) fn observed_value_references(json: &Json) -> impl Iterator<Item = ValueRef> {
     let mut sources = BTreeSet::new();
     collect_secrets(json, &mut sources);

@@ -12,8 +12,8 @@ pub enum Effect {
     Path(AbsPath),
     /// Everything below a directory. A resource can read this effect, but cannot own it.
     Tree(AbsPath),
-    /// The list of all entries in a directory, including unmanaged ones. For example, a resource that removes unmanaged
-    /// entries reads this effect. No resource can own it.
+    /// The list of all entries in a directory, including unmanaged ones. A resource can read this effect, for example
+    /// to remove unmanaged entries, but cannot own it.
     Entries(AbsPath),
     /// A package, by name.
     Package(String),

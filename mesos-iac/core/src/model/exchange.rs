@@ -89,8 +89,7 @@ pub(crate) enum HostMessage {
     Waiting {
         received: usize,
     },
-    /// The host pauses until [`CoordinatorMessage::Resume`], so that a host that is queued because of the `--parallel`
-    /// limit can run.
+    /// The host gives its `--parallel` slot to a queued host, and pauses until [`CoordinatorMessage::Resume`].
     Yield,
     /// The agent is preparing for a reboot and wants no more messages. The controller must answer with
     /// [`CoordinatorMessage::Detached`], and hold back all later messages for the agent that starts after the reboot.
@@ -278,9 +277,8 @@ impl Exchange {
         state.deadlock.take().map(WaitError::Deadlock).map_or(Ok(()), Err)
     }
 
-    /// Lets a host that is queued because of the `--parallel` limit run, and blocks until this host may continue.
-    /// Called before retrying a failed check, because some checks, such as a quorum check, cannot pass until the queued
-    /// hosts have run.
+    /// Gives this host's `--parallel` slot to a queued host, and blocks until this host may continue. Called before
+    /// each attempt of a check that may not pass until the queued hosts have run, such as a quorum check.
     pub(crate) fn yield_parallel_slot(&self) {
         self.lock().is_yielding = true;
         self.send(HostMessage::Yield);

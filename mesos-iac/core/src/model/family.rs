@@ -105,7 +105,7 @@ impl<T: Clone> ByFamily<T> {
     }
 
     /// Returns the value for the host's family, or else the value set with `.otherwise(…)`. Returns `None` if neither
-    /// is set. The host's family must be known only if some family has its own value.
+    /// is set.
     ///
     /// # Errors
     /// Values are set for specific families, but the host's family is unknown.

@@ -31,7 +31,7 @@ pub(crate) trait Layer: Send + Sync {
         self.underlying_system().resolve(path)
     }
 
-    /// Returns the path to read in the underlying system to get the content of `path`.
+    /// Returns the path in the underlying system that holds the content of `path`.
     ///
     /// # Errors
     /// The path can't be resolved.
@@ -39,8 +39,8 @@ pub(crate) trait Layer: Send + Sync {
         Ok(path.clone())
     }
 
-    /// Notifies the layer that it is forwarding a query whose answer any change on the host may affect, such as an HTTP
-    /// request or a lookup of available packages. The default does nothing.
+    /// Notifies the layer of a volatile query, such as an HTTP request or a lookup of available packages. Any change on
+    /// the host may affect the answer to such a query. The default does nothing.
     fn on_volatile_query(&self) {}
 
     /// Returns the cache for [`ReadSystem::shared_answers`]. The default is the cache of the underlying system.

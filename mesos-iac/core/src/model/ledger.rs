@@ -65,9 +65,8 @@ pub struct OwedRefresh {
 }
 
 impl OwedRefresh {
-    /// Returns the action with which to refresh `target`. The definition may have changed since the refresh was
-    /// recorded. If it now requests a stronger action, such as a restart instead of a reload, that action overrides the
-    /// recorded one.
+    /// Returns the action with which to refresh `target`. If the definition now requests a stronger action for the same
+    /// changed resources, such as a restart instead of a reload, that action overrides the recorded one.
     pub(crate) fn action_for(&self, target: &Entry) -> RefreshAction {
         let subscriptions = target.refresh_on.iter();
         let current = subscriptions.filter(|subscription| self.because.contains_key(&subscription.on));
@@ -77,9 +76,9 @@ impl OwedRefresh {
     }
 }
 
-/// Returns whether two results of [`Entry::digest_with_secrets`] describe the same desired state. Each has the form
-/// `DIGEST:KEY:VALUES`, where `VALUES` is an HMAC of the secrets. `VALUES` is ignored if the keys differ, or if one
-/// result has only `DIGEST`, as in release 0.1.0.
+/// Returns whether two results of [`Entry::digest_with_secrets`] describe the same desired state. With secrets, a
+/// result has the form `DIGEST:KEY:VALUES`. `VALUES` is ignored if the keys differ, or if one result has only `DIGEST`,
+/// as release 0.1.0 wrote it.
 fn is_same_desired_state(known: &str, desired: &str) -> bool {
     let (mut known, mut desired) = (known.split(':'), desired.split(':'));
     let [same_resource, same_key, same_values] = std::array::from_fn(|_| known.next() == desired.next());
@@ -139,9 +138,8 @@ impl Ledger {
                     place: *place,
                     inverse: inverse.clone(),
                 });
-                // The inverse is the resource that pruning applies to undo this one. Keep the newest inverse, because
-                // the definition may have changed since the resource was created. For example, if it now also enables a
-                // service, pruning must undo that too.
+                // Keep the newest inverse, because the definition may have changed since the resource was created. For
+                // example, if the definition now also enables a service, pruning must undo that too.
                 if owned.ownership == Ownership::Created && inverse.is_some() {
                     owned.inverse.clone_from(inverse);
                 }

@@ -3,8 +3,8 @@ use crate::words::{HostName, Location, ResourceId};
 use serde::Serialize;
 use std::fmt;
 
-/// A check for a definition that compiles but would cause trouble later. For example, a lint can report an even number
-/// of masters or a well-known password.
+/// A check for a mistake that compiles but would cause trouble later, such as an even number of masters or a well-known
+/// password.
 ///
 /// The `check` command runs all lints on the compiled catalogs before any host is changed.
 ///

@@ -12,7 +12,7 @@ pub struct OwnedPaths {
     edited: BTreeSet<AbsPath>,
     /// The directories whose permissions a resource sets recursively.
     permissions: BTreeSet<AbsPath>,
-    /// The packages that are declared as installed, keyed by name. The value is `true` if the definition pins the
+    /// The packages that are declared as installed, keyed by name. The value is `true` if the definition determines the
     /// package's version.
     pub(crate) packages: BTreeMap<String, bool>,
 }
@@ -43,7 +43,7 @@ impl OwnedPaths {
     }
 
     /// Returns the paths below `directory` that resources manage completely, relative to `directory`. Omits files that
-    /// are managed only in part, and paths that only come with a resource, such as the directories of a package.
+    /// are managed only in part, and paths that are provided but not owned, such as the directories of a package.
     pub(crate) fn fully_managed_below(&self, directory: &AbsPath) -> BTreeSet<String> {
         relative_paths_below(&self.written, directory)
     }

@@ -111,8 +111,8 @@ impl PackageOptions {
     };
 
     /// Groups packages by their `recommends` option, because package managers apply that option to a whole transaction.
-    /// The group with `true` comes first. If an earlier group installed a shared dependency, that dependency could lack
-    /// its recommended packages.
+    /// The group with `true` comes first, so that a dependency shared between groups also gets its recommended
+    /// packages.
     pub(crate) fn group_by_recommends(&self, packages: &[PackageRequest]) -> Vec<Vec<PackageRequest>> {
         let group = |wanted: Option<bool>| {
             let is_member = |package: &&PackageRequest| self.recommends.get(&package.name).copied() == wanted;
@@ -152,8 +152,7 @@ pub enum PackageMaintenance<'a> {
 pub struct PackageSource {
     /// The configuration file, such as `/etc/apt/sources.list.d/mesosphere.sources`.
     pub file: AbsPath,
-    /// The prefixes with which the file names of the repository's downloaded package lists start. There is one prefix
-    /// for each apt suite.
+    /// The file name prefixes of the repository's downloaded package lists, one for each apt suite.
     pub lists: Vec<String>,
 }
 

@@ -126,8 +126,8 @@ impl<'w> Cx<'w> {
 
     /// Returns the error to report when no endpoint of the role `R` is found.
     ///
-    /// The endpoint may be missing because the `expose` method of `R` failed. That failure is already reported, so
-    /// `error` is hidden in that case. Only the failures of instances of `R` for which `is_meant` returns `true` count.
+    /// `is_meant` selects the instances of `R` that could have exposed the endpoint. If the `expose` method of such an
+    /// instance failed, that failure is already reported, so `error` is hidden.
     ///
     /// ```
     /// # use mesos_iac::prelude::*;

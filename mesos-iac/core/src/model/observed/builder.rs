@@ -176,8 +176,8 @@ impl<T> Observation<T> {
     pub(crate) fn build(self, host: &HostView<'_>, default_after: impl Dependencies) -> Result<(Parts, Observed<T>)> {
         let (source, options) = (self.source?, self.options);
         let name = options.name.unwrap_or_else(|| source.default_name());
-        // The default name can quote a command, and the command can contain placeholders (`«value.…»`) for other
-        // observed values. Remove `«` and `»`, so that those placeholders are not replaced with values in the name.
+        // The default name can contain a command with placeholders (`«value.…»`) for other observed values. Remove `«`
+        // and `»`, so that a placeholder in the name is never replaced with its value.
         let name = visible(&name).replace(['«', '»'], "");
         if name.trim().is_empty() {
             return Err(Error::message("invalid observation: its name is empty"));
