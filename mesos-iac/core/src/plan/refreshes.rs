@@ -21,8 +21,8 @@ pub(crate) enum PredictedResult {
 
 /// Predicted results of all planned entries.
 pub(super) struct Predictions<'c> {
-    /// Predicted result of each entry, and the ID of the entry to name as its cause. That is normally the entry's own
-    /// ID. An anchor does nothing itself, so it takes both values from a failing or changing dependency.
+    /// Predicted result of each entry, and the ID of the entry that causes this result. That is normally the entry's
+    /// own ID. An anchor does nothing itself, so it takes both values from a failing or changing dependency.
     fates: HashMap<&'c ResourceId, (PredictedResult, &'c ResourceId)>,
     /// Map from each failed or skipped entry to the entry whose failure is the root cause.
     pub(super) failed: HashMap<&'c ResourceId, ResourceId>,
@@ -131,8 +131,8 @@ impl<'c> Predictions<'c> {
     }
 
     /// Predicts the strongest refresh that is requested for an entry. `earlier` lists the refreshes of preceding
-    /// entries, because one refresh can trigger another. `system` is `None` if a missing observed value prevents
-    /// checking the entry.
+    /// entries, because one refresh can trigger another. `system` is `None` if the entry cannot be checked because an
+    /// observed value is missing.
     pub(super) fn predict_refresh(
         &self,
         entry: &Entry,

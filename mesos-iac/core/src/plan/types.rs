@@ -165,7 +165,7 @@ pub enum Certainty {
     Pending,
     /// The refresh is certain to happen.
     Certain,
-    /// The refresh happens only if a watched resource changes, which is not known yet.
+    /// The refresh happens only if a watched resource changes, and that change is still uncertain.
     IfChanged,
     /// The run may find the refresh unnecessary. For example, a guard may give a different result by then, or the run
     /// may start the service anyway.

@@ -9,8 +9,8 @@ use std::fmt::Write;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// Progress bar that currently draws the live progress lines, if any. It is global, because any thread may print to the
-/// terminal, and needs the bar to hide those lines first.
+/// Progress bar that currently draws the live lines, if any. It is global, because every thread that prints to the
+/// terminal must hide the lines first.
 static CURRENT_BAR: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
 
 /// Hides the live lines while `print` runs, so that their next redraw does not overwrite the printed text.
@@ -117,8 +117,8 @@ impl ActiveHosts {
                     activity.enter_phase(CHECKING_PHASE, now);
                 }
             }
-            // A host that is not in `positions` was not selected for the run. It takes part only because selected hosts
-            // depend on its health check. Show the host only during that wait.
+            // A host that is not in `positions` was not selected and only supports the run. Show such a host only while
+            // it is waiting, for example for its health check.
             FleetEvent::Host { host, event } if !self.positions.contains_key(host) => match event {
                 Event::Waiting(_) => {
                     let activity = self.active.entry(host.clone()).or_insert_with(|| Activity::new(now));
@@ -159,8 +159,8 @@ impl ActiveHosts {
     /// Returns a heading and a line per host. The lines fill at most half of the terminal, to leave room for results.
     fn format_lines(&self, size: TerminalSize, now: Instant) -> Vec<String> {
         let mut hosts: Vec<(&HostName, &Activity)> = self.active.iter().collect();
-        // The terminal may not have room for all hosts, so list first those that hold up the run: the hosts that are
-        // being updated. Hosts that only wait for other hosts come last.
+        // The terminal may not have room for all hosts. The hosts that are being updated hold up the run, so list them
+        // first. Hosts that only wait for other hosts come last.
         hosts.sort_by_cached_key(|(host, activity)| {
             (
                 activity.turns.is_empty(),

@@ -8,14 +8,14 @@ use crate::words::{HostName, ResourceId, fold_names, join_list, visible};
 use std::collections::HashMap;
 use std::io::{self, Write};
 
-/// A planned change of one resource, formatted for output. If several hosts have an equal change, it is printed only
+/// A planned change of one resource, formatted for output. A change that is the same on several hosts is printed only
 /// once.
 #[derive(PartialEq, Eq, Hash, Clone)]
 pub(super) struct FormattedChange {
     pub(super) id: ResourceId,
     pub(super) mark: char,
-    /// True if the resource has drifted, that is, was changed outside of a run. Plans point this out. They do not
-    /// mention other causes of a change, such as an edited definition.
+    /// True if the resource has drifted: it was changed outside of a run. Drift is the only cause of a change that the
+    /// printed plan mentions.
     pub(super) has_drifted: bool,
     pub(super) lines: Vec<String>,
 }

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
-/// Maximum number of resources that the report names as skipped because of one missing value. If there are more, it
-/// shows only their number.
+/// Maximum number of skipped resources to list by name for each missing value. If there are more, the report shows only
+/// their number.
 const MAX_NAMED_RESOURCES: usize = 3;
 
 /// Reason why a host has not completed its turn in a rolling update.

@@ -13,8 +13,8 @@ pub enum StateError {
     /// An earlier run awaits confirmation.
     #[error("cannot lock the host: a run by {} is still waiting for confirmation", visible(.0))]
     Unconfirmed(String),
-    /// An earlier run was never confirmed and must be reverted first. The saved plan doesn't include that revert, so it
-    /// cannot be applied.
+    /// An earlier run was never confirmed and must be reverted first. The saved plan cannot be applied, because it
+    /// doesn't include that revert.
     #[error("cannot apply the plan: an unconfirmed run by {} must be reverted first", visible(.0))]
     UndoDue(String),
     /// The run cannot be confirmed, because it no longer awaits confirmation.

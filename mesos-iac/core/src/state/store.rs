@@ -75,8 +75,8 @@ impl Store {
     ///
     /// # Errors
     /// The host is locked by another run, a newer release wrote the state, or a file operation fails. State that
-    /// belongs to another cluster, host or machine is also rejected, unless `takeover` allows its use. After any error,
-    /// the host is unchanged.
+    /// belongs to another cluster, host or machine is also rejected, unless `takeover` allows its use. An error leaves
+    /// the host's resources unchanged.
     pub fn open(directory: &Path, identity: &HostIdentity, takeover: &Takeover, who: &str) -> Result<Self, StateError> {
         std::fs::DirBuilder::new()
             .recursive(true)

@@ -24,8 +24,8 @@ type Result<T> = std::result::Result<T, SystemError>;
 /// installed.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 
-/// Maximum time to keep retrying apt-get while another program has locked the package lists or archives. apt-get fails
-/// at once on these two locks. It waits by itself only for the dpkg lock, with the same time limit.
+/// Maximum time to keep retrying apt-get while another program has locked the package lists or archives. The dpkg lock
+/// needs no retries, because apt-get itself waits for that lock, with the same time limit.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 

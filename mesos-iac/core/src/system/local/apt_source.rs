@@ -13,7 +13,7 @@ const LISTS_DIRECTORY: &str = "/var/lib/apt/lists";
 const ENCODED_ARCH_VARIABLE: &str = "%24(ARCH)";
 
 /// File name suffixes of downloaded package lists. After `apt-get update`, each repository has a file with one of these
-/// suffixes. `Packages` is included, because an unsigned repository may have no release file.
+/// suffixes. An unsigned repository may have only `Packages`.
 const LIST_SUFFIXES: [&str; 3] = ["InRelease", "Release", "Packages"];
 
 /// Returns whether apt has downloaded the package lists for every suite of the repository `source`.

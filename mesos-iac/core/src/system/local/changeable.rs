@@ -65,8 +65,9 @@ impl Files {
     /// because the run may still create it before it applies `change`.
     ///
     /// # Errors
-    /// The path or its directory is immutable, append-only or read-only, or `change` would replace a mount point or a
-    /// non-empty directory. Unpacking also fails if neither root nor the current user owns the parent directory.
+    /// The path or its directory is immutable, append-only or read-only. `change` also cannot remove or replace a mount
+    /// point, or replace a non-empty directory with another file type. Unpacking fails if neither root nor the current
+    /// user owns the parent directory.
     pub fn require_changeable(&self, path: &AbsPath, change: PathChange) -> Result<()> {
         let Lookup::DirEntry(dir_entry) = self.root().look_up(path, TrailingLink::Stay)? else {
             return Ok(());

@@ -6,8 +6,8 @@ use crate::model::{HttpAnswer, HttpQuestion, MOST_HTTP_BYTES, SystemError};
 use crate::words::visible;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 
-/// Maximum number of redirects. A replicated service needs one to send a request to its leader, and another if the
-/// leader has changed in the meantime.
+/// Maximum number of redirects. A replicated service redirects a request once to its leader, and again if the leader
+/// has changed in the meantime.
 const MAX_REDIRECTS: usize = 3;
 
 /// Maximum number of characters of a `Location` header to quote in an error.

@@ -605,8 +605,8 @@ impl System for LocalSystem {
                 self.apt.update_source_lists(source)
             }
             (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.import_keys_and_refresh(source),
-            // The source is a yum repository (a `.repo` file). Only a running host that uses rpm can read it, so skip
-            // it here.
+            // The source is a yum repository (a `.repo` file), but this is not a running host that uses rpm. Skip the
+            // source.
             (Some(_), _) => Ok(()),
         }
     }
@@ -747,8 +747,8 @@ fn read_own_program() -> Result<Vec<u8>> {
     let length = std::fs::metadata(PROGRAM)
         .map_err(|error| fail(error.to_string()))?
         .len();
-    // This program gets installed on the host as the agent, and later runs read the installed file to check that it is
-    // up to date. They cannot read files larger than `MOST_BYTES`, so reject such a program now.
+    // This program is installed on the host as the agent, and later runs read the installed file to check that it is up
+    // to date. A run cannot read files larger than `MOST_BYTES`, so reject a larger program now.
     if length > MOST_BYTES {
         let mebibytes = MOST_BYTES / 1024 / 1024;
         return Err(fail(format!(

@@ -68,7 +68,7 @@ pub(super) trait PackageManager {
         let mut forecast = self.forecast(&groups.next().unwrap_or_default(), remove, options)?;
         for group in groups {
             // In a real run, the earlier groups are already installed when this group starts. A simulation installs
-            // nothing, so simulate their packages together with this group.
+            // nothing, so add the packages of the earlier groups to this simulation.
             let is_requested = |change: &PackageChange| group.iter().any(|package| package.name == change.name);
             let earlier = forecast.changes.into_iter();
             let earlier = earlier.filter(|change| change.to.is_some() && !is_requested(change));
@@ -102,8 +102,8 @@ pub(super) fn parse_package_info(file: &AbsPath, output: &str) -> Result<Package
 
 impl PackageForecast {
     /// Simulates a transaction for `packages`, and adds its changes to the forecast. If the package manager rejects the
-    /// transaction, goes through the packages in order, and keeps each one that works together with those already kept.
-    /// Records an error for each of the others.
+    /// transaction, tries the packages in order. Keeps each package that works together with those already kept, and
+    /// records an error for each of the others.
     pub(super) fn add_simulated_changes<T: Clone>(
         &mut self,
         packages: &[T],
