@@ -122,8 +122,7 @@ impl FakeCluster {
         self
     }
 
-    /// Makes the next run leave out this many unavailable hosts per role when a rolling update counts how many hosts
-    /// are down, like `--allow-down`.
+    /// Sets the number of unavailable hosts per role that rolling updates ignore in the next run, like `--allow-down`.
     pub const fn allow_down(&mut self, hosts: usize) -> &mut Self {
         self.settings.turns.allowed_down = hosts;
         self
@@ -330,7 +329,7 @@ impl FakeRun {
         lines
     }
 
-    /// Returns a line for each unreachable host, and for each failed resource, refresh or turn in a rolling update.
+    /// Returns a line for each unreachable host, and for each resource, refresh or rolling-update turn that failed.
     #[must_use]
     pub fn failures(&self) -> Vec<String> {
         self.errors

@@ -19,8 +19,8 @@ pub fn render_every_template() -> Result<usize, String> {
     let mut failures = Vec::new();
     let templates = registry::templates();
     for template in &templates {
-        // Provide the built-in variables (`host` and `cluster`) even to templates that may not use them. This hides no
-        // errors: if such a template used one, it would already fail to compile.
+        // Provide the built-in variables (`host` and `cluster`) even to templates that are not allowed to use them.
+        // This hides no errors: if such a template used one, it would already fail to compile.
         let names = template.fields.iter().chain(&BUILT_INS);
         let values = names.map(|name| (*name, Value::from_object(PlaceholderValue)));
         if let Err(error) = render_values(&template.source, values.collect()) {

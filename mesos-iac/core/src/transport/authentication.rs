@@ -1,8 +1,8 @@
 //! Logs in through libssh2, using identity files and the keys of the SSH agent.
 //!
 //! By default, a server disconnects after six rejected keys, so the order of the keys matters. OpenSSH tries all keys
-//! of the SSH agent first, which often ends with "Too many authentication failures". This module starts with the
-//! identity files whose keys are in the agent. It then tries the other identity files, and finally the agent's
+//! of the SSH agent first, which often ends with "Too many authentication failures". This module instead starts with
+//! the identity files whose keys are in the agent. It then tries the other identity files, and finally the agent's
 //! remaining keys. If a key has a certificate, the certificate is tried first, because a server that accepts
 //! certificates often accepts nothing else.
 

@@ -62,9 +62,9 @@ pub struct ExitStatus {
 pub struct Captured {
     /// Exit status.
     pub status: ExitStatus,
-    /// Standard output, cut off at the `limit` passed to `Channel::capture`.
+    /// Standard output, cut off at the caller's size limit.
     pub stdout: Vec<u8>,
-    /// Standard error, cut off at the `limit` passed to `Channel::capture`.
+    /// Standard error, cut off at the caller's size limit.
     pub stderr: Vec<u8>,
     /// `true` if standard output or standard error exceeded the limit and was cut off.
     pub truncated: bool,

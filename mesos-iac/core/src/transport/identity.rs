@@ -81,9 +81,8 @@ fn check_usable(text: &str) -> Result<(), String> {
     Err("not a private key".to_owned())
 }
 
-/// Extracts the public key from a private or public OpenSSH key file. The public key is used to find the key in the SSH
-/// agent, and OpenSSH also accepts both kinds of file for that. A private key file needs no passphrase here, because
-/// its public part is never encrypted.
+/// Extracts the public key from a private or public OpenSSH key file. As in OpenSSH, either kind of file can identify a
+/// key in the SSH agent. A private key file needs no passphrase here, because its public part is never encrypted.
 fn parse_public_key(text: &str) -> Option<Vec<u8>> {
     match PrivateKey::from_openssh(text.trim_start()) {
         Ok(key) => key.public_key().to_bytes().ok(),

@@ -25,9 +25,9 @@ use super::target::Target;
 /// connections are still unauthenticated (`MaxStartups`).
 const MAX_CONCURRENT_LOGINS: usize = 6;
 
-/// Key of a jump host: its position on the route, and its endpoint. The position gives a jump host that occurs twice on
-/// one route two separate semaphores. With a single semaphore, one login would hold a permit while waiting for the
-/// other login to get one, which could deadlock.
+/// Identifier of a jump host: its position on the route, and its endpoint. Because of the position, a jump host that
+/// occurs twice on one route gets two semaphores. With a single semaphore, one login would hold a permit while waiting
+/// for the other login to get one, which could deadlock.
 type JumpHostId = (usize, String);
 
 /// Concurrency limit and recent results of the logins to one jump host.

@@ -11,8 +11,8 @@
 //! **Invalid input.** An unreadable file is an error, because it might revoke the server's key. A line with an invalid
 //! key or marker is an error if it names the host being verified, because it might revoke the server's key or hold the
 //! true one. Invalid lines about other hosts are ignored, as in OpenSSH, so that one typo does not block all hosts. If
-//! a hashed host name is malformed, the line could be about any host. Such a line is an error if it is marked
-//! `@revoked`, and is otherwise ignored: at worst, the host is then rejected as unknown.
+//! a hashed host name is malformed, the line could be about any host. Such a line is an error if its marker is
+//! `@revoked` or unknown. Otherwise the line is ignored: at worst, the host is then rejected as unknown.
 //!
 //! **Certificates.** The client never requests host certificates, so `@cert-authority` lines are not used for
 //! verification. If a host is rejected as unknown although such a line matches it, the error's hint mentions the line.
@@ -99,12 +99,12 @@ pub struct KnownHosts {
 pub struct HostRecords {
     /// Keys listed for the host's actual port: under `[name]:port`, or under the plain name if the port is 22.
     known: Vec<Record>,
-    /// Keys listed under the host's plain name, although the host's port is not 22. The host may present one of these
-    /// keys. If it presents another key, these entries do not cause a "changed key" error.
+    /// Keys listed under the host's plain name, although the host's port is not 22. A matching key is accepted, but a
+    /// mismatch does not cause a "changed key" error.
     known_without_port: Vec<Record>,
     revoked: Vec<Record>,
     authority: Option<Place>,
-    /// Name from the first valid entry that lists the host by its name in the definition and not by its address.
+    /// Host name from the first valid entry that matches the host's name in the definition, but not its address.
     alias: Option<String>,
     has_address_entry: bool,
     searched: Vec<PathBuf>,

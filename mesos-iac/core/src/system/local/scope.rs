@@ -1,6 +1,5 @@
 //! Puts each run in its own cgroup, created as a systemd scope. The cgroup contains all processes that the run starts,
-//! even those that leave their process group. If a run is interrupted, the next run can therefore terminate its
-//! processes.
+//! even those that leave their process group. The next run can therefore terminate the processes of an interrupted run.
 
 use super::bus_message::{Argument, MethodCall, Property};
 use super::convert::command;
@@ -23,9 +22,9 @@ const KILL_DELAY_MICROS: u64 = 5_000_000;
 /// Time limit for ending the processes of a run.
 const STOP_TIME_OUT: Duration = Duration::from_secs(60);
 
-/// Mount points of the cgroup hierarchies: v2 on a host that has only v2, then v2 and v1 on a hybrid host, which has
-/// both. v1 comes last, because its list of processes can be incomplete. systemd moves a process to its v2 cgroup first
-/// and to its v1 cgroup afterward. A child that starts in between is missing from the v1 cgroup.
+/// Mount points of the cgroup hierarchies: v2 alone, v2 on a hybrid host (which has both versions), and v1. The v1
+/// hierarchy comes last, because its list of processes can be incomplete. systemd moves a process to its v2 cgroup
+/// first and to its v1 cgroup afterward. A child that starts in between is missing from the v1 cgroup.
 pub(super) const CGROUP_MOUNT_POINTS: [&str; 3] =
     ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 

@@ -207,8 +207,8 @@ impl Systemd {
         };
         let limit = time.unwrap_or(default);
         let started = Instant::now();
-        // If `cgroup` is set, the loop below ends early once the processes in that cgroup are idle. Leave it unset to
-        // watch for the full time if the caller passed a `time`, or if the service had failed before.
+        // If `cgroup` is set, the loop below ends early once the processes in that cgroup are idle. Watch for the full
+        // time instead if the caller passed a `time`, or if the service had failed before.
         let cgroup = match cgroup {
             Value::Text(cgroup) if time.is_none() && limit == WATCH_TIME && !cgroup.is_empty() => Some(cgroup),
             _ => None,

@@ -16,7 +16,7 @@ const SOCKET_INTERFACE: &str = "org.freedesktop.systemd1.Socket";
 /// `systemctl enable` creates.
 const ADMIN_UNIT_DIRECTORY: &str = "/etc/systemd/system";
 
-/// Directories in which packages install their unit files, and the links that add those units to systemd targets.
+/// Directories in which packages install unit files and link those units to systemd targets.
 const PACKAGE_UNIT_DIRECTORIES: [&str; 2] = ["/usr/lib/systemd/system", "/lib/systemd/system"];
 
 impl Systemd {
@@ -97,7 +97,7 @@ impl Systemd {
             can_stop: can_stop != Value::Flag(false),
             can_reload: can_reload != Value::Flag(false),
             // `condition` is false if a `Condition…=` setting failed. But it is also false for a unit that systemd has
-            // not loaded, even one without conditions. So check that the unit file declares a condition.
+            // unloaded from memory, even one without conditions. So check that the unit file declares a condition.
             fails_condition: condition == Value::Flag(false) && unit_text.has_condition(),
             triggers: into_texts(triggers),
             dependents: [wanted, required, bound, upheld]

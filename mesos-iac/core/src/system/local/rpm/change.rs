@@ -15,8 +15,8 @@ pub(super) struct Change {
     pub(super) from: Option<String>,
     pub(super) to: Option<String>,
     pub(super) repository: String,
-    /// The name under which the definition requests this package. `None` if the definition does not name the package,
-    /// which is then a dependency or the provider of a requested capability (a virtual package name).
+    /// The name under which the definition requests this package. `None` for other packages, such as a dependency or
+    /// the provider of a requested capability (a virtual package name).
     pub(super) requested_as: Option<String>,
 }
 

@@ -18,7 +18,7 @@ use std::os::fd::AsFd as _;
 /// need `DISABLE_RESTART_ON_UPDATE`.
 const SYSTEMD_OFFLINE_PREFIX: [&str; 3] = ["env", "SYSTEMD_OFFLINE=1", "DISABLE_RESTART_ON_UPDATE=yes"];
 
-/// Oldest systemd version in any supported distribution that honors `SYSTEMD_OFFLINE`.
+/// Oldest systemd version that honors `SYSTEMD_OFFLINE`, among the supported distributions.
 const MIN_SYSTEMD_FOR_OFFLINE: &str = "239";
 
 /// Command prefix that keeps package scripts from reaching systemd, for versions without `SYSTEMD_OFFLINE`. The command
