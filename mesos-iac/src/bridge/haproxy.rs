@@ -271,9 +271,8 @@ fn effective_host_names(service: &ServicePort, names: &HostNames, domain: &str) 
 /// another app.
 #[must_use]
 pub fn own_host_name(app: &str, domain: &str) -> Option<String> {
-    // The host name is the app's path in reverse, joined with dots, so `/a/z` gets `z.a.<domain>`. An app named `/z.a`
-    // would get the same name and could receive the other app's requests. So an app with a dot in its ID gets no
-    // default name.
+    // Give no default name to an app with a dot in its ID. Otherwise `/a/z` and `/z.a` would both get `z.a.<domain>`,
+    // and one app could receive the other app's requests.
     if app.contains('.') {
         return None;
     }
@@ -427,8 +426,8 @@ mod tests {
             "x\u{85}y",
             "\u{202e}x",
         ] {
-            // The malicious app must leave no trace in the configuration. A line break in its name splits the input
-            // into two lines, and the parser skips both as invalid.
+            // The malicious app must leave no trace in the configuration, even if a line break in its name splits the
+            // input line.
             assert_eq!(
                 render_with_port_routing(80, &format!("{app}\t80\th:1\ngood\t90\th:1\n")).text,
                 clean,

@@ -15,8 +15,7 @@ pub fn parse_labels(json: &str) -> Result<(HostNames, NotServed), String> {
     Ok(AppsResponse::parse(json)?.parse_vhost_labels())
 }
 
-/// Returns whether the value of a `HAPROXY_<n>_ENABLED` label means "true". If it does not, HAProxy does not serve the
-/// service port `<n>`.
+/// Returns whether the value of a `HAPROXY_<n>_ENABLED` label lets HAProxy serve the service port `<n>`.
 pub(crate) fn label_value_enables_port(value: &str) -> bool {
     let value = value.trim().to_ascii_lowercase();
     matches!(value.as_str(), "true" | "t" | "yes" | "y" | "1")

@@ -56,8 +56,8 @@ impl fmt::Display for Done {
 /// steps.
 ///
 /// # Errors
-/// See [`BridgeError`]. HAProxy's previous configuration file stays in place, unless the error is
-/// [`BridgeError::Reload`].
+/// See [`BridgeError`]. HAProxy's previous configuration file stays in place, unless the run fails after installing the
+/// new one, as with [`BridgeError::Reload`].
 pub fn run(config: &Path) -> Result<Done, BridgeError> {
     let (config, options) = BridgeConfig::read_with_options(config)?;
     let _lock = Lock::acquire(&config.state)?;

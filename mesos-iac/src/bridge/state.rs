@@ -38,8 +38,8 @@ impl State {
         }
     }
 
-    /// Reads the state that the last run saved. Returns `None` if the file is missing or invalid. In that case, HAProxy
-    /// may still be running an old configuration, so the caller reloads it.
+    /// Reads the state that the last run saved. Returns `None` if the file is missing or invalid. The caller then
+    /// reloads HAProxy, which may still be running an old configuration.
     pub(super) fn read(directory: &AbsPath) -> Option<Self> {
         let text = std::fs::read_to_string(directory.as_path().join("state.json")).ok()?;
         let state: Self = serde_json::from_str(&text).ok()?;

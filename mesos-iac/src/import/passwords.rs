@@ -52,8 +52,8 @@ const HARMLESS_ENDINGS: [&str; 12] = [
     "proxypass",
 ];
 
-/// Configuration keywords that are never treated as passwords. For example, `files` is not a password in the line
-/// `passwd: files` of `nsswitch.conf`, nor is `required` in PAM's `password required …`.
+/// Configuration keywords that are never treated as passwords. Examples are `files` in the line `passwd: files` of
+/// `nsswitch.conf`, and `required` in PAM's `password required …`.
 const HARMLESS_VALUES: [&str; 13] = [
     "yes",
     "no",

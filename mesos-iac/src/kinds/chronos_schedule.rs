@@ -43,8 +43,8 @@ pub(super) fn is_same_schedule(desired: &str, current: &str, has_time_zone: bool
         return false;
     };
     let is_run = |passed: i64| match period {
-        // Months and years vary in length, so for such a period, assume that a run can fall on any date from the first
-        // run on. Its time of day must match the first run's, unless the period also has hours, minutes or seconds.
+        // Months and years vary in length, so accept any date from the first run onward. The time of day must match
+        // that of the first run, unless the period also has hours, minutes or seconds.
         Period {
             months: 1.., seconds, ..
         } => passed >= 0 && (seconds > 0 || passed % SECONDS_PER_DAY == 0),

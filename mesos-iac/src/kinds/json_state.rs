@@ -136,7 +136,7 @@ fn compare_field(path: &str, name: &str, desired: &Json, revealed: &Json, curren
     }
 }
 
-/// Copies the nested values that `desired` omits from `current`, so that an update request does not reset them. Inside
+/// Copies from `current` the nested values that `desired` omits, so that an update request does not reset them. Inside
 /// [`REPLACED_FIELDS`], copies only the `SERVER_DEFAULT_FIELDS`. Inside `REPLACED_MAPS`, copies nothing.
 pub(super) fn fill_in_current_values(mut desired: Json, current: &Json) -> Json {
     if let Json::Object(fields) = &mut desired {

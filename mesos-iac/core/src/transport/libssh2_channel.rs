@@ -4,8 +4,8 @@
 //! abandoned, a half-sent packet may block the connection forever. If it is repeated with a shorter buffer, libssh2
 //! reads past the buffer's end and sends those bytes to the server. The caller could cause either problem by dropping a
 //! future. The channel's task therefore runs all operations with its own buffers, and finishes them even after the
-//! caller has dropped the channel. The task gives up only if the connection is no longer used and the server does not
-//! respond, and then closes the connection.
+//! caller has dropped the channel. The one exception: if the connection is unused and the server does not respond, the
+//! task closes the connection.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};

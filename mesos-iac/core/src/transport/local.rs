@@ -14,8 +14,7 @@ const COMMAND_SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr
 /// Starts a shell command on this machine. `host` is the machine's name in the definition.
 ///
 /// As over SSH, the command does not inherit this process's environment variables, which may contain secrets. Dropping
-/// the channel does not kill the command. If the command is the mesos-iac agent, it can therefore finish applying its
-/// current resource.
+/// the channel does not kill the command, so that an agent can finish applying its current resource.
 pub(crate) fn exec_locally(host: &str, command: &str) -> Result<Channel, TransportError> {
     let mut shell = Command::new("/bin/sh");
     shell

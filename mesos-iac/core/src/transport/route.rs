@@ -15,8 +15,8 @@ pub struct Route {
     pub(super) keys: LoginKeys,
     /// Value of `HostKeyAlias`: the name to look up in known-hosts files instead of the address and port.
     pub(super) key_alias: Option<String>,
-    /// Name of the jump host as written in `ProxyJump`, if this route leads only as far as a jump host. In that case,
-    /// `target` has the jump host's address, but `target.host` names the host behind the jump hosts.
+    /// Name of the jump host as written in `ProxyJump`, if this route ends at a jump host. In that case, `target` has
+    /// the jump host's address, but `target.host` still names the final host.
     pub(super) jump_name: Option<String>,
     pub(super) jump: Option<Box<Self>>,
 }
@@ -74,9 +74,9 @@ impl Route {
             (target.address, target.port) = (alias.clone(), None);
         }
         if let Some(name) = &self.jump_name {
-            // This route ends at a jump host, but `target.host` still names the final host. Use the jump host's name
-            // instead, or a host key of the final host would be accepted for the jump host. The name may be an IPv6
-            // address, whose `:` and `%` are invalid in host names.
+            // This route ends at a jump host, but `target.host` still names the final host. Use the jump host's name,
+            // so that the jump host cannot authenticate with a key of the final host. The name may be an IPv6 address,
+            // so replace `:` and `%`, which are invalid in host names.
             target.host = name.replace([':', '%'], "-");
         }
         target

@@ -69,8 +69,8 @@ impl Target {
     ///
     /// # Errors
     /// [`TransportError::Target`] if the port is 0, or if the host name, address or login is invalid. A value is
-    /// invalid if it is empty, starts with `-`, or contains white space, brackets, or control, non-ASCII or shell
-    /// characters.
+    /// invalid if it is empty, is longer than 255 bytes, or starts with `-`. White space, brackets, control characters,
+    /// non-ASCII characters and shell metacharacters are also rejected.
     pub fn validate(&self) -> Result<(), TransportError> {
         for (label, value, forbidden) in [
             ("host name", self.host.as_str(), &[':', '%', '@'][..]),

@@ -337,8 +337,8 @@ fn matches_whole_text(parts: &[PatternPart], text: &str, ignore_case: bool) -> b
                         next[start + 1] = true;
                     }
                 }
-                // The number may end before the digits do. For example, the pattern `[1-2]0` matches `10` only if the
-                // range takes just the `1`. So try every length.
+                // Try every length, because the next part of the pattern may match the remaining digits. For example,
+                // `[1-2]0` matches `10` only if the range takes just the `1`.
                 PatternPart::Numbers(ranges) => {
                     let digits = rest.bytes().take_while(u8::is_ascii_digit).count().min(18);
                     for length in 1..=digits {

@@ -20,8 +20,7 @@ pub(crate) const OBSERVED_VALUE_PREFIX: &str = "the observed value";
 pub enum SecretSource {
     /// An environment variable of the cluster program.
     Environment(String),
-    /// A file on the machine that runs the cluster program. The secret is the file's content, without one trailing
-    /// newline.
+    /// A file that contains the secret, on the machine that runs the cluster program. One trailing newline is removed.
     File(String),
     /// A command that prints the secret. The command runs on the same machine as the cluster program. One trailing
     /// newline is removed.
@@ -112,7 +111,7 @@ impl FromStr for SecretSource {
     }
 }
 
-/// A reference to a secret value. The value is read only when a host needs it.
+/// A reference to a secret value.
 ///
 /// `Debug` output and serialized data contain only the secret's source. The value is read when a plan or a run needs
 /// it, and is sent only to the hosts that use it. Code on a host must call `ReadSystem::reveal` to get the value.

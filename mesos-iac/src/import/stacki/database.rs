@@ -259,8 +259,8 @@ impl Database {
     }
 
     /// Supplies a value for an attribute that no table sets. `os` and `arch` get defaults, and a name that suggests a
-    /// password becomes a secret. Any other attribute gets a placeholder, unless a condition uses it. In that case it
-    /// stays undefined, and a TODO asks the user to set it.
+    /// password becomes a secret. Any other attribute gets a placeholder. If a condition uses such an attribute, it
+    /// stays undefined instead, and a TODO asks the user to set it.
     fn supply_missing_value(&mut self, name: &str, usage: AttributeUsage, program: &mut Program) {
         let is_address = ["_ip", ".ip", "addr", "address"]
             .iter()

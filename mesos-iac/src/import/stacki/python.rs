@@ -70,10 +70,9 @@ impl Value {
         }
     }
 
-    /// Evaluates Python's operator `is`, which tests whether two values are the same object. Equal values are certainly
-    /// the same object only if Python keeps a single copy of them. It does so for `None`, booleans, small integers, and
-    /// string literals that look like identifiers. Stacki passes attribute values to Python as literals too. For other
-    /// equal values, returns an error.
+    /// Evaluates Python's operator `is`. Equal values are certainly the same object only if Python interns them:
+    /// `None`, booleans, small integers, and string literals that look like identifiers. Attribute values count as
+    /// literals, because Stacki passes them to Python in that form. Returns an error for other equal values.
     fn is_same_object(&self, other: &Self) -> Result<bool> {
         let is_name =
             |text: &str| !text.contains(DOT_PLACEHOLDER) && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');

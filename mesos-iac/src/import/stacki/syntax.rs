@@ -1,8 +1,8 @@
 //! Parser for the Python expressions in Stacki's conditions.
 //!
 //! The parser distinguishes two errors. Text that Python would certainly reject is a syntax error, and Stacki 5 treats
-//! such a condition as false. Text that may be valid Python is reported as unsupported instead, because Stacki might
-//! evaluate it as true.
+//! such a condition as false. Text that the parser cannot read but that may be valid Python is reported as unsupported,
+//! because Stacki might evaluate it as true.
 
 use super::cond::{CondError, DOT_PLACEHOLDER, Release};
 use super::python::Value;
@@ -65,8 +65,8 @@ enum Token {
     Symbol(&'static str),
 }
 
-/// Parses a condition. First rewrites the text as the given release of Stacki does, for example `&&` to `and`. Like
-/// Stacki, does so even inside quoted strings.
+/// Parses a condition. First applies the text substitutions of the given Stacki release, such as `&&` to `and`. As in
+/// Stacki, they also affect quoted strings.
 pub(super) fn parse(text: &str, release: Release) -> Result<ParsedExpr> {
     let mut text = match release {
         _ if text.is_empty() => "1".to_owned(),
