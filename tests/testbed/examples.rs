@@ -176,8 +176,8 @@ pub(crate) fn storage_profiles_survive_upgrade_and_failover(suite: &Suite) -> St
     let elected = began.elapsed();
     let output = stage.run_zookeeper_cli(second, "create /meanwhile x");
     assert!(output.contains("Created /meanwhile"), "{output}");
-    // Dropping `dead` powers the old leader on again. It must become a follower and catch up on the write that it
-    // missed.
+    // Dropping `dead` powers the old leader on again. The old leader must become a follower and catch up on the write
+    // that it missed.
     drop(dead);
     assert_eq!(stage.wait_for_leader(&masters), second);
     let known = stage.run_zookeeper_cli(first, "ls /");

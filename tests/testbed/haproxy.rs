@@ -277,8 +277,8 @@ pub(crate) fn haproxy_serves_apps_while_marathon_is_down(suite: &Suite) -> Strin
         exit_status_of_bridge(bed, PORT_ROUTING_HOST) == "4"
     });
     assert_eq!(configuration(PORT_ROUTING_HOST), now);
-    // Stop the unit `other`, which occupies port 5999. Do this only now that the app `listener` is gone from the task
-    // list. Any earlier, the bridge would have started to serve that app on the freed port.
+    // Free port 5999 only after the app `listener` is gone from the task list. Otherwise the bridge would start to
+    // serve that app.
     bed.run_on(PORT_ROUTING_HOST, "systemctl stop other");
     assert!(serves(PORT_ROUTING_HOST, 80, "x", &["task 31001"]));
     program.run(&["apply"], 0);

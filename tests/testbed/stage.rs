@@ -89,7 +89,8 @@ impl<'s> Stage<'s> {
         );
     }
 
-    /// Asserts that a simulated daemon was started with `arguments`. Waits about ten seconds at most for that start.
+    /// Asserts that a simulated daemon was started with `arguments`. Waits up to about ten seconds for the daemon to
+    /// start.
     pub(crate) fn assert_started_with(&self, host: &str, daemon: &str, arguments: &[String]) {
         let expected = arguments.join("\n") + "\n";
         let mut argv = String::new();

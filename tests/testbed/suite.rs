@@ -52,7 +52,7 @@ impl Suite {
             );
         }
         // Installing Java is slow, so the suffix `:java` requests hosts that already have it. The Mesos master
-        // `STACKI[0]` starts without Java, and installs it during the test.
+        // `STACKI_HOSTS[0]` starts without Java, and installs it during the test.
         let hosts_with_java = STACKI_HOSTS[1..].iter().chain(&STAGE_HOSTS);
         let hosts_with_java: Vec<String> = hosts_with_java.map(|host| format!("{host}:java")).collect();
         let mut hosts = [&STACKI_HOSTS[..1], &LAB_HOSTS].concat();

@@ -5,7 +5,7 @@
 //! - `mix`: all of [`MIX`], as on a large host with applications and their databases;
 //! - `local`: 1,001 resources of [`LOCAL`], which are checked without querying a server;
 //! - the name of a group, such as `postgres`: several copies of that group's resources. Groups that are slow to create
-//!   get fewer copies, and are filled up to 1,000 with `file` resources.
+//!   get fewer copies, and `file` resources make up the rest.
 //!
 //! `bench-kinds-host.sh` prepares the files, packages and repositories that the resources use.
 
@@ -17,8 +17,8 @@ const RESOURCE_COUNT: usize = 1000;
 /// A series of similar resources: their count, and a function that declares one of them, given its index.
 type Series = (usize, fn(&mut Cx<'_>, usize));
 
-/// A group of resources, as `(name, copies, series)`. When the group is benchmarked alone, the count of each series is
-/// multiplied by `copies`.
+/// A group of resources, as `(name, copies, series)`. `copies` multiplies the count of each series that has more than
+/// one resource.
 type Group = (&'static str, usize, &'static [Series]);
 
 macro_rules! series {
@@ -29,8 +29,8 @@ macro_rules! series {
     };
 }
 
-/// The groups that make up the workload `mix`. `mix` itself ignores the number in each row. When a group is benchmarked
-/// alone, that number multiplies the count of each series that has more than one resource.
+/// The groups that make up the workload `mix`, which declares each group once. The number of copies applies only when a
+/// group is benchmarked alone.
 const MIX: &[Group] = &[
     ("edits", 4, EDITS),
     ("accounts", 5, ACCOUNTS),

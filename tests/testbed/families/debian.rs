@@ -160,9 +160,8 @@ fn unattended_upgrade_is_not_disturbed(host: &Host<'_>) {
     wait_for(host, "test -e /run/upgrading");
     host.program("hello").run(&["plan", "--detailed-exitcode"], 2);
     let run = host.program("hello").start(&["apply", "--detailed-exitcode"]);
-    // The unattended upgrade holds dpkg's lock, so wait until the agent is blocked on that lock. A faulty agent would
-    // not wait, and would create `policy-rc.d` to prepare its installation. Continue in that case too, so that the
-    // assertion below reports the bug.
+    // Wait until the agent is blocked on dpkg's lock, which the unattended upgrade holds. A faulty agent would ignore
+    // the lock and create `policy-rc.d`. Stop waiting in that case too, so that the assertion below reports the bug.
     wait_for(
         host,
         "ls -l /proc/$(pgrep -nf '^/var/lib/mesos-iac/agents/')/fd | grep lock-frontend || test -e /usr/sbin/policy-rc.d",

@@ -119,8 +119,8 @@ fn hosts_get_exactly_the_locked_packages(first: &Host<'_>) {
     assert_eq!(inodes(), before);
     assert_serves_only_packages(server);
 
-    // The clients depend on the mirror server, so `apply` must not touch them if it fails on the server. To cause a
-    // failure, add a non-empty subdirectory to the package pool, which `apply` refuses to delete.
+    // With `--fail-fast`, a failure on the mirror server must leave the clients untouched. To cause a failure, add a
+    // non-empty subdirectory to the package pool. `apply` refuses to delete that subdirectory.
     server.sh(&format!(
         "mkdir {MIRROR_PACKAGE_DIRECTORY}/own && touch {MIRROR_PACKAGE_DIRECTORY}/own/file"
     ));

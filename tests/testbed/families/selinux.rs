@@ -74,8 +74,8 @@ fn new_paths_are_labeled_according_to_policy(host: &Host<'_>) {
             ("/etc/motd", "own_t"),
             ("/opt/bin", "bin_t"),
             ("/usr/local/lib/mesos-iac/agent", "bin_t"),
-            // The policy gives `net_conf_t` to names like the next two, but only if they are regular files. These are a
-            // directory and a link, so they get `etc_t`.
+            // The next two paths are a directory and a link, so they get `etc_t`. The policy gives `net_conf_t` only to
+            // regular files with such names.
             ("/etc/hosts.deny.d", "etc_t"),
             ("/etc/hosts.deny.link", "etc_t"),
             ("/usr/bin/moved", "bin_t"),

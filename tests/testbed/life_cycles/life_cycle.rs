@@ -19,8 +19,8 @@ pub(crate) struct LifeCycle<'a> {
 pub(crate) enum Pruning<'a> {
     /// Pruning undoes the changes that the resources made. The field is a script that verifies the result.
     Undoes(&'a str),
-    /// Pruning leaves the host unchanged. For each resource kind, the output must explain why, with a reason that
-    /// contains the given text.
+    /// Pruning leaves the host unchanged. For each resource kind, the output must give a reason that contains the text
+    /// in this field.
     Keeps(&'a str),
 }
 

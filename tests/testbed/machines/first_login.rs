@@ -45,9 +45,8 @@ fn seeded_key_is_valid_only_for_first_login() {
             "fleet launch --inputs in.toml --user admin --yes --wait 30s",
             "fleet run --inputs in.toml",
         );
-        // `launch` generates a host key and puts it into the machine's cloud-init data (the seed). The first login must
-        // accept only that key. cloud-init has not run yet, so the machine still has its old key. Check that `launch`
-        // rejects the old key even after `fleet trust`.
+        // The first login must accept only the host key from the cloud-init seed. The machine still has its old key,
+        // because cloud-init has not run yet. `launch` must reject the old key even after `fleet trust`.
         project.sh("fleet trust first --yes --inputs in.toml").expect(0);
         project.run_and_expect(&launch.replace("30s", "0s"), 5, "the machine has not read its seed");
         project.run_and_expect(&format!("{run} -- true"), 1, "has not completed the first login");
@@ -62,8 +61,8 @@ fn seeded_key_is_valid_only_for_first_login() {
             "cannot change the image",
         );
 
-        // The first login has replaced the host key from the seed with a new key. Run cloud-init again, as the next
-        // boot would. It must not bring back the old key.
+        // The first login has replaced the seed's host key with a new one. Run cloud-init again, as the next boot
+        // would. cloud-init must not restore the seed's key.
         project
             .sh("$ON_HOST sh -c 'cloud-init init && systemctl restart ssh'")
             .expect(0);

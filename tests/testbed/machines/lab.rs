@@ -3,8 +3,8 @@
 use crate::project::Project;
 use crate::support::repository;
 
-/// Script that prints which kinds of leftovers the lab and `launch` have left: mounts, network namespaces, cgroups,
-/// processes or files.
+/// Script that prints what the lab and `launch` have left behind: mounts, network namespaces, cgroups, processes or
+/// files.
 const LIST_LEFTOVERS: &str = r#"name=mesos-iac-$(printf %s "$MESOS_IAC_LAB_DIR/cluster-fleet" | sha256sum | cut -c 1-8)
 if grep -q "$MESOS_IAC_LAB_DIR" /proc/self/mounts; then echo mounts; fi
 if ls /run/netns | grep -q "$name"; then echo namespaces; fi

@@ -246,8 +246,8 @@ fn killed_updates_keep_enough_apps_available(balancer: &Host<'_>) {
             locked_runs: 0,
         };
         site.run_under_load(limit, || {
-            // Kills should be spread over the time it takes to update one host, and that time depends on the machine.
-            // Measure an update of all four apps, and use a quarter of the result as the longest delay before a kill.
+            // Spread the kills over the time it takes to update one host. That time depends on the machine, so estimate
+            // it as a quarter of an update of all four apps.
             let started = Instant::now();
             update.finish_current_release();
             let longest = (started.elapsed() / 4).min(Duration::from_secs(2));
