@@ -176,9 +176,8 @@ impl Framework<'_> {
             None => Some(java::default_package(cx)?),
         };
         if let Some(java) = java {
-            // Install Java before the service starts. Only rpm hosts without Upstart declare this dependency. Adding it
-            // for other hosts would change their catalogs, and a changed catalog invalidates the plans that users have
-            // saved.
+            // Order Java before the service only on rpm hosts without Upstart. Adding this dependency on other hosts
+            // would change their catalogs, which would invalidate saved plans.
             let is_ordered = uses_rpm(cx) && placement.init != Init::Upstart;
             cx.add(package(java).before(is_ordered.then(|| resource::<Service>(self.name))));
         }

@@ -147,8 +147,8 @@ pub fn reconfiguration(old: &AgentDescription, new: &AgentDescription, additive:
         verdict(old.domain.is_none()),
     );
 
-    // The agent detects each of `DETECTED_RESOURCES` that is not configured, and assigns it to the default role.
-    // Changing the default role moves those resources to another role, which requires a new agent ID.
+    // The agent detects any of the `DETECTED_RESOURCES` that are not configured, and assigns them to the default role.
+    // Changing the default role therefore moves them to another role, which requires a new agent ID.
     let detects_resources = |agent: &AgentDescription| {
         DETECTED_RESOURCES
             .iter()

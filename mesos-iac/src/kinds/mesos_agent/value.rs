@@ -273,8 +273,8 @@ impl From<Scalar> for Value {
 }
 
 impl From<RangeInclusive<u64>> for Value {
-    /// Creates a list that contains only `range`. If the range starts after its end, `Attributes::check_round_trip` or
-    /// `Resources::check_round_trip` reports the error later.
+    /// Creates a list that contains only `range`. If the range starts after its end, `Attributes::check` or
+    /// `Resources::check` reports the error later.
     fn from(range: RangeInclusive<u64>) -> Self {
         Self::Ranges(vec![(*range.start(), *range.end())])
     }

@@ -48,8 +48,8 @@ impl ChronosLayout {
     }
 
     /// Sets the path of the Chronos executable that the generated Upstart job or systemd unit starts. Defaults to
-    /// `/usr/bin/chronos`, or to `PREFIX/bin/chronos` for an archive unpacked in `PREFIX`. Early Chronos packages need
-    /// this setting, because they install the executable in `/usr/local/bin`.
+    /// `/usr/bin/chronos`, or to `PREFIX/bin/chronos` for an archive unpacked in `PREFIX`. Early Chronos packages
+    /// install the executable in `/usr/local/bin`.
     pub fn program(mut self, path: impl Into<String>) -> Self {
         self.program = Some(path.into());
         self

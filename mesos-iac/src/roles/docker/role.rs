@@ -22,8 +22,8 @@ use serde_json::{Map, Value as Json, json};
 ///
 /// The role writes the options to `/etc/docker/daemon.json`. Docker before 1.12 does not read that file, so the role
 /// writes them as command-line options to `/etc/default/docker` instead (`/etc/sysconfig/docker` for Red Hat's
-/// package). In that case, the options cannot contain spaces or quotes. If the host also runs a Mesos agent, the
-/// agent's role uses [`clash`](super::clash) to check that Mesos supports the Docker version.
+/// package). For these old versions, the options cannot contain spaces or quotes. If the host also runs a Mesos agent,
+/// the agent's role uses [`clash`](super::clash) to check that Mesos supports the Docker version.
 #[derive(Debug, Clone, PartialEq, Role)]
 #[role(name = "docker")]
 #[must_use = "a role has no effect until it is added to a cluster, an appliance or a host"]

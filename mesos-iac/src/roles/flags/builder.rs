@@ -130,8 +130,8 @@ impl<P: Program> Flags<P> {
         Self::default()
     }
 
-    /// Sets a flag through its typed constant, such as `master::QUORUM`. If the flag's name differs between versions of
-    /// the program, [`checked`](Self::checked) picks the right name for the version that it is given.
+    /// Sets a flag through its typed constant, such as `master::QUORUM`. If the flag was renamed,
+    /// [`checked`](Self::checked) picks the name that the target version of the program uses.
     #[track_caller]
     pub fn set<V: FlagValue>(self, flag: Flag<P, V>, value: impl Into<V>) -> Self {
         self.add(

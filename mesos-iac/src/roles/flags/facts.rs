@@ -71,8 +71,8 @@ pub struct Facts {
 /// item's meaning in those versions.
 type VersionDependentItems = &'static [(&'static str, &'static str, ItemMeaning)];
 
-/// Status of one item in a flag's comma-separated value, such as valid or deprecated. For example, the item `cgroups`
-/// of `--isolation` is a deprecated alias for `cgroups/cpu,cgroups/mem`.
+/// Meaning of one item in a flag's comma-separated value. For example, the item `cgroups` of `--isolation` is a
+/// deprecated alias for `cgroups/cpu,cgroups/mem`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ItemMeaning {
     /// The item is valid.
@@ -167,8 +167,8 @@ impl Facts {
         self
     }
 
-    /// Sets the built-in items that a list flag accepts. If any of them contains a `/`, like `cgroups/cpu`, validation
-    /// assumes that an unknown item without a `/` names a Mesos module, and accepts it unless it looks like a typo.
+    /// Sets the built-in items that a list flag accepts. If any of them contains a `/`, like `cgroups/cpu`, the flag
+    /// also accepts the names of Mesos modules, which contain no `/`.
     pub(super) const fn members(mut self, members: &'static [&'static str]) -> Self {
         self.members = members;
         self

@@ -13,9 +13,9 @@
 //! | Marathon | 0.8.2, 0.15.3, 1.1.7, 1.4.13, 1.5.15, 1.8.244, 1.10.26, and the last commit as 1.12.0 |
 //! | Chronos | the last commit |
 //!
-//! A version that is not in the table accepts the flags of the nearest older and the nearest newer version in the
-//! table. If only one of those two has a flag, the flag is marked as [`Basis::Likely`]. The lint `unknown-release`
-//! reports Mesos versions that were never released or are older than 0.19.0.
+//! For a version that is not listed above, validation accepts the flags of the nearest older and the nearest newer
+//! listed version. If only one of those two has a flag, the flag is marked as [`Basis::Likely`]. The lint
+//! `unknown-release` reports Mesos versions that were never released or are older than 0.19.0.
 
 mod builder;
 mod check;

@@ -18,8 +18,8 @@ pub(super) struct MarathonInstances {
 }
 
 impl MarathonInstances {
-    /// Selects the Marathon instances at `addresses`, or all instances of the cluster if the list is empty. Each
-    /// instance uses the credentials from its role, or `credentials` if there are none.
+    /// Selects the Marathon instances at `addresses`, or all instances of the cluster if the list is empty.
+    /// `credentials` is the fallback for instances that have no credentials of their own.
     pub(super) fn select(cx: &Cx<'_>, addresses: &[String], credentials: Option<&Secret<String>>) -> Result<Self> {
         let endpoints = cx.endpoints::<MarathonApi>();
         let mut addresses = match addresses.is_empty() {

@@ -144,9 +144,8 @@ impl HaProxy {
         self
     }
 
-    /// Sets fallback credentials, as `name:password`. The bridge uses them if no role in the definition provides
-    /// credentials for a Marathon instance. A typical case is an external instance listed in
-    /// [`marathons`](Self::marathons).
+    /// Sets fallback credentials, as `name:password`. The bridge sends them to every Marathon instance for which no
+    /// role provides credentials, such as an external instance listed in [`marathons`](Self::marathons).
     #[must_use]
     pub fn credentials(mut self, credentials: Secret<String>) -> Self {
         self.credentials = Some(credentials);

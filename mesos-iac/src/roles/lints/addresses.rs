@@ -28,8 +28,8 @@ fn check_addresses(cx: &LintCx<'_>) {
             for flag in ["ip", "advertise_ip", "hostname"] {
                 let Some(setting) = mesos.get(flag) else { continue };
                 let value = setting.value.trim();
-                // Two hosts may have the same address. `is_own` keeps the check below from reporting this host's own
-                // address as "the address of another host". `check_duplicate_addresses` already reports the duplicate.
+                // Do not report the host's own address, even if another host has that address too.
+                // `check_duplicate_addresses` already reports the duplicate.
                 let is_own = host.view().addr().is_ok_and(|own| own == value);
                 if is_loopback(value) {
                     let message = format!(

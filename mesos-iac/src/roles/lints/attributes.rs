@@ -79,8 +79,7 @@ fn check_attributes(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>)
 fn check_resources(cx: &LintCx<'_>, host: &LintHost<'_>, setting: &Setting<'_>) {
     let items = setting.value.split(';');
     let mut errors: Vec<GrammarError> = items.filter_map(|item| item.parse::<Resources>().err()).collect();
-    // The line above checks each resource on its own. Parse the whole list only if that found no error, because the
-    // list would fail with the same error again.
+    // Parse the whole list only if each resource is valid on its own. Otherwise the same error would be reported twice.
     if errors.is_empty() {
         errors.extend(setting.value.parse::<Resources>().err());
     }

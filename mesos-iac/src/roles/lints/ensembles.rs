@@ -189,8 +189,8 @@ fn check_own_server_entry(
             format_servers(&config.servers)
         ),
         Some(server) => match members_by_address.get(server.address) {
-            // `zoo.cfg` assigns this ID to the address of another host, so this host has the wrong ID. The exception is
-            // that both hosts have the same address, which the lint `address-twice` reports.
+            // If `zoo.cfg` assigns this ID to the address of another host, this host has the wrong ID. Skip hosts that
+            // share that address, because the lint `address-twice` reports them.
             Some(other) if *other != index && host.view().addr().ok() != Some(server.address) => {
                 format!(
                     "the server on {} has the ID {id}, which belongs to {} in {}",

@@ -32,8 +32,8 @@ fn check_clusters(cx: &LintCx<'_>) {
             let Some(mesos) = read_mesos(host, daemon) else {
                 continue;
             };
-            // Daemons are grouped into clusters by their ZooKeeper address, so skip a daemon that has none. A master
-            // without ZooKeeper runs alone, so there are no other masters to compare it with.
+            // Skip daemons without a ZooKeeper address, because that address identifies the cluster. A master without
+            // ZooKeeper runs alone and has no peers to compare with.
             let Some(key) = mesos
                 .zk_setting()
                 .map(|zk| cluster_key(host, &zk.resolve_file_url(host).value))

@@ -43,10 +43,9 @@ fn check_ports(cx: &LintCx<'_>) {
 
 /// Reports daemons on a host that listen on the same port.
 ///
-/// The function avoids comparing all pairs by sorting the listeners by their first port. If a listener then overlaps
-/// any earlier one, it also overlaps the earlier one whose port range ends highest. It is therefore enough to remember
-/// that one listener for each address. Two listeners conflict only if they have the same address, or if one listens on
-/// all addresses.
+/// Two listeners conflict only if they have the same address, or if one listens on all addresses. To avoid comparing
+/// all pairs, the function sorts the listeners by their first port. It then needs to remember only one earlier listener
+/// for each address: the one whose port range ends highest.
 fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Listener<'_>]) {
     let mut listeners: Vec<&Listener<'_>> = listeners.iter().collect();
     listeners.sort_by_key(|listener| *listener.ports.start());
@@ -56,8 +55,8 @@ fn check_port_conflicts(cx: &LintCx<'_>, host: &LintHost<'_>, listeners: &[Liste
     for listener in listeners {
         let address = listener.address.as_deref();
         let candidates = match address {
-            // `None` is the wildcard address, which overlaps with every address. Compare with `highest`: of the earlier
-            // listeners on any address, the one whose port range ends highest.
+            // The wildcard address (`None`) overlaps with every address, so compare with the earlier listener whose
+            // port range ends highest, regardless of its address.
             None => [highest, None],
             Some(_) => [
                 highest_by_address.get(&address).copied(),

@@ -239,8 +239,8 @@ flags! {
     EXECUTOR_ENVIRONMENT_VARIABLES: Json = "executor_environment_variables" in "0.23..";
     /// Time limit for an executor to register before it is killed.
     EXECUTOR_REGISTRATION_TIMEOUT: MesosDuration = "executor_registration_timeout" in "0.19..", default("1mins");
-    /// Interval at which a restarted agent repeats its request that an executor reconnect. By default, the agent sends
-    /// the request only once.
+    /// Time between the reconnect requests that a restarted agent sends to an executor. By default, the agent sends the
+    /// request only once.
     EXECUTOR_REREGISTRATION_RETRY_INTERVAL: MesosDuration =
         "executor_reregistration_retry_interval" in "1.1.3..1.2 1.2.2..1.3 1.3.1..";
     /// Time limit for executors to reconnect after the agent restarts.

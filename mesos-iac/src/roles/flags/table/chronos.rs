@@ -75,8 +75,8 @@ flags! {
     MAIL_SSL: bool = "mail_ssl" in "3.1..", default("false");
     /// User for the mail server.
     MAIL_USER: String = "mail_user" in "3.1..";
-    /// Address of the Mesos masters: a ZooKeeper URL, `host:port` or `http://host:port`. Always set this flag: with the
-    /// default `local`, Chronos runs jobs inside its own process instead of on the cluster.
+    /// Address of the Mesos masters: a ZooKeeper URL, `host:port` or `http://host:port`. This flag is required, because
+    /// with the default `local`, Chronos runs jobs inside its own process instead of on the cluster.
     MASTER: MasterUrl = "master" in "3.1..", default("local");
     /// URL of the Mattermost webhook for notifications.
     MATTERMOST_URL: String = "mattermost_url" in "3.1..";

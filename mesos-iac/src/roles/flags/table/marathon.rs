@@ -37,8 +37,8 @@ flags! {
     DEPRECATED_FEATURES: List = "deprecated_features" in "1.8.244..";
     /// Disables HTTP, so that only HTTPS is served.
     DISABLE_HTTP: bool = "disable_http" in "1.8.244..", default("false"), likely("0.0..1.8.244");
-    /// Number of seconds before an agent's maintenance window during which Marathon already declines the agent's
-    /// resource offers.
+    /// Lead time for maintenance. Marathon starts to decline an agent's resource offers this long before the agent's
+    /// maintenance window.
     DRAINING_SECONDS: Seconds = "draining_seconds" in "1.5.15..", default("0");
     /// Optional features to enable.
     ENABLE_FEATURES: List = "enable_features" in "1.1.7..", deprecated("1.8.244");
@@ -117,7 +117,8 @@ flags! {
     /// Minimum time between two updates of the offer constraints that Marathon sends to Mesos.
     MIN_MESOS_OFFER_CONSTRAINTS_UPDATE_INTERVAL: Milliseconds =
         "min_mesos_offer_constraints_update_interval" in "1.12.0..", default("1000");
-    /// Default for new top-level app groups: with `top`, the apps in such a group must use the group's Mesos role.
+    /// Default role enforcement for new top-level app groups. With `top`, the apps in such a group must use the group's
+    /// Mesos role.
     NEW_GROUP_ENFORCE_ROLE: String = "new_group_enforce_role" in "1.10.26..", default("off"),
         choices(&[("1.10.26", &["off", "top"])]);
     /// Configuration file of the plugins.

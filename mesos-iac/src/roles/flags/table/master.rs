@@ -150,8 +150,8 @@ flags! {
     PUBLISH_PER_FRAMEWORK_METRICS: bool = "publish_per_framework_metrics" in "1.8..", default("true");
     /// Disables logging to standard error.
     QUIET: bool = "quiet" in "0.19..", default("false");
-    /// Number of masters that must agree on a change to the registry, in which they record their agents. Must be a
-    /// majority of all masters. Required if [`ZK`] is set and `--registry` is `replicated_log`.
+    /// Number of masters that must agree on a change to the registry of agents. Must be a majority of all masters.
+    /// Required if [`ZK`] is set and `--registry` is `replicated_log`.
     QUORUM: i64 = "quorum" in "0.19..";
     /// Rate limits for messages from frameworks, set for each principal.
     RATE_LIMITS: Json = "rate_limits" in "0.20..";

@@ -383,9 +383,8 @@ impl<'c> MesosDaemonConfig<'c> {
         };
         for (name, value) in packaged {
             let path = format!("{directory}/{name}");
-            // The package installs this flag file, but the definition can override it in two ways: by declaring the
-            // same path, or by declaring the directory as `exclusive()`, which deletes undeclared files unless told to
-            // keep them. Use the package's value only if neither happens.
+            // Use the package's flag file only if the definition neither replaces nor removes it. A directory declared
+            // with `exclusive()` removes all undeclared files, except those it is configured to keep.
             let keeps_file = |directory: &Directory| directory.keeps(name);
             if host.get::<File>(&path).is_none() && host.get::<Directory>(&directory).is_none_or(keeps_file) {
                 self.settings.push(Setting {
