@@ -57,7 +57,7 @@ static BUILTIN_ATTRIBUTE_NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
         .collect()
 });
 
-/// Returns the Rust expression for a value of [`Type::List`].
+/// Returns the Rust expression for a value of `AttributeType::List`.
 pub(super) fn list_expression(items: &[&str]) -> String {
     if items.is_empty() {
         "Vec::<String>::new()".into()
