@@ -16,10 +16,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 
-/// Script that replaces `ssh`. A call that starts an agent is forwarded to a local port. Any other call is a test of
-/// whether the host is still reachable. For such a test, the script appends a line to the file `armed` that lists all
-/// hosts with a pending revert. On the first test of each host, it also copies the state directories of all app hosts
-/// to `at-HOST`. The host `$LOCKED_OUT` fails the test until the run has changed its `/etc/cache`.
+/// Script that replaces `ssh`. A call that starts an agent is forwarded to a local port. Any other call is a connection
+/// test. Each test appends a line to the file `armed`, listing all hosts with a pending revert. The first test of each
+/// host also copies the state directories of all app hosts to `at-HOST`. The host `$LOCKED_OUT` fails the test until
+/// the run has changed its `/etc/cache`.
 const FAKE_SSH: &str = r#"#!/bin/bash -e
 [[ $* =~ -p\ ([0-9]+) ]]
 port=${BASH_REMATCH[1]}
@@ -82,8 +82,8 @@ impl Drop for ListenerGuard<'_> {
     }
 }
 
-/// Runs `apply --confirm`. The host `locked_out`, if any, refuses the connections that would confirm its changes until
-/// the run has changed its `/etc/cache`.
+/// Runs `apply --confirm`. If `locked_out` names a host, that host fails its connection tests until the run has changed
+/// its `/etc/cache`.
 fn run_apply_with_fake_ssh(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> ProgramOutput {
     let listeners = HOSTS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
     let ports = listeners.iter().map(|listener| listener.local_addr().unwrap().port());
@@ -128,8 +128,8 @@ fn pending_revert(lab: &Lab, host: &str) -> Option<String> {
 }
 
 /// Summarizes the JSON output for a host, with one word per event. `armed` means that the host prepared a revert.
-/// `turn:true` is a confirmed turn, or `turn:false` if some changes can still be reverted. `host` means that the host's
-/// whole run was confirmed.
+/// `turn:true` means that a turn was confirmed. `turn:false` means the same, except that some changes can still be
+/// reverted. `host` means that the host's whole run was confirmed.
 fn confirmation_events(ran: &ProgramOutput, host: &str) -> String {
     let of_host = parse_json_lines(ran)
         .into_iter()

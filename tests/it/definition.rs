@@ -339,7 +339,7 @@ fn inputs_override_all_scopes() {
 }
 
 /// A type error has a hint that quotes the attribute's description. The hint must be a single line, even if the
-/// description has several.
+/// description has several lines.
 #[test]
 fn type_error_explains_which_values_are_valid() {
     let hint = |key: &str, value: RawValue| {

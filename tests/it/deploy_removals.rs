@@ -18,8 +18,8 @@ fn app_in_container(container: Container) -> App {
     app("/web").cmd("./web").container(container)
 }
 
-/// Returns the properties that deploying `app` would change. If the plan has no diff, returns its result instead, such
-/// as `NoChange`.
+/// Returns the properties that deploying `app` would change. If the plan has no diff, returns the planned outcome
+/// instead, such as `NoChange`.
 fn planned_changes(marathon: &FakeMarathon, app: &App) -> Vec<String> {
     let plan = plan_apps(marathon, std::slice::from_ref(app));
     let Planned::WouldChange(diff) = &plan.resources[0].planned else {

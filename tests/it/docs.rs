@@ -594,8 +594,8 @@ fn anchors(page: &str) -> BTreeSet<String> {
     headings.map(anchor).collect()
 }
 
-/// The pages quote `my-cluster` commands with their output. Runs each command with the example `stacki_mesos` as the
-/// program, and compares the real output with the quote. `INSTA_UPDATE=always` updates the pages instead.
+/// Runs each `my-cluster` command that the pages quote, and compares the real output with the quoted output. The
+/// example `stacki_mesos` serves as the program. `INSTA_UPDATE=always` updates the pages instead.
 #[test]
 fn quoted_output_is_current() {
     const QUOTE_START: &str = "```text\n$ my-cluster ";

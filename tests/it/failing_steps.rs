@@ -206,8 +206,8 @@ impl StepKind {
     }
 }
 
-/// Applies `wanted` once for each change or each read that the run performs, as `step` selects, and makes that one step
-/// fail. Returns the number of steps, and the total number of refreshes that these runs left pending.
+/// Applies `wanted` once per step of the given type, and makes a different step fail each time. Returns the number of
+/// steps, and the total number of refreshes that these runs left pending.
 fn fail_at_each_step(step: StepKind, start: Option<&Catalog>, wanted: &Catalog) -> (usize, usize) {
     let (undisturbed, mut store) = prepare_host(start);
     let before = step.count(&undisturbed);

@@ -78,8 +78,8 @@ fn type_in_release(declared: &str, version: Version) -> String {
         .to_owned()
 }
 
-/// Returns the value formats that are compatible with `declared`, a flag's type in the Mesos sources. For example, a
-/// `string` flag may hold a path, an IP address or a list.
+/// Returns the value formats that are compatible with `declared`, which is a flag's type in the Mesos sources. For
+/// example, a `string` flag may hold a path, an IP address or a list.
 fn allowed_forms(declared: &str) -> Vec<Form> {
     use Form::*;
     let texts = vec![
@@ -240,8 +240,8 @@ fn defaults_in_flag_tables_are_valid() {
             .flat_map(|facts| versions.iter().map(move |version| (facts, version)))
         {
             let version: Version = version.parse().unwrap();
-            // Skip the default `local`, because it is not a master address. Chronos's `--master` flag uses this default
-            // to run jobs inside the Chronos process.
+            // Skip `local`, the default of Chronos's `--master` flag. It is not a master address: it makes Chronos run
+            // jobs inside its own process.
             let Some(default) = facts.default_in(version).filter(|default| *default != "local") else {
                 continue;
             };

@@ -129,7 +129,7 @@ fn steps_in_stage(number: usize, graph: &[StepProperties]) -> std::ops::Range<us
 }
 
 impl StepProperties {
-    /// Returns the steps below `number` whose bits are set in `mask`.
+    /// Returns the steps before step `number` whose bits are set in `mask`.
     fn earlier_steps(mask: u32, number: usize) -> impl Iterator<Item = usize> {
         (0..number).filter(move |other| mask & (1 << (other % 32)) != 0)
     }

@@ -184,8 +184,8 @@ impl Source {
     pub fn hold_against(&self, cx: &mut Cx<'_>, software: &str, version: Version) {
         // Ignore an error from `for_host` here, because `Source::declare` reports the same error.
         let Ok(source) = self.for_host(cx) else { return };
-        // Compare `version` only with the pin of the first package, which contains the software itself. If the packages
-        // come from a mirror, the others may be pinned to different versions.
+        // Compare `version` only with the pin of the first package, which contains the software itself. A mirror may
+        // pin the other packages to different versions.
         let first = source.package_names().first();
         let Ok(pin) = first.map_or(Ok(source.pin()), |name| source.pinned_version_of(cx, name)) else {
             return;
@@ -238,9 +238,8 @@ impl Source {
     }
 }
 
-/// Handles of the packages or the archive that a [`Source`] declared. Upgrading a package does not restart its service,
-/// because mesos-iac blocks restarts by package scripts. To get that restart, pass these handles to the service's
-/// `restart_on`.
+/// Handles of the packages or the archive that a [`Source`] declared. mesos-iac prevents package scripts from
+/// restarting services. To restart a service after an upgrade, pass these handles to the service's `restart_on`.
 #[derive(Debug, Clone)]
 pub struct Installed(Vec<Dependency>);
 

@@ -1,8 +1,8 @@
 //! Types for declaring Marathon apps, Marathon groups and Chronos jobs.
 //!
 //! Each app, group or job is declared once, and rendered as JSON for the version of Marathon or Chronos that the
-//! cluster declares. Without connecting to that scheduler, the `check` command finds workloads that the scheduler would
-//! reject or that no declared Mesos agent could run.
+//! cluster declares. The `check` command works offline, and finds workloads that the scheduler would reject or that no
+//! declared Mesos agent could run.
 //!
 //! ```
 //! use mesos_iac::roles::Version;

@@ -14,7 +14,7 @@ use crate::words::Secret;
 use mesos_iac_macros::Role;
 use std::net::IpAddr;
 
-/// User account that Marathon runs as in packages of version 1.5 and later.
+/// User account under which Marathon runs if its package is version 1.5 or later.
 const SERVICE_USER: &str = "marathon";
 
 /// Role that runs Marathon with high availability. The instances elect a leader and forward requests to that leader.

@@ -194,9 +194,9 @@ impl MesosAgent {
     }
 
     /// Confirms that an existing agent already uses the attributes, resources, host name and port in this definition.
-    /// Call this method when mesos-iac takes over an agent that another tool set up. Otherwise the run fails, because
-    /// the agent's current values are unknown. Layouts with flag files don't need the call, because the role reads the
-    /// values from those files.
+    /// Call this method when mesos-iac takes over an agent that another tool set up. Without the call, the run fails
+    /// because the agent's current values are unknown. Layouts with flag files don't need the call, because the role
+    /// reads the values from those files.
     pub const fn told_before(mut self) -> Self {
         self.told_before = true;
         self

@@ -82,8 +82,7 @@ impl PartialEq for HostAttribute {
         self.name == other.name
             && match (&self.source, &other.source) {
                 (ValueSource::Value(one), ValueSource::Value(two)) => one == two,
-                // The first field is the name of a host attribute, and the second is a function that reads that
-                // attribute. Equal names imply equivalent functions, so compare only the names.
+                // Compare only the key names, because keys with the same name read the same host attribute.
                 (ValueSource::Key(one, _), ValueSource::Key(two, _)) => one == two,
                 _ => false,
             }

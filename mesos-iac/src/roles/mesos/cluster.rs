@@ -137,9 +137,9 @@ impl Mesos {
     /// of these programs get the same TLS environment variables, and restart when the variables change.
     ///
     /// The certificates and the key must exist on the hosts. Declare them as files
-    /// (`file(…).content(Secret::from_file(…))`) or include them in the host's image. Declare their directory too, or
-    /// the lint `missing-directory` reports it. The files must be readable for the user that runs each daemon:
-    /// `marathon` for the packages of Marathon 1.5 and later, and root otherwise.
+    /// (`file(…).content(Secret::from_file(…))`) or include them in the host's image. If you declare the files, declare
+    /// their directory too, or the lint `missing-directory` reports them. The files must be readable by the user that
+    /// runs each daemon: `marathon` for the packages of Marathon 1.5 and later, and root otherwise.
     ///
     /// Rolling updates call the daemons' APIs over plain HTTP, which requires [`Tls::support_downgrade`]. Without that
     /// setting, an update only waits until each daemon's port is open, and cannot find the leader or drain agents. The

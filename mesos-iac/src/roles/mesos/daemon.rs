@@ -194,8 +194,8 @@ impl DaemonSetup<'_> {
         self.declare_common_variables(cx, &mut changes);
         self.declare_wrapper_variables(cx, &mut changes);
         let zk = self.zk_flag_name();
-        // `mesos-init-wrapper` already passes these flags to the daemon, based on variables in `/etc/default`. A flag
-        // file would pass the same flag a second time, which the daemon rejects. Write no files for these flags.
+        // Write no files for the flags that `mesos-init-wrapper` already sets from variables in `/etc/default`. The
+        // daemon rejects a flag that is passed twice.
         let is_variable = |flag: &&CheckedFlag| match flag.name() {
             "log_dir" => true,
             "port" => self.daemon == Daemon::Master,
@@ -218,8 +218,8 @@ impl DaemonSetup<'_> {
         ] {
             let Some(files) = files else { continue };
             let files = files.map_err(super::invalid_value)?;
-            // Without files, leave the subdirectory undeclared. `declare_flag_directory` above removes everything
-            // undeclared from the parent directory, including a subdirectory left by an earlier run.
+            // Do not declare an empty subdirectory. If an earlier run left the subdirectory on the host,
+            // `declare_flag_directory` above removes it.
             if files.is_empty() {
                 continue;
             }

@@ -260,9 +260,9 @@ impl ZooKeeper {
     }
 
     /// Sets the login of ZooKeeper's superuser, who bypasses all ACLs. The format is `super:` followed by the digest of
-    /// the password, as created by `DigestAuthenticationProvider.generateDigest`. A Java option would be visible to
-    /// every user of the host, so the role writes the login to `zoo.cfg` instead and restricts read access to that
-    /// file.
+    /// the password, as created by `DigestAuthenticationProvider.generateDigest`. The role writes the login to
+    /// `zoo.cfg` and restricts read access to that file. Passing the login as a Java option would expose it to every
+    /// user of the host.
     pub fn super_digest(mut self, digest: Secret<String>) -> Self {
         self.super_digest = Some(digest);
         self
@@ -589,8 +589,8 @@ impl Declares for ZooKeeper {
         let init = layout
             .init
             .as_ref()
-            // The init command (`words`) runs only if the path `created` is missing. That path is inside the default
-            // data directory, so move it to the data directory that the role actually uses.
+            // The init command (`words`) runs only if the path `created` is missing. The layout assumes the default
+            // data directory, so replace that part of the path with the configured directory.
             .map(|(words, created)| {
                 let created = created.replacen(&layout.data, self.data_directory(layout), 1);
                 cx.add(

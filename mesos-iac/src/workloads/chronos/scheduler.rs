@@ -86,9 +86,8 @@ impl Scheduler for ChronosScheduler {
             scheduled.hosts.push(ScheduledHost {
                 host: host.index(),
                 entries,
-                // `leftovers` would delete the jobs that were removed from the definition. Chronos has no labels with
-                // which mesos-iac could mark its own jobs, so mesos-iac cannot identify the jobs that are safe to
-                // delete.
+                // Jobs that were removed from the definition cannot be pruned. Chronos has no labels, so mesos-iac
+                // cannot mark the jobs that it manages.
                 leftovers: None,
             });
             if scheduled.workloads.is_empty() {

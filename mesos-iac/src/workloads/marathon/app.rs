@@ -8,13 +8,13 @@ use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A Marathon app: a program that Marathon keeps running in a given number of instances.
+/// A Marathon app: a program of which Marathon keeps a given number of instances running.
 ///
 /// When the app already exists in Marathon, deploying it replaces these settings: command, arguments, container,
 /// network, environment, labels, constraints, checks, dependencies and files to fetch. For example, a label that is not
 /// in the definition is removed. If [`port`](App::port) is used, the ports are also replaced, including their names and
-/// labels. All other settings keep their current values unless the definition sets them. So do some details of the
-/// replaced settings: service ports, the timings and limits of checks, and the options of files to fetch.
+/// labels. All other settings keep their current values unless the definition sets them. The preserved settings include
+/// service ports, the timings and limits of checks, and the options of files to fetch.
 ///
 /// Marathon replaces the running tasks of an app after every change, unless only the number of instances changes. The
 /// plan shows when tasks will be replaced.

@@ -605,8 +605,8 @@ impl AppChecker<'_> {
             .chain([&app.labels])
             .flat_map(BTreeMap::keys)
             .chain(app.env.keys());
-        // mesos-iac marks secrets in JSON with keys that start with `OWN_FIELDS`. These names become JSON keys too, so
-        // a name with that prefix could be mistaken for a secret.
+        // Reject names that start with `OWN_FIELDS`. The names become JSON keys, and mesos-iac uses keys with that
+        // prefix to mark secrets.
         for name in names.filter(|name| name.starts_with(OWN_FIELDS)) {
             self.report(
                 format!("the name `{}` is reserved for mesos-iac", visible(name)),

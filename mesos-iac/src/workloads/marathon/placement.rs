@@ -31,9 +31,9 @@ pub struct Near {
 
 /// Finds the agents that satisfy the constraints.
 ///
-/// An agent satisfies `UNIQUE`, `GROUP_BY`, `MAX_PER` or a `CLUSTER` without a value if it has the constrained field,
-/// such as `rack`. The first three also limit the number of instances. For example, `UNIQUE` on `rack` allows two
-/// instances if the suitable agents are in two racks.
+/// An agent satisfies `UNIQUE`, `GROUP_BY` and `MAX_PER` if it has the constrained field, such as `rack`. The same
+/// applies to a `CLUSTER` without a value. The first three operators also limit the number of instances. For example,
+/// `UNIQUE` on `rack` allows two instances if the agents that satisfy all constraints are in two racks.
 ///
 /// ```
 /// use mesos_iac::workloads::AgentView;

@@ -24,7 +24,7 @@ impl Protocol {
     }
 }
 
-/// Port that an app on the host network requests from a Mesos agent.
+/// Port requested from a Mesos agent by an app that uses the host network.
 ///
 /// The port number is the service port, on which load balancers expose the app. If the number is 0, Marathon chooses
 /// one. The port on which an instance listens may differ from the service port, unless [`App::require_ports`] is set.

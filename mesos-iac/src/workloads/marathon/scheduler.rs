@@ -167,7 +167,7 @@ fn check_versions(versions: &BTreeSet<Version>, endpoints: &[(HostView<'_>, Mara
         }
     }
     // Marathon 1.5 changed the JSON format of apps. The JSON goes to the current leader, which can be any of these
-    // hosts. So their versions must be either all older than 1.5, or all 1.5 or later.
+    // hosts, so all of them must expect the same format.
     let formats: BTreeSet<_> = versions.iter().map(|version| version.has_networks_field()).collect();
     if formats.len() > 1 {
         let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
@@ -237,8 +237,8 @@ pub(super) fn may_offer_port(agent: &AgentView, port: u16) -> bool {
         .is_none_or(|ranges| ranges.iter().any(|range| range.contains(&port)))
 }
 
-/// Returns a problem for each fixed host port that has more instances requesting it than Mesos agents to run them. Two
-/// instances on the same agent cannot share a port.
+/// Returns a problem for each fixed host port that too many app instances need. Two instances on the same Mesos agent
+/// cannot share a port, so the instances must not outnumber the agents that can run them.
 fn check_port_conflicts(apps: &[App], agents: &[AgentView]) -> Vec<Problem> {
     let mut users = BTreeMap::<u16, Vec<(&App, BTreeSet<&str>)>>::new();
     for app in apps {

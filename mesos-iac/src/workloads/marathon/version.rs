@@ -3,7 +3,8 @@
 use crate::roles::Version;
 use std::fmt;
 
-/// A Marathon feature, described by two versions between which it was added. The exact version may be unknown.
+/// A Marathon feature. The exact version that added the feature may be unknown, so the fields give a lower and an upper
+/// bound.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Feature {
     /// Last version (major, minor) that is known to lack the feature.
