@@ -360,8 +360,8 @@ fn credentials_are_sent_to_their_marathon() {
     assert!(bridge.run().unwrap().has_changed);
     assert_eq!(bridge.services(), ["web-20001"]);
     assert!(!bridge.run().unwrap().has_changed);
-    // An empty task list makes the bridge ask Marathon for its leader. That extra request must carry the credentials
-    // too. The last run checks that the credentials also work with routing by host name.
+    // If Marathon lists no apps, the bridge also asks it for its leader. That request must carry the credentials too.
+    // The last run checks that the credentials also work with routing by host name.
     bridge.set_marathon_answers(answers_with_authorization(ANNA_AUTHORIZATION, ""));
     bridge.run().unwrap();
     assert_eq!(bridge.services(), [""; 0]);

@@ -185,7 +185,7 @@ fn changed_repository_makes_versions_unknown() {
         unknown_aspect_and_reason(find_planned(&plan, "package[zookeeper]")),
         (Doubt::How, source.to_owned())
     );
-    // `libzookeeper` is declared with a fixed version, so its plan is exact even though the repository changes.
+    // `libzookeeper` is pinned to a version, so its plan is exact even though the repository changes.
     let exact = Planned::WouldChange(version_diff(None, "3.8.0-9"));
     assert_eq!(find_planned(&plan, "package[libzookeeper]"), &exact);
 }

@@ -237,8 +237,8 @@ impl TestHost {
     }
 
     /// Simulates a run that is killed after it refreshes the target but before it records the refresh in the journal.
-    /// Copies the journal at the event `refreshes`, when that record is still missing. Kills the run at the later event
-    /// `ends`, and then restores the copy to erase the record.
+    /// Copies the journal when an event matches `refreshes`, and kills the run when an event matches `ends`. Then
+    /// restores the copy, which lacks the record of the refresh.
     fn run_killed_after_refresh(&self, refreshes: impl Fn(&Event) -> bool, ends: impl Fn(&Event) -> bool) -> String {
         let journal = self.state.path().join("journal");
         let mut content = None;
@@ -417,8 +417,8 @@ fn every_row_is_correct_for_all_refreshes() {
     );
     for [row, first, next] in rows {
         for relation in refresh_kinds() {
-            // After a reboot, a pending restart or reload is no longer needed, and the table expects that. A reboot
-            // does not run a pending command, so for `Rerun` the next run must still deliver the refresh.
+            // The table assumes a restart or reload, which a reboot makes unnecessary. A reboot does not run a pending
+            // command, so for `Rerun` the next run must still deliver the refresh.
             let is_unsatisfied = row.ends_with("boots") && relation.action == RefreshAction::Rerun;
             let next = if is_unsatisfied { "delivered" } else { next };
             let found = run_row(row, relation);

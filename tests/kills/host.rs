@@ -15,7 +15,7 @@ use tempfile::TempDir;
 /// A temporary directory that simulates a host. It is in `/dev/shm` if possible, to avoid waiting for a disk.
 pub(crate) struct Host(TempDir);
 
-/// A system call that changes the disk. A run can be killed at each of these steps.
+/// A system call that changes the disk. A run can be killed at each such call.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub(crate) call: &'static str,
@@ -76,8 +76,7 @@ impl Host {
             .unwrap()
     }
 
-    /// Applies an edition without interruption. Returns how many restarts the run completed that an earlier run had
-    /// left pending.
+    /// Applies an edition without interruption. Returns how many pending restarts from earlier runs it carried out.
     pub(crate) fn run(&self, edition: Edition) -> usize {
         let output = self.run_under_wrapper(edition, "env", &[]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

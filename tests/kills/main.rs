@@ -1,10 +1,12 @@
-//! Tests recovery from a kill at every step of a run. Start it with `cargo test --test kills`; it needs `strace`.
+//! Tests recovery from a kill at every step of a run. Start this test with `cargo test --test kills`; it needs
+//! `strace`.
 //!
-//! The test applies a definition to a directory that simulates a host, and `strace` kills the run at a system call that
-//! changes the disk. The product therefore needs no test hooks. The test checks the files left behind, and applies the
-//! definition again. The files must then be the same as after an uninterrupted run, and every daemon must have read
-//! them. This is repeated for each such system call. A second scenario kills two runs in a row: one that applies an
-//! edit, and one that undoes the edit. A daemon that has already read the edited files must then be restarted again.
+//! The test applies a definition to a directory that simulates a host, and kills the run at a system call that changes
+//! the disk. It checks the files left behind, and applies the definition again. The files must then be the same as
+//! after an uninterrupted run, and every daemon must have read them. The test repeats this for each such system call. A
+//! second scenario kills two runs in a row: one that applies an edit, and one that undoes the edit. A daemon that has
+//! already read the edited files must then be restarted again. `strace` kills the runs, so the product needs no test
+//! hooks.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -9,8 +9,8 @@ const RELEASE: Key<String> = Key::new("release");
 const PORT: Key<String> = Key::new("database_port");
 /// If true, the backup host waits until the database role has been applied.
 const AWAITS_SCHEMA: Key<bool> = Key::new("awaits_schema");
-/// If true, the app hosts have more than the app to update. The app also restarts when a certificate changes, the cache
-/// gets its own rolling update, and `ssh` restarts after both updates.
+/// If true, the app also restarts when a certificate changes, the cache gets its own rolling update, and `ssh` restarts
+/// after both updates.
 const HAS_EXTRA_UPDATES: Key<bool> = Key::new("has_neighbors");
 /// If true, `ssh` has two more restart triggers: a changed certificate, and the removal of a file from an exclusive
 /// directory.

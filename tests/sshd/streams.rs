@@ -196,8 +196,8 @@ fn other_channels_survive_cancelled_transfer() {
                     tokio::time::timeout(pause, channel.stdout.read_exact(&mut [0; 5000]))
                         .await
                         .ok();
-                    // The large write above may have timed out halfway. Follow it with a write of different data, which
-                    // must not disturb the other channels either.
+                    // The large write above may have timed out halfway. Follow it with a write of different data.
+                    // Neither write may disturb the other channels.
                     tokio::time::timeout(pause, channel.stdin.write_all(b"short"))
                         .await
                         .ok();

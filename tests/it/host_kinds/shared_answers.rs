@@ -112,7 +112,7 @@ fn program_calls_do_not_grow_with_resource_count() {
 }
 
 /// Applies a pip package, then `resource`, then another pip package. Returns how often Python was started: once if the
-/// packages shared its cached output, or twice if `resource` cleared the cache.
+/// second package reused the cached output, or twice if `resource` cleared the cache.
 fn count_python_queries(resource: impl Declare + Clone + Send + Sync + 'static) -> usize {
     let system = fake_host().with_file(&AbsPath::new("/same").unwrap(), "text");
     apply_and_count_changes(&system, move |cx| {

@@ -122,8 +122,8 @@ fn unpinned_and_mismatched_versions_are_reported() {
     );
 }
 
-/// `.pinned(…)` sets a package version, so a lint must report it if the software is not installed from packages. A
-/// later `.source(…)` call discards the pin, which leaves nothing to report.
+/// `.pinned(…)` has no effect unless the software is installed from packages, so a lint must report a pin without
+/// packages. A later `.source(…)` call discards the pin, which leaves nothing to report.
 #[test]
 fn pins_without_packages_are_reported() {
     let mesos = Mesos::new(

@@ -32,8 +32,8 @@ struct BuiltCase {
     good: Cluster,
 }
 
-/// Returns a cluster that imports `version` from an Ansible inventory. The result is not a builder, as in the other
-/// helpers, because attributes can be imported only into a built cluster.
+/// Returns a cluster that imports `version` from an Ansible inventory. Unlike the other helpers, this function returns
+/// a built cluster, because attributes cannot be imported into a builder.
 fn cluster_with_imported_version(version: &str) -> Cluster {
     let inventory = ansible::ini("hosts", &format!("a\n[all:vars]\nversion={version}")).unwrap();
     let mapping = inventory

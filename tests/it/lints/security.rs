@@ -106,8 +106,8 @@ pub(super) fn cases() -> Vec<Case> {
                 )
             },
         },
-        // Each cron line runs as a separate job. In `bad`, the daily job flushes all rules and adds none. The lint must
-        // not be satisfied by the `DROP` rule, which is added only at boot.
+        // Each cron line runs as a separate job. In `bad`, the daily job flushes all rules and adds none. The `DROP`
+        // rule does not make up for that, because it is added only at boot.
         Case {
             lint: &lints::FIREWALL_OFF,
             bad: || {

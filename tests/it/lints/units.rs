@@ -51,8 +51,8 @@ impl Declares for UnitsRole {
             }
             "first-start" => {
                 cx.add(timer("a").on_unit_active(minute).on_active(minute));
-                // `on_unit_inactive` only repeats a service that has already run. Timer `a` uses `on_active` for the
-                // first run. Timer `b` does not need it, because service `b` is enabled and starts at boot.
+                // `on_unit_inactive` only repeats a service that has already run. Timer `b` needs no `on_active` for
+                // the first run, because its service is enabled and starts at boot.
                 cx.add(timer("b").on_unit_inactive(minute));
                 cx.add(service("b").enabled());
             }

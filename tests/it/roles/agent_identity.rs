@@ -130,8 +130,8 @@ fn changed_attribute_is_rejected_in_all_layouts() {
     }
 }
 
-/// Two more settings belong to the agent's identity. `--default_role` assigns the agent's resources to a Mesos role, so
-/// changing it changes those resources. Changing the work directory gives the agent a new ID.
+/// The agent's identity includes `--default_role`, because that flag assigns the agent's resources to a Mesos role. It
+/// also includes the work directory, because the agent gets a new ID if that directory changes.
 #[test]
 fn identity_includes_default_role_and_work_dir() {
     let version = Version::new(1, 11, 0);

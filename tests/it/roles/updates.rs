@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Returns a cluster with agents, masters and ZooKeeper servers, declared in the reverse of their update order.
-/// Changing the number `edition` changes the configuration of every role.
+/// Changing `edition` changes the configuration of every role.
 fn cluster_definition(edition: u32, agent: fn(MesosAgent) -> MesosAgent) -> ClusterBuilder {
     let mesos = Mesos::new(Version::new(1, 11, 0), MesosLayout::mesosphere()).open_files(20_000 + edition);
     let group = |name: &str, network: u8, count: u8| {
@@ -170,7 +170,7 @@ fn check_warns_if_drain_requires_tls() {
     ] {
         assert_undrained_with_warning(agent.agent(), master.master(), [problem, "support_downgrade"]);
     }
-    // Mesos 0.24 cannot drain agents with or without TLS, so there must be no warning about TLS.
+    // Mesos 0.24 cannot drain agents at all, so there must be no warning about TLS.
     let old = mesos(Version::new(0, 24, 1), false);
     assert_eq!(
         drain_decision_and_warning(old.agent(), old.master()),
@@ -360,8 +360,8 @@ fn serve_mesos(password: &str) -> (u16, Arc<Mutex<Vec<&'static str>>>) {
         let calls = ["DRAIN_AGENT", "REACTIVATE_AGENT"];
         log.extend(calls.into_iter().find(|call| body.contains(call)));
         let drain = (log.last() == Some(&"DRAIN_AGENT")).then_some("DRAINED");
-        // The health check and the drain request several endpoints. Answer all of them with one JSON object that
-        // contains every field they read.
+        // Answer every endpoint with the same JSON object. It contains all fields that the health check and the drain
+        // read.
         let answer = serde_json::json!({
             "slave/registered": 1, "slaves": [{"id": "S0", "drain_info": {"state": drain}}],
             "id": "S0", "pid": "slave(1)@127.0.0.1:1", "hostname": "a", "master_hostname": "127.0.0.1",
