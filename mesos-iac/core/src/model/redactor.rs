@@ -12,9 +12,9 @@ use std::ops::Range;
 /// Resources never print their secrets. But a secret may appear in the old content of a file or in the output of a
 /// tool, so every text is searched before it is sent.
 ///
-/// The search finds the whole value, with or without surrounding white space. It also finds any line of the value that
-/// has at least four bytes, and any other fragment that has at least eight. Values that were escaped once or twice with
-/// a [`SecretForm`](super::SecretForm) are found too. Shorter fragments and other encodings, such as base64, are not
+/// The search finds the whole value, with or without surrounding white space. It also finds each line of at least four
+/// bytes, and any fragment of at least eight bytes. Values that were escaped once or twice with a
+/// [`SecretForm`](super::SecretForm) are found too. Shorter fragments and other encodings, such as base64, are not
 /// found.
 ///
 /// In a private key, only the secret numbers are redacted. The other parts of the key are public, because they also

@@ -4,7 +4,7 @@ use crate::words::AbsPath;
 /// Extra steps for reverting the change of a resource; see [`Converge::revert`](super::Converge::revert).
 /// `apply --confirm` calls both methods before it makes the change.
 pub trait Revert {
-    /// Returns the paths to save before the change, in the order in which it modifies them. Links are resolved.
+    /// Returns the paths to save before the change, in order of modification. Links are resolved.
     ///
     /// # Errors
     /// The host can't be read.

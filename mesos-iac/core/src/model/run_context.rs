@@ -1,7 +1,7 @@
 use super::{Catalog, Effect, RefreshAction};
 use std::collections::HashSet;
 
-/// The host objects, such as paths, users and units, that a catalog's resources manage.
+/// The objects on a host that a catalog's resources manage, such as paths, users and units.
 #[derive(Debug, Default)]
 pub(crate) struct ManagedObjects(HashSet<Effect>);
 

@@ -84,8 +84,8 @@ impl dyn ReadSystem + '_ {
         get_or_compute(self.shared_answers(true), key, ask)
     }
 
-    /// Like `ask_once`, but `read` must only read files. The difference matters in a plan: any earlier planned change
-    /// may affect the output of a command, so `ask_once` makes the check's result uncertain. This method does not.
+    /// Like `ask_once`, but `read` must only read files. A plan trusts this result even after earlier planned changes.
+    /// It distrusts the result of `ask_once`, because any change may affect the output of a command.
     pub(crate) fn read_once<T: Any + Send + Sync>(
         &self,
         key: &str,

@@ -442,7 +442,7 @@ pub trait ReadSystem: Send + Sync {
     }
 
     /// Connects to a TCP port or Unix socket from the host, sends a message, and reads the reply until the service
-    /// closes the connection. The message must change nothing if it is sent from a resource's `check`.
+    /// closes the connection. A resource's `check` must send only messages that change nothing.
     ///
     /// # Errors
     /// Nothing listens ([`SystemError::NotListening`]), or the reply is late or larger than 16 MiB

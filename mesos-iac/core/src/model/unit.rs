@@ -46,7 +46,7 @@ pub struct UnitDetails {
     pub dependents: Vec<String>,
     /// Set if the unit file has `[Install]` settings for `systemctl enable`.
     pub can_enable: bool,
-    /// The units that the `[Install]` section says should pull in this unit, but for which the symlink from
+    /// The units that are named in the `[Install]` section but do not pull in this unit, because the symlink from
     /// `systemctl enable` is missing.
     pub missing_links: Vec<String>,
     /// The existing symlinks to this unit that its current `[Install]` section does not call for. Only set if the unit

@@ -16,8 +16,8 @@ pub(crate) struct HostUpdates {
 }
 
 impl HostUpdates {
-    /// Returns the resources that health checks, hooks and drains use. A rolling update checks or applies these
-    /// resources itself, outside the normal pass over the catalog.
+    /// Returns the resources of all health checks, hooks and drains. A rolling update checks or applies these resources
+    /// itself, outside the normal pass over the catalog.
     #[cfg(any(feature = "controller", feature = "testing"))]
     pub(crate) fn auxiliary_entries(&self) -> impl Iterator<Item = &Entry> {
         let of_roles = self.roles.iter().flat_map(|RoleUpdate { rules, .. }| {
@@ -38,17 +38,17 @@ impl HostUpdates {
 pub(crate) struct RoleUpdate {
     /// Qualified name of the role.
     pub(crate) role: String,
-    /// Environment of the host. `None` if the cluster does not separate environments, or if they share this role.
+    /// Environment of the host. `None` if the cluster does not separate environments, or if the environments share this
+    /// role.
     pub(crate) environment: Option<String>,
     pub(crate) group: Option<String>,
-    /// Roles whose rolling updates must finish before this one starts. If this role follows B, and B follows A, the set
-    /// contains both.
+    /// Roles whose rolling updates must finish before this one starts, including indirect predecessors.
     pub(crate) after: BTreeSet<String>,
     /// Resources of the role and of the roles that it includes. An included role is left out if it has its own rolling
     /// update.
     pub(crate) resources: BTreeSet<ResourceId>,
-    /// Resources that show whether the role was applied before. It was if the host already manages one of them. The set
-    /// holds the resources that no other role declares or, if there are none, all resources of the role.
+    /// Resources that no other role declares or, if there are none, all resources of the role. If the host already
+    /// manages one of them, the role was applied before.
     pub(crate) distinctive: BTreeSet<ResourceId>,
     /// The role's services that must be running, each with the name of its systemd unit.
     pub(crate) services: Vec<(ResourceId, String)>,

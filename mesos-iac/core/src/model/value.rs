@@ -159,7 +159,8 @@ impl Value {
                 .map_err(|error| message_without_position(&error)),
             Err(_) => Err(message_without_position(&string_error)),
         }
-        // serde's message can quote the input. Replace the message if `T` can contain secrets, as `Vec<Secret>` does.
+        // serde's message can quote the input, so replace the message for types that can contain secrets, such as
+        // `Vec<Secret>`.
         .map_err(|reason| {
             if T::HOLDS_SECRETS {
                 INVALID_SECRET_MESSAGE.to_owned()

@@ -4,13 +4,13 @@ use crate::model::{Catalog, Diff, Effect, Effects, Entry, ReadSystem, Work};
 use crate::words::AbsPath;
 use std::collections::HashSet;
 
-/// Tracks which users, groups and numeric IDs are still in use after the changes planned so far.
+/// State for predicting which users, groups and numeric IDs are still in use after the changes planned so far.
 pub(super) struct AccountsInUse {
     /// Users and groups that give up their current ID, because the plan removes or renumbers them. A run applies
     /// removals first, so the set contains all removed accounts from the start.
     freed: HashSet<Effect>,
-    /// True if a change planned so far may end processes. A user's running processes then do not count as an obstacle
-    /// to changing that user, because they may be gone by then.
+    /// True if a change planned so far may end processes. A user's running processes then do not block a change to that
+    /// user, because they may be gone in time.
     may_end_processes: bool,
 }
 

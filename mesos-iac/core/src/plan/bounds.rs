@@ -61,9 +61,9 @@ impl Plan {
         }
     }
 
-    /// Returns the strongest planned refresh of each target. A planned start of a service also allows a restart. A run
-    /// may start the service and be interrupted before recording that. Repeating the run with the same plan then
-    /// restarts the service.
+    /// Returns the strongest planned refresh of each target. A planned start of a service also allows a restart. If a
+    /// run is interrupted after starting the service but before recording the start, the repeated run needs that
+    /// restart.
     fn planned_refreshes(
         &self,
         catalog: &Catalog,

@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 pub(super) enum PackagePrediction<'c> {
     /// This version will be installed.
     At(String),
-    /// An earlier transaction already installs this package, as a dependency of another package. Holds the ID of the
-    /// first declared package in the transaction just before this package's own.
+    /// An earlier transaction already installs this package as a dependency. Holds the ID of the first declared package
+    /// in the preceding transaction.
     InstalledAsDependency(&'c ResourceId),
     /// The package cannot be installed or removed.
     Refused(SystemError),
@@ -114,8 +114,7 @@ impl<'c> TransactionForecast<'c> {
 }
 
 /// Groups the packages that would change into transactions, numbered in the order in which they run. Each package joins
-/// the earliest possible transaction. If it depends on another changing package, that is a later transaction than the
-/// other package's.
+/// the earliest transaction that comes after all package changes that it depends on.
 fn group_into_transactions<'c>(
     catalog: &'c Catalog,
     system: &dyn ReadSystem,

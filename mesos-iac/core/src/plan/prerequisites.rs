@@ -10,8 +10,8 @@ use std::collections::{HashMap, HashSet};
 pub(super) struct PlannedDirectories<'c> {
     /// Paths that would be created or might be created.
     coming: HashSet<AbsPath>,
-    /// Entries after which any path may exist: commands, packages and the like, and every entry that depends on one.
-    /// The value is the resource to name as the cause if a later result is unknown for that reason.
+    /// Entries that may create arbitrary paths, such as commands and packages, and the entries that depend on them. The
+    /// value is the resource to name as the cause if they make a later result unknown.
     open: HashMap<&'c ResourceId, &'c ResourceId>,
 }
 
@@ -40,14 +40,14 @@ impl<'c> PlannedDirectories<'c> {
         }
     }
 
-    /// Returns a dependency of `entry` after which any path may exist. That dependency is a command, a package or the
-    /// like, or depends on one.
+    /// Returns a dependency of `entry` that may create arbitrary paths, such as a command or a package, or that depends
+    /// on such an entry.
     pub(super) fn find_unpredictable_dependency(&self, entry: &Entry) -> Option<&'c ResourceId> {
         entry.after.iter().find_map(|edge| self.open.get(&edge.on).copied())
     }
 
-    /// Records an anchor, which is an entry that only orders other entries. If the anchor depends on a command or
-    /// package that may create any path, so do the entries after the anchor.
+    /// Records an anchor, which is an entry that only orders other entries. If the anchor depends on an entry that may
+    /// create arbitrary paths, the anchor's dependents inherit that dependency.
     pub(super) fn record_anchor(&mut self, anchor: &'c Entry) {
         if let Some(open) = self.find_unpredictable_dependency(anchor) {
             self.open.insert(&anchor.id, open);

@@ -54,8 +54,8 @@ fn format_line_suffix(line: Option<usize>) -> String {
     line.map(|line| format!(":{line}")).unwrap_or_default()
 }
 
-/// The reason why a rendering was stopped. It is stored in the rendering's `Guard`, because a minijinja error can't
-/// carry this type, and some minijinja callbacks can't return an error at all.
+/// The reason why a rendering was stopped. It is stored in the `RenderGuard`, because a minijinja error can't carry
+/// this type, and some minijinja callbacks can't return an error at all.
 #[derive(Debug, Clone)]
 pub(super) enum StopReason {
     Secret(String),

@@ -1,4 +1,4 @@
-//! Wrappers around minijinja's filters, tests and functions that keep templates from inspecting secrets.
+//! Wraps minijinja's filters, tests and functions, so that templates cannot inspect secrets.
 
 use super::environment::GuardSlot;
 use super::error::StopReason;
@@ -80,8 +80,8 @@ static JINJA_TESTS: LazyLock<NamedFunctions> = named! {
     "upper" => tests::is_upper,
 };
 
-/// Adds minijinja's filters, tests and functions to its `Environment`. Omits the function `debug`, to leave that name
-/// free for a template variable.
+/// Adds minijinja's filters, tests and functions to `environment`. Omits the function `debug`, to leave that name free
+/// for a template variable.
 pub(super) fn add_built_ins(environment: &mut Environment<'_>, guard_slot: &GuardSlot) {
     for (name, filter) in FILTERS.iter() {
         let guard_slot = guard_slot.clone();

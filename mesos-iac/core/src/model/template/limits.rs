@@ -10,9 +10,9 @@ pub(super) const MAX_TEXT_BYTES: usize = 64 << 20;
 /// The maximum length of a list that is passed to a filter.
 pub(super) const MAX_ITEMS: usize = 1_000_000;
 
-/// The budget in bytes for static text (the text outside tags) that a template prints repeatedly. A `set` block
-/// captures such text where its size can't be checked, so [`compute_step_limit`] converts this budget to a limit on
-/// evaluation steps.
+/// The budget in bytes for static text (the text outside tags) that a template prints repeatedly. The output of a `set`
+/// block can't be measured while it grows, so [`compute_step_limit`] converts this budget to a limit on evaluation
+/// steps.
 const MAX_REPEATED_BYTES: usize = 1 << 30;
 
 /// Returns the error message for exceeding [`MAX_TEXT_BYTES`]. `action` is the start of the message, such as
@@ -22,8 +22,8 @@ pub(super) fn text_limit_message(action: &str) -> String {
 }
 
 /// Returns the maximum number of evaluation steps (minijinja's fuel) for the templates in `texts`. The limit allows
-/// several megabytes of output, but stops endless loops. One step can print a whole piece of static text, so the longer
-/// the longest piece, the lower the limit.
+/// several megabytes of output, but stops endless loops. One step can print a whole piece of static text, so templates
+/// with long pieces get fewer steps.
 pub(super) fn compute_step_limit<'t>(texts: impl Iterator<Item = &'t str>) -> u64 {
     let longest = texts.map(longest_static_text_length).max().unwrap_or_default();
     let steps = MAX_REPEATED_BYTES / longest.max(1);
@@ -31,9 +31,8 @@ pub(super) fn compute_step_limit<'t>(texts: impl Iterator<Item = &'t str>) -> u6
 }
 
 fn longest_static_text_length(text: &str) -> usize {
-    // The code below finds the pieces of static text by splitting at `{{` and `{%`. Inside `{% raw %}`, those
-    // delimiters are static text too, so the pieces would come out too short. For such a template, use its whole length
-    // as an upper bound.
+    // Inside `{% raw %}`, the delimiters `{{` and `{%` are static text, so splitting at them would underestimate the
+    // length. For such a template, use its whole length as an upper bound.
     if text.contains("endraw") {
         return text.len();
     }

@@ -7,8 +7,8 @@
 //!
 //! A template must not compare a string that contains a secret, as in `'x' ~ secret == 'xy'`. minijinja has no hook for
 //! string operators, so such comparisons are detected indirectly. The template is rendered again with each of up to a
-//! hundred test strings in place of the secret, here including `y`. If that changes any other part of the output, the
-//! template is rejected. This check can miss a comparison with a computed string.
+//! hundred test strings in place of the secret (`y` is one of them in the example). If any other part of the output
+//! changes, the template is rejected. This check can miss a comparison with a computed string.
 //!
 //! The number of evaluation steps is limited, and a template prints at most 64 MiB. The same size limit applies to each
 //! filter result, and to the text that a loop over a list or range collects in a `namespace()` object. The result of

@@ -81,9 +81,8 @@ pub(super) fn render(
             continue;
         }
         let guard = Arc::new(RenderGuard::with_stand_in(stand_in));
-        // A template may print a secret, but must not inspect it. Output that differs from `expected` shows that the
-        // template inspects a secret. A rendering error shows the same, unless the test value is a number: even a valid
-        // template may fail on a number.
+        // Output that differs from `expected` shows that the template inspects a secret. A rendering error counts only
+        // if the test value is a string, because even a valid template may fail on a number.
         if render_with_guard(source, &guard, context_to_template_value(context, &guard))
             .map_or(is_text, |text| text != expected)
         {

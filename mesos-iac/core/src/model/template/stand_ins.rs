@@ -45,8 +45,8 @@ pub(super) fn string_stand_ins(
 /// Returns test numbers to substitute for a secret, in order to detect whether the template compares the secret with a
 /// number. Test strings would not reveal that.
 ///
-/// The result includes `i64::MIN` and every integer that occurs in the template or in `context`. It also includes `0`
-/// and `1`, which compare equal to `false` and `true`.
+/// The result includes `i64::MIN` and the integers in the template and in `context`. It also includes `0` and `1`,
+/// which compare equal to `false` and `true`.
 pub(super) fn numeric_stand_ins(source: &TemplateSource, context: &[(&'static str, serde_json::Value)]) -> Vec<Value> {
     let sources = source.includes.iter().map(|(_, text)| *text).chain([source.text]);
     let context: Vec<String> = context.iter().map(|(_, json)| json.to_string()).collect();
