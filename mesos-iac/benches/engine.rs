@@ -41,7 +41,7 @@ const LARGE_GRAPH_SIZE: usize = 10_000;
 /// Number of resources in a smaller graph. Timing both sizes shows how the duration grows with the size.
 const HALF_GRAPH_SIZE: usize = LARGE_GRAPH_SIZE / 2;
 
-/// Number of resources in a row of [`Shape::Grid`]. With `LARGE_GRAPH_SIZE` resources, the grid is square.
+/// Number of resources in a row of [`GraphShape::Grid`]. With `LARGE_GRAPH_SIZE` resources, the grid is square.
 const GRID_WIDTH: usize = 100;
 
 fn main() {

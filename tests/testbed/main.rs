@@ -115,7 +115,7 @@ const LAB_TESTS: &[Test] = tests![
         plan_calls_apt_only_for_package_changes;
 ];
 
-/// Tests on the `STAGE` hosts. They run in parallel with [`LAB_TESTS`].
+/// Tests on the `STAGE_HOSTS` hosts. They run in parallel with [`LAB_TESTS`].
 const STAGE_TESTS: &[Test] = tests![
     examples:
         storage_profiles_survive_upgrade_and_failover,

@@ -86,8 +86,8 @@ pub(crate) struct HostKeyReplacement {
     pub(crate) tasks: Vec<HostTask>,
     pub(crate) options: FleetOptions,
     pub(crate) access: Access,
-    /// Machines on which this run has installed the new host key. A retry skips `Step::Install` for these machines, to
-    /// avoid reloading sshd again.
+    /// Machines on which this run has installed the new host key. A retry skips `KeyReplacementStep::Install` for these
+    /// machines, to avoid reloading sshd again.
     pub(crate) installed: std::collections::BTreeSet<HostName>,
 }
 

@@ -76,7 +76,7 @@ impl<'c> RealPaths<'c> {
         shared
     }
 
-    /// Like [`Locations::find_conflicts`], but returns only the conflicts at `paths`.
+    /// Like [`RealPaths::find_conflicts`], but returns only the conflicts at `paths`.
     pub(crate) fn conflicts_at(&self, paths: &[AbsPath], system: &dyn ReadSystem) -> HashMap<&'c ResourceId, String> {
         let mut shared = match paths.is_empty() {
             true => HashMap::new(),

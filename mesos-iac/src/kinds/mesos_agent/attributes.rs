@@ -25,8 +25,8 @@ impl Attributes {
         Self(Vec::new())
     }
 
-    /// Adds an attribute without validating it. Call `check` afterwards to make sure that Mesos parses the attribute as
-    /// intended.
+    /// Adds an attribute without validating it. Call [`check`](Self::check) afterwards to make sure that Mesos parses
+    /// the attribute as intended.
     #[must_use]
     pub fn with(mut self, key: impl Into<String>, value: impl Into<Value>) -> Self {
         self.0.push((key.into(), value.into()));
@@ -77,8 +77,8 @@ impl Attributes {
     /// `/etc/mesos-slave/attributes`, where the init scripts of the Mesos packages read them.
     ///
     /// # Errors
-    /// The `check` method fails. It is also an error if a key contains `/` or starts with `.`, because the init scripts
-    /// would not find that key's file.
+    /// [`check`](Self::check) fails. It is also an error if a key contains `/` or starts with `.`, because the init
+    /// scripts would not find that key's file.
     pub fn files(&self) -> Result<Vec<(String, String)>, GrammarError> {
         self.check()?;
         self.iter()

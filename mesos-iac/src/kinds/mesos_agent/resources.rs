@@ -340,7 +340,7 @@ impl Resources {
         Self(Vec::new())
     }
 
-    /// Adds a resource. Call `check` to find resources that Mesos would reject.
+    /// Adds a resource. Call [`check`](Self::check) to find resources that Mesos would reject.
     #[must_use]
     pub fn with(mut self, resource: AgentResource) -> Self {
         self.0.push(resource);
@@ -385,8 +385,8 @@ impl Resources {
     /// `/etc/mesos-slave/resources`, where the init scripts of the Mesos packages read them.
     ///
     /// # Errors
-    /// `check` fails, or a disk has a [`DiskSource`], which only JSON can express. It is also an error if a file name
-    /// contains `/` or starts with `.`, because the init scripts would not find the file.
+    /// [`check`](Self::check) fails, or a disk has a [`DiskSource`], which only JSON can express. It is also an error
+    /// if a file name contains `/` or starts with `.`, because the init scripts would not find the file.
     pub fn files(&self) -> Result<Vec<(String, String)>, GrammarError> {
         self.check()?;
         let file = |resource: &AgentResource| match &resource.source {
@@ -412,7 +412,8 @@ impl FromIterator<AgentResource> for Resources {
 }
 
 impl fmt::Display for Resources {
-    /// Formats the resources for Mesos. Resources with an invalid value are left out; use `check` to find them.
+    /// Formats the resources for Mesos. Resources with an invalid value are left out; use [`check`](Self::check) to
+    /// find them.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let valid = || self.0.iter().filter_map(|resource| Some((resource, resource.value()?)));
         if self.0.iter().any(|resource| resource.source.is_some()) {
