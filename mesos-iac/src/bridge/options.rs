@@ -56,7 +56,7 @@ impl Options {
     pub(crate) fn check(&self) -> Result<(), String> {
         let is_valid = |time: Duration| (TIMEOUT_RANGE.0..=TIMEOUT_RANGE.1).contains(&time);
         if let Some((timeout, time)) = self.timeouts.iter().find(|(_, time)| !is_valid(time.0)) {
-            return Err(format!("invalid {timeout} timeout {time}: expected 1ms to 24d"));
+            return Err(format!("invalid {timeout} timeout {time}: expected 1ms to 576h"));
         }
         let is_invalid = |group: &&String| group.trim() != group.as_str() || group.is_empty() || group.contains(',');
         match self.groups.iter().find(is_invalid) {
