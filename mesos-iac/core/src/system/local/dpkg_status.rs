@@ -31,8 +31,8 @@ pub enum PackageState {
 #[derive(Debug, Default)]
 pub(super) struct Packages {
     names: HashMap<String, Vec<PackageRecord>>,
-    /// The `Provides` field of each installed package, by package name.
-    provided: BTreeMap<String, String>,
+    /// The `Provides` field of each installed package, by package name and architecture.
+    provided: BTreeMap<(String, String), String>,
     /// The `Status` field of each package that is held, or that was removed but still has configuration files. The key
     /// is the package's name and architecture.
     special: BTreeMap<(String, String), String>,
@@ -70,10 +70,11 @@ impl Packages {
             return;
         }
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let key = (text(stanza.name), text(stanza.architecture));
         if !stanza.provides.is_empty() && parse_state(stanza.status) == PackageState::Installed {
-            self.provided.insert(text(stanza.name), text(stanza.provides));
+            self.provided.insert(key.clone(), text(stanza.provides));
         } else {
-            self.provided.remove(&text(stanza.name));
+            self.provided.remove(&key);
         }
         let record = PackageRecord {
             architecture: text(stanza.architecture),
@@ -81,10 +82,9 @@ impl Packages {
             state: parse_state(stanza.status),
         };
         if stanza.status.starts_with(b"hold ") || stanza.status.ends_with(b" config-files") {
-            self.special
-                .insert((text(stanza.name), text(stanza.architecture)), text(stanza.status));
-        } else if !self.special.is_empty() {
-            self.special.remove(&(text(stanza.name), text(stanza.architecture)));
+            self.special.insert(key, text(stanza.status));
+        } else {
+            self.special.remove(&key);
         }
         let records = self.names.entry(text(stanza.name)).or_default();
         match records
@@ -129,7 +129,7 @@ impl Packages {
             provided.trim() == name && version.is_none_or(|version| version == provided_version)
         };
         let mut providers = self.provided.iter();
-        let (provider, _) = providers.find(|(_, relations)| relations.split(',').any(provides))?;
+        let ((provider, _), _) = providers.find(|(_, relations)| relations.split(',').any(provides))?;
         Some(provider)
     }
 
@@ -326,6 +326,14 @@ Version: 1:1.0";
         }
         let packages = Packages::parse([installed.as_bytes(), removed.as_bytes()]);
         assert_eq!(packages.find_provider("libcurl4", None), None);
+    }
+
+    #[test]
+    fn removed_architecture_hides_no_provider() {
+        let status = "Package: libcurl4t64\nStatus: install ok installed\nArchitecture: amd64\nProvides: libcurl4\n\n\
+                      Package: libcurl4t64\nStatus: deinstall ok config-files\nArchitecture: i386\n";
+        let packages = Packages::parse([status.as_bytes()]);
+        assert_eq!(packages.find_provider("libcurl4", None), Some("libcurl4t64"));
     }
 
     #[test]
