@@ -126,11 +126,15 @@ fn check_date_or_time_component(name: &str, part: &str, range: RangeInclusive<u3
     if part == "*" {
         return Ok(());
     }
+    // systemd allows a decimal fraction only in the seconds.
+    if name != "second" && part.split("..").any(|text| text.contains('.')) {
+        return Err(expected());
+    }
     for item in part.split(',') {
         let (values, repetition) = item
             .split_once('/')
             .map_or((item, None), |(values, n)| (values, Some(n)));
-        let is_repetition = |n: &str| parse_integer_part(n).is_some_and(|n| n > 0) || n.contains('.');
+        let is_repetition = |n: &str| parse_integer_part(n).is_some() && n.contains(|c| matches!(c, '1'..='9'));
         if !repetition.is_none_or(is_repetition) {
             return Err(expected());
         }
@@ -148,7 +152,7 @@ fn check_date_or_time_component(name: &str, part: &str, range: RangeInclusive<u3
 /// Parses a number and drops any decimal fraction, which systemd allows in the seconds of a time.
 fn parse_integer_part(text: &str) -> Option<u32> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
-    let is_number = whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
+    let is_number = !fraction.is_empty() && whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
     is_number.then(|| whole.parse().ok()).flatten()
 }
 
@@ -189,6 +193,8 @@ mod tests {
             "@1395716396",
             "Mon-Fri 10:00",
             "*-*~1",
+            "*:*:1/0.5",
+            "*:*:1.5..3.5",
         ] {
             assert_eq!(check_expression(times), Ok(()), "{times}");
         }
@@ -212,6 +218,12 @@ mod tests {
             "*/2:00",
             "24:00",
             "Mon 10",
+            "1.5:00",
+            "*:0/1.5",
+            "*-*-1.5",
+            "*:*:1.",
+            "*:*:1/x.y",
+            "*:*:1/0.0",
         ] {
             assert!(check_expression(times).is_err(), "{times}");
         }
