@@ -185,6 +185,8 @@ mod tests {
                 .is_err()
         );
         assert_eq!(credential("a").secret_content().to_string(), "«env:SECRET»");
-        assert!(!format!("{:?}", credential("a")).contains("hunter2"));
+        // Cargo sets this variable for tests, so the secret has a value that could leak.
+        let credential = Credential::new("a", Secret::from_env("CARGO_MANIFEST_DIR")).unwrap();
+        assert!(!format!("{credential:?}").contains(env!("CARGO_MANIFEST_DIR")));
     }
 }
