@@ -16,15 +16,14 @@ const MAX_FINDINGS_BY_FOLDER: &[(&str, usize)] = &[
     ("docs", 11),
     ("mesos-iac-macros/docs", 1),
     ("mesos-iac-macros/src", 1),
-    ("mesos-iac/core/src", 15),
-    ("mesos-iac/src/bridge", 2),
+    ("mesos-iac/core/src", 14),
+    ("mesos-iac/src/bridge", 1),
     ("mesos-iac/src/roles", 5),
-    ("tests/it", 2),
-    ("tests/it/inventories", 1),
+    ("tests/it", 1),
     ("tests/released", 1),
     ("tests/sshd", 1),
     ("tests/testbed", 1),
-    ("tests/testbed/machines", 8),
+    ("tests/testbed/machines", 3),
 ];
 
 /// Depth at which findings are grouped by folder. For example, a finding in `a/b/c/d` is counted under `a/b/c`.
