@@ -1,4 +1,4 @@
-// Imported definition: 10 carried over, 0 left over.
+// Imported definition: 10 items converted, 0 left over.
 // TODO: add roles with `.role(…)`, and the addresses that they need with `.addr(…)`
 
 use mesos_iac::prelude::*;

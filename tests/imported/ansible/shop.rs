@@ -1,4 +1,4 @@
-// Imported definition: 18 carried over, 4 left over.
+// Imported definition: 18 items converted, 4 left over.
 // TODO: review shop_version at shop.yml:5, which keeps its spelling: Ansible reads `1.10` as 1.1
 // TODO: set the environment variable SHOP_DB_PASSWORD to the value of shop_db.password at shop.yml:14
 // TODO: add roles with `.role(…)`, and the addresses that they need with `.addr(…)`

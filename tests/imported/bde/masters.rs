@@ -1,9 +1,9 @@
-// Imported definition: 39 carried over, 5 left over.
+// Imported definition: 39 items converted, 5 left over.
 // TODO: replace the values of `Machine::DISK_TYPE` with volume types of your provider
 // TODO: review the operating system in `.os(…)`
 // TODO: replace the placeholder addresses, which start at 192.0.2.1
-// TODO: review the version of Chronos, for which 2.3.0 is assumed
-// TODO: review the version of Marathon, for which 0.7.5 is assumed
+// TODO: review the version of Chronos; the import assumed 2.3.0
+// TODO: review the version of Marathon; the import assumed 0.7.5
 //
 // LEFT OVER: the imported cluster does not use this part of the manifest or map
 //   map:4: /0/vendor = "Mesos"

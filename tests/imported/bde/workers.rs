@@ -1,8 +1,8 @@
-// Imported definition: 15 carried over, 3 left over.
-// TODO: review the version of Mesos, for which 0.21.0 is assumed
+// Imported definition: 15 items converted, 3 left over.
+// TODO: review the version of Mesos; the import assumed 0.21.0
 // TODO: review the operating system in `.os(…)`
 // TODO: replace the placeholder addresses, which start at 192.0.2.1
-// TODO: review the version of Docker, for which 1.7.1 is assumed
+// TODO: review the version of Docker; the import assumed 1.7.1
 //
 // LEFT OVER: unsupported field or invalid value
 //   workers.json:2: /password = <hidden>

@@ -1,7 +1,7 @@
-// Imported definition: 11 carried over, 6 left over.
-// TODO: Marathon 1.11.0 is assumed: import again with `--marathon-version` for another version
+// Imported definition: 11 items converted, 6 left over.
+// TODO: if your Marathon version is not 1.11.0, import again with `--marathon-version`
 // TODO: replace the host `marathon` and the placeholder address 192.0.2.1
-// TODO: set the environment variable SHOP_DB_ARGS_1 to the value of /args/1 of app /shop/db in group.json
+// TODO: set the environment variable SHOP_DB_ARGS_1 to the value at /args/1 (app /shop/db in group.json)
 //
 // LEFT OVER: unsupported field or invalid value
 //   group.json:4: /apps/0/instanses = 2

@@ -1,4 +1,4 @@
-// Imported definition: 32 carried over, 0 left over, 6 skipped as status.
+// Imported definition: 32 items converted, 0 left over, 6 status fields ignored.
 // TODO: set the environment variable MARATHON_LOGIN to NAME:PASSWORD for Marathon
 
 use mesos_iac::prelude::*;

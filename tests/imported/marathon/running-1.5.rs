@@ -1,7 +1,7 @@
-// Imported definition: 75 carried over, 0 left over, 5 skipped as status.
+// Imported definition: 75 items converted, 0 left over, 5 status fields ignored.
 // TODO: set the environment variable MARATHON_LOGIN to NAME:PASSWORD for Marathon
-// TODO: set the environment variable DB_CMD to the value of /cmd of app /db in /v2/apps
-// TODO: set the environment variable SHOP_WEB_DB_PASSWORD to the value of /env/DB_PASSWORD of app /shop/web in /v2/apps
+// TODO: set the environment variable DB_CMD to the value at /cmd (app /db in /v2/apps)
+// TODO: set the environment variable SHOP_WEB_DB_PASSWORD to the value at /env/DB_PASSWORD (app /shop/web in /v2/apps)
 
 use mesos_iac::prelude::*;
 use mesos_iac::roles::Version;

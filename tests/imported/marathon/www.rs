@@ -1,5 +1,5 @@
-// Imported definition: 7 carried over, 0 left over.
-// TODO: Marathon 1.4.13 is assumed: import again with `--marathon-version` for another version
+// Imported definition: 7 items converted, 0 left over.
+// TODO: if your Marathon version is not 1.4.13, import again with `--marathon-version`
 // TODO: replace the host `marathon` and the placeholder address 192.0.2.1
 
 use mesos_iac::prelude::*;

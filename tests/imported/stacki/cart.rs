@@ -1,11 +1,11 @@
-// Imported definition: 30 carried over, 15 left over.
-// TODO: the targets of the attributes are assumed to be hosts: import the host table too
+// Imported definition: 30 items converted, 15 left over.
+// TODO: import the host table too; without it, the import treats every attribute target as a host
 // TODO: replace the placeholder addresses, which start at 192.0.2.1
 // TODO: set the attribute cart.a, which is undefined on all hosts
 // TODO: set the attribute cart.b, which is undefined on all hosts
-// TODO: set the attribute os, for which "redhat" is assumed
+// TODO: set the attribute os; the import assumed "redhat"
 // TODO: set the attribute pallets, which is undefined on all hosts
-// TODO: all hosts get all roles: if a node file is for one appliance, move its role there
+// TODO: every host has every role; if a node file is meant for one appliance, move its role to that appliance
 // TODO: review the operating system in `.os(…)`
 // TODO: set the environment variable CART_DB_PASSWORD to the value of cart.db_password at cart.csv:2
 // TODO: set the environment variable ETC_SHOP_CONF_SECRET to the secret in line 1 of /etc/shop.conf at cart.xml:21
@@ -83,32 +83,32 @@ struct CartNode;
 impl Declares for CartNode {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let packages = cx.stage("packages", |cx| {
-            // cart.xml:3
+            // From cart.xml:3
             cx.add_when(cond("cart.shelf", Release::Stacki5).with(Site::CART_SHELF).build(), package("always"));
-            // cart.xml:4
+            // From cart.xml:4
             cx.add_when(
                 cond("cart.shelf == 0", Release::Stacki5).with(Site::CART_SHELF).build(),
                 package("never"),
             );
-            // cart.xml:5
+            // From cart.xml:5
             cx.add_when(Site::CART_WEB & !(Site::CART_A | Site::CART_B), package("httpd"));
-            // cart.xml:5
+            // From cart.xml:5
             cx.add_when(Site::CART_WEB & !(Site::CART_A | Site::CART_B), package("mod_ssl"));
-            // cart.xml:9
+            // From cart.xml:9
             cx.add_when(
                 cond("'&type;' in ('large', 'huge') and hostname != 'node-1'", Release::Stacki5)
                     .with(Site::TYPE_VALUE)
                     .build(),
                 package("large"),
             );
-            // cart.xml:10
+            // From cart.xml:10
             cx.add_when(
                 cond("(os == 'sles') and False or hostname == 'node-2'", Release::Stacki5)
                     .with(Site::OS)
                     .build(),
                 package("no-brackets"),
             );
-            // cart.xml:11
+            // From cart.xml:11
             cx.add_when(
                 cond("'os' in pallets", Release::Stacki5).with(Site::PALLETS).build(),
                 package("from-pallet"),
@@ -116,15 +116,15 @@ impl Declares for CartNode {
         });
         cx.stage("post", |cx| {
             cx.after(packages);
-            // cart.xml:17
+            // From cart.xml:17
             cx.add_when(!Site::CART_WEB, file("/etc/motd").content("default\n"));
-            // cart.xml:18
+            // From cart.xml:18
             cx.add_when(
                 Site::CART_WEB,
                 file("/etc/motd")
                     .content(template!(source = "{{ '{' }}{ {{ host.name }} }} {{ '{' }}{{ type_value }}} &type; A <&type;> ${{ '{' }}#x} \"\\\n", Site)),
             );
-            // cart.xml:21
+            // From cart.xml:21
             cx.add(
                 file("/etc/shop.conf")
                     .content(template!(source = "password = {{ etc_shop_conf_secret }}\nurl = db://shop:{{ cart_db_password }}@db\n", Site))
@@ -132,7 +132,7 @@ impl Declares for CartNode {
                     .group("adm")
                     .mode("640"),
             );
-            // cart.xml:34
+            // From cart.xml:34
             cx.add(service("postfix").disabled());
         });
         Ok(())

@@ -1,5 +1,5 @@
-// Imported definition: 44 carried over, 4 left over.
-// TODO: all hosts get all roles: if a node file is for one appliance, move its role there
+// Imported definition: 44 items converted, 4 left over.
+// TODO: every host has every role; if a node file is meant for one appliance, move its role to that appliance
 // TODO: review the operating system in `.os(…)`
 //
 // LEFT OVER: shell commands must be rewritten as resources (Stacki condition: is_mesos_slave)
@@ -32,37 +32,37 @@ struct ExtendBaseNode;
 impl Declares for ExtendBaseNode {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let packages = cx.stage("packages", |cx| {
-            // extend-base.xml:5
+            // From extend-base.xml:5
             cx.add(package("mesos"));
-            // extend-base.xml:6
+            // From extend-base.xml:6
             cx.add_when(Site::IS_MESOS_MASTER, package("zookeeper-server"));
-            // extend-base.xml:7
+            // From extend-base.xml:7
             cx.add_when(Site::IS_MESOS_MASTER, package("marathon"));
         });
         cx.stage("post", |cx| {
             cx.after(packages);
-            // extend-base.xml:10
+            // From extend-base.xml:10
             cx.add(
                 file("/etc/mesos/zk")
                     .content(template!(source = "zk://{{ zookeeper_ip }}:2181/mesos\n", Site)),
             );
-            // extend-base.xml:16
+            // From extend-base.xml:16
             cx.add_when(
                 Site::IS_MESOS_SLAVE,
                 file("/etc/mesos-slave/ip").content(template!(source = "{{ host.address }}\n", Site)),
             );
-            // extend-base.xml:21
+            // From extend-base.xml:21
             cx.add_when(
                 Site::IS_MESOS_MASTER,
                 file("/etc/mesos-master/cluster")
                     .content(template!(source = "{{ mesos_cluster_name }}\n", Site)),
             );
-            // extend-base.xml:22
+            // From extend-base.xml:22
             cx.add_when(
                 Site::IS_MESOS_MASTER,
                 file("/etc/mesos-master/ip").content(template!(source = "{{ host.address }}\n", Site)),
             );
-            // extend-base.xml:24
+            // From extend-base.xml:24
             cx.add_when(Site::IS_MESOS_MASTER, service("zookeeper-server").enabled());
         });
         Ok(())
