@@ -123,7 +123,7 @@ fn has_stages(graph: &[StepProperties]) -> bool {
     graph.first().is_some_and(|properties| properties.position % 2 == 1)
 }
 
-/// Returns the numbers of the steps in a stage.
+/// Returns the range of step indices that belong to stage `number`.
 fn steps_in_stage(number: usize, graph: &[StepProperties]) -> std::ops::Range<usize> {
     number * STEPS_PER_STAGE..graph.len().min((number + 1) * STEPS_PER_STAGE)
 }

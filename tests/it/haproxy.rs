@@ -21,7 +21,7 @@ use tempfile::TempDir;
 const WEB_TASKS: &str = "web\t20001\t10.0.0.1:31000\t10.0.0.2:31000\t\n";
 
 /// Returns the responses of a fake Marathon that has a leader and runs `tasks`. Its apps have no labels.
-fn answers_with_tasks(tasks: &str) -> ResponseSettings {
+fn responses_with_tasks(tasks: &str) -> ResponseSettings {
     ResponseSettings {
         tasks: Some(tasks.to_owned()),
         apps: r#"{"apps":[]}"#.to_owned(),
@@ -30,11 +30,11 @@ fn answers_with_tasks(tasks: &str) -> ResponseSettings {
     }
 }
 
-/// Like [`answers_with_tasks`], but Marathon requires this `Authorization` header.
+/// Like [`responses_with_tasks`], but Marathon requires this `Authorization` header.
 fn answers_with_authorization(authorization: &str, tasks: &str) -> ResponseSettings {
     ResponseSettings {
         authorization: Some(authorization.to_owned()),
-        ..answers_with_tasks(tasks)
+        ..responses_with_tasks(tasks)
     }
 }
 
@@ -48,7 +48,7 @@ struct TestBridge {
 impl TestBridge {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let answers = Arc::new(Mutex::new(answers_with_tasks(WEB_TASKS)));
+        let answers = Arc::new(Mutex::new(responses_with_tasks(WEB_TASKS)));
         let path = |name: &str| AbsPath::new(directory.path().join(name).to_str().unwrap()).unwrap();
         let config = BridgeConfig {
             format: BRIDGE_FORMAT,
@@ -136,10 +136,10 @@ fn bridge_rewrites_config_only_if_it_differs() {
     );
     assert!(!bridge.run().unwrap().has_changed);
     // Reordering the tasks must not change the configuration.
-    bridge.set_marathon_answers(answers_with_tasks("web\t20001\t10.0.0.2:31000\t10.0.0.1:31000\t\n"));
+    bridge.set_marathon_answers(responses_with_tasks("web\t20001\t10.0.0.2:31000\t10.0.0.1:31000\t\n"));
     assert!(!bridge.run().unwrap().has_changed);
     assert_eq!(bridge.reload_count(), 1);
-    bridge.set_marathon_answers(answers_with_tasks(
+    bridge.set_marathon_answers(responses_with_tasks(
         "web\t20001\t10.0.0.1:31000\nnew\t20002\t10.0.0.1:31001\n",
     ));
     assert!(bridge.run().unwrap().has_changed);
@@ -159,7 +159,7 @@ fn invalid_answer_leaves_configuration_unchanged() {
     bridge.run().unwrap();
     let no_tasks = |leader: Option<&str>| ResponseSettings {
         leader: leader.map(ToOwned::to_owned),
-        ..answers_with_tasks("")
+        ..responses_with_tasks("")
     };
     for (answers, message) in [
         (
@@ -171,7 +171,7 @@ fn invalid_answer_leaves_configuration_unchanged() {
             "Marathon returned no apps and has no leader: /v2/leader returned status 404",
         ),
         (
-            answers_with_tasks("<html>\n<body>sign in</body>\n"),
+            responses_with_tasks("<html>\n<body>sign in</body>\n"),
             "invalid response to /v2/apps: expected value",
         ),
     ] {
@@ -201,7 +201,7 @@ fn invalid_configuration_is_not_installed() {
     let mut bridge = TestBridge::new();
     bridge.run().unwrap();
     bridge.config.validate = shell_command("echo \"[ALERT] no: $0\" >&2; exit 1; {}");
-    bridge.set_marathon_answers(answers_with_tasks("new\t20002\t10.0.0.1:31001\n"));
+    bridge.set_marathon_answers(responses_with_tasks("new\t20002\t10.0.0.1:31001\n"));
     let error = bridge.run().unwrap_err();
     assert_eq!(error.exit_status(), 4);
     assert!(error.to_string().contains("[ALERT] no:"), "{error}");
@@ -232,7 +232,7 @@ fn failed_reload_is_retried() {
 fn next_run_reloads_after_a_killed_run() {
     let mut bridge = TestBridge::new();
     // Use a port that no other test uses, because this test binds the port below.
-    bridge.set_marathon_answers(answers_with_tasks("own\t20011\t10.0.0.1:31000\t\n"));
+    bridge.set_marathon_answers(responses_with_tasks("own\t20011\t10.0.0.1:31000\t\n"));
     // The reload command below kills its parent process, which is the bridge. Run the bridge in a separate process, so
     // that the test itself survives.
     let good = std::mem::replace(&mut bridge.config.reload, shell_command("kill -9 $PPID"));
@@ -256,7 +256,7 @@ fn port_of_another_program_is_skipped() {
     let bridge = TestBridge::new();
     let other = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = other.local_addr().unwrap().port();
-    bridge.set_marathon_answers(answers_with_tasks(&format!(
+    bridge.set_marathon_answers(responses_with_tasks(&format!(
         "{WEB_TASKS}other\t{port}\t10.0.0.1:31005\n"
     )));
     let done = bridge.run().unwrap();
@@ -305,7 +305,7 @@ fn host_names_come_from_labels() {
     };
     bridge.set_marathon_answers(ResponseSettings {
         apps: r#"{"apps":[{"id":"/web","labels":{"HAPROXY_0_VHOST":"shop.example.org"}}]}"#.to_owned(),
-        ..answers_with_tasks(WEB_TASKS)
+        ..responses_with_tasks(WEB_TASKS)
     });
     bridge.run().unwrap();
     let text = std::fs::read_to_string(bridge.path("marathon.cfg")).unwrap();
@@ -318,7 +318,7 @@ fn bridge_reads_text_task_list_of_old_marathon() {
     let bridge = TestBridge::new();
     bridge.set_marathon_answers(ResponseSettings {
         apps: r#"{"version":"0.7","apps":[{"id":"/web","ports":[20001]}]}"#.to_owned(),
-        ..answers_with_tasks(WEB_TASKS)
+        ..responses_with_tasks(WEB_TASKS)
     });
     assert_eq!(bridge.run().unwrap().servers, 2);
     assert_eq!(bridge.services(), ["web-20001"]);
@@ -329,7 +329,7 @@ fn bridge_skips_ports_disabled_by_label() {
     let bridge = TestBridge::new();
     bridge.set_marathon_answers(ResponseSettings {
         apps: r#"{"apps":[{"id":"/web","labels":{"HAPROXY_0_ENABLED":"false"}}]}"#.to_owned(),
-        ..answers_with_tasks(&format!("{WEB_TASKS}other\t20002\t10.0.0.1:31005\n"))
+        ..responses_with_tasks(&format!("{WEB_TASKS}other\t20002\t10.0.0.1:31005\n"))
     });
     bridge.run().unwrap();
     assert_eq!(bridge.services(), ["other-20002"]);

@@ -530,8 +530,8 @@ fn drain_does_not_load_an_incomplete_configuration() {
         cx.add(service("proxy").running().reload_on(mode).reload_on(Vec::from(pair)));
     };
     let mut fake = installed_cluster(&cluster_behind_proxy(proxy, "1"));
-    // A load balancer that is down is updated before all other hosts, so stop the service on `lb`. Then make the second
-    // change on `lb` fail, which leaves the new certificate next to the old key.
+    // Stop the service on `lb`, so that `lb` is updated first: a load balancer that is down goes before all other
+    // hosts. Then make the second change on `lb` fail, which leaves the new certificate next to the old key.
     stop_unit(&fake, "lb", "proxy.service");
     fake.prepare("lb", |system| system.failing_at(2));
     let run = fake.redefine(&cluster_behind_proxy(proxy, "2")).unwrap().apply();

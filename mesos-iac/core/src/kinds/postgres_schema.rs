@@ -33,8 +33,8 @@ pub struct PostgresSchemaBuilder(PostgresSchema);
 /// # }
 /// ```
 ///
-/// A schema is dropped only if it is empty. It is applied before the `postgres_privileges` resources of the same
-/// database. If an extension uses the schema, order the extension after the schema with `.after(…)`.
+/// A schema is dropped only if it is empty. This resource is applied before the `postgres_privileges` resources of the
+/// same database. If an extension uses the schema, order the extension after the schema with `.after(…)`.
 pub fn postgres_schema(name: impl Into<String>, database: impl Into<String>) -> PostgresSchemaBuilder {
     PostgresSchemaBuilder(PostgresSchema {
         name: name.into(),

@@ -153,7 +153,7 @@ fn read_word(word: &str, release: Release) -> Result<Token> {
     }
     if let Ok(truth) = word.to_lowercase().parse() {
         // Rocks evaluates conditions with Python 2, where `True` and `False` are ordinary names, not keywords. Rocks
-        // looks up every name as an attribute. These two are undefined, so they evaluate to `None`.
+        // looks up every name as a host attribute. No attribute is named `True` or `False`, so both evaluate to `None`.
         return Ok(Token::Constant(if release == Release::Rocks {
             Value::None
         } else {

@@ -167,8 +167,8 @@ impl Facts {
         self
     }
 
-    /// Sets the built-in items that a list flag accepts. If any of them contains a `/`, like `cgroups/cpu`, the flag
-    /// also accepts the names of Mesos modules, which contain no `/`.
+    /// Sets the built-in items that a list flag accepts. If any built-in item contains a `/`, like `cgroups/cpu`, an
+    /// unknown item without a `/` counts as the name of a Mesos module.
     pub(super) const fn members(mut self, members: &'static [&'static str]) -> Self {
         self.members = members;
         self

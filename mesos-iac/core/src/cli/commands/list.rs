@@ -158,8 +158,8 @@ fn attribute_rows(cluster: &Cluster, all: bool) -> Vec<Row> {
         .filter(|name| cluster.sets(name))
         .map(|name| prefix(name))
         .collect();
-    // Unless `all` is set, hide the built-in attributes, which would clutter the listing. Keep those that share a
-    // prefix with an attribute that the definition sets: setting `a.b.x` also shows `a.b.y`.
+    // Built-in attributes would clutter the listing, so hide them unless `all` is set. But if the definition sets
+    // `a.b.x`, also show its siblings, such as `a.b.y`.
     let shown = attributes
         .values()
         .filter(|spec| all || !spec.is_own() || set.contains(&prefix(&spec.name)));

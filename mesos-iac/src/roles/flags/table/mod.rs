@@ -4,8 +4,8 @@
 ///
 /// Each row has the form `CONSTANT: Type = "flag_name" in "versions", method(…), …;` and is preceded by a doc comment.
 /// `flag_name` is the flag's newest name, and `versions` are the versions that use that name. Each `method(…)` calls a
-/// builder method of `Facts`, such as `default("1")`. The macro appends the name, the versions and a sentence for each
-/// call to the doc comment.
+/// builder method of `Facts`, such as `default("1")`. The macro extends the row's doc comment with the flag's name, its
+/// versions, and one sentence per method call.
 macro_rules! flags {
     ($program:ty; $(
         $(#[$doc:meta])*
