@@ -26,8 +26,8 @@ mod firewalls;
 mod git_pip_npm;
 mod http;
 mod life_cycle;
-mod machine;
 mod packages;
+mod system_settings;
 mod trees;
 
 use area_modules::{areas, bed, host, program};
@@ -44,7 +44,7 @@ fn main() -> ExitCode {
         edits::AREAS,
         firewalls::AREAS,
         http::AREAS,
-        machine::AREAS,
+        system_settings::AREAS,
         packages::AREAS,
         trees::AREAS,
     ];

@@ -10,7 +10,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const MAX_REPORT_BYTES: usize = 4 * 1024 * 1024;
 
 /// The report of this run, and the stored reports of earlier runs.
-pub(super) struct PendingReports {
+pub(super) struct UnreportedResults {
     reports: Reports,
     who: String,
     started: u64,
@@ -20,7 +20,7 @@ pub(super) struct PendingReports {
     sent: Vec<String>,
 }
 
-impl PendingReports {
+impl UnreportedResults {
     pub(super) fn new(state: &Path, who: &str) -> Self {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         Self {
@@ -126,8 +126,8 @@ mod tests {
     use super::*;
     use crate::model::{Diff, Shown};
 
-    fn pending_reports(state: &Path) -> PendingReports {
-        PendingReports::new(state, "anna@workstation")
+    fn unreported_results(state: &Path) -> UnreportedResults {
+        UnreportedResults::new(state, "anna@workstation")
     }
 
     fn change_event(text: &str) -> Event {
@@ -143,14 +143,14 @@ mod tests {
 
     fn read_earlier_reports(state: &Path) -> Vec<Event> {
         let mut events = Vec::new();
-        pending_reports(state).emit_earlier_reports(&mut |event| events.push(event));
+        unreported_results(state).emit_earlier_reports(&mut |event| events.push(event));
         events
     }
 
     #[test]
     fn shortens_long_reports() {
         let directory = tempfile::tempdir().unwrap();
-        let mut run = pending_reports(directory.path());
+        let mut run = unreported_results(directory.path());
         let text = "x".repeat(200_000);
         (0..30).for_each(|_| run.record(&change_event(&text)));
         run.record(&Event::Noted("kept".to_owned()));

@@ -62,7 +62,7 @@ impl<'c> Run<'c, '_> {
 
     /// Applies the drained state of a rule. Returns whether that succeeded.
     fn start_drain(&mut self, rule: &'c DrainRule) -> bool {
-        if self.has_blocked_refresh(rule) {
+        if self.has_held_refresh(rule) {
             return false;
         }
         // Record the drain before applying it: even a failed drain may be partly in place, and must be ended later.
@@ -72,7 +72,7 @@ impl<'c> Run<'c, '_> {
 
     /// Applies the normal state of a rule. Returns whether that succeeded.
     fn end_drain(&mut self, rule: &'c DrainRule) -> bool {
-        if self.has_blocked_refresh(rule) {
+        if self.has_held_refresh(rule) {
             return false;
         }
         let is_ended = self.switch_drain_state(rule, &rule.normal);
@@ -87,7 +87,7 @@ impl<'c> Run<'c, '_> {
 
     /// Returns whether starting or ending the drain would refresh a service whose files may be incomplete. This is the
     /// case if a subscriber of the rule has both a pending refresh and a failed dependency.
-    fn has_blocked_refresh(&self, rule: &DrainRule) -> bool {
+    fn has_held_refresh(&self, rule: &DrainRule) -> bool {
         rule.subscribers.iter().any(|target| {
             let root = self.root_failure(target);
             root.is_some_and(|root| !self.turns.postponed.contains_key(root))

@@ -44,7 +44,7 @@ impl<'c> Run<'c, '_> {
     /// by applying the inverse resource stored in the ledger, so this function clears that inverse.
     pub(super) fn clear_inverse_if_only_if_missing(&mut self, place: usize, entry: &Entry) {
         let is_kept = entry.as_kind().is_some_and(File::writes_only_if_missing)
-            || entry.as_kind().is_some_and(CopiedPath::keeps_existing_content);
+            || entry.as_kind().is_some_and(CopiedPath::writes_only_if_missing);
         let owned = self.store.ledger().owned.get(&entry.id);
         let Some(ownership) = owned
             .filter(|owned| is_kept && owned.inverse.is_some())

@@ -141,7 +141,7 @@ fn reject_overlap(path: &AbsPath, from: &AbsPath) -> Result<()> {
 
 impl CopiedPath {
     /// Returns whether files that already exist at the destination keep their content.
-    pub(crate) fn keeps_existing_content(&self) -> bool {
+    pub(crate) fn writes_only_if_missing(&self) -> bool {
         self.existing == ExistingEntryPolicy::Keep
     }
 

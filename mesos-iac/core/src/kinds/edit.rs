@@ -332,7 +332,7 @@ impl Edit {
     pub(crate) fn is_ruled_out_by(owner: &dyn Resource) -> bool {
         let any: &dyn Any = owner;
         let keeps_content = any.downcast_ref().is_some_and(File::keeps_content)
-            || any.downcast_ref().is_some_and(CopiedPath::keeps_existing_content);
+            || any.downcast_ref().is_some_and(CopiedPath::writes_only_if_missing);
         owner.behavior().effects().removes || !(keeps_content || any.is::<Symlink>())
     }
 

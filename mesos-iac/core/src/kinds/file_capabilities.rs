@@ -7,7 +7,7 @@ use crate::words::{AbsPath, ResourceId};
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-const CAPABILITY_XATTR: &str = "security.capability";
+const CAPABILITY_ATTRIBUTE: &str = "security.capability";
 
 /// The first 32-bit word of the extended attribute. It selects format revision 2, which has 64 bits per capability set.
 /// The lowest bit of this word is reserved for the `effective` flag.
@@ -178,7 +178,7 @@ impl Converge for FileCapabilities {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let (mut diff, target) = (Diff::new(), system.resolve(&self.path)?);
         let current = match system.entry(&target)?.map(|entry| entry.kind) {
-            Some(PathKind::File) => system.extended_attribute(&self.path, CAPABILITY_XATTR)?,
+            Some(PathKind::File) => system.extended_attribute(&self.path, CAPABILITY_ATTRIBUTE)?,
             Some(other) => {
                 return Err(Error::message(format!(
                     "cannot set the capabilities of {}: it is {other}; expected a file",
@@ -202,7 +202,7 @@ impl Converge for FileCapabilities {
     }
 
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
-        Ok(system.set_extended_attribute(&self.path, CAPABILITY_XATTR, self.encode_attribute().as_deref())?)
+        Ok(system.set_extended_attribute(&self.path, CAPABILITY_ATTRIBUTE, self.encode_attribute().as_deref())?)
     }
 
     fn work(&self, _: &Diff) -> Work {

@@ -15,7 +15,7 @@ use std::time::Duration;
 /// Name of the diff property that is set if an object must be created or dropped.
 pub(super) const EXISTS_PROPERTY: &str = "exists";
 
-const QUERY_TIME_OUT: Duration = Duration::from_secs(60);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum size of the output of a query.
 const MAX_OUTPUT_BYTES: usize = 256 << 20;
@@ -76,7 +76,7 @@ pub(super) struct Client {
 impl Client {
     /// Runs `sql` in a read-only session and returns the resulting rows.
     pub(super) fn query(&self, system: &dyn ReadSystem, sql: &str) -> Result<Rows> {
-        let invocation = self.invocation.clone().time_out(QUERY_TIME_OUT);
+        let invocation = self.invocation.clone().time_out(QUERY_TIMEOUT);
         let input = self.input_with_preamble(&format!("{}\n{sql}", self.read_only));
         let output = system.capture_with(&invocation, &input, MAX_OUTPUT_BYTES)?;
         self.require_success(&output)?;

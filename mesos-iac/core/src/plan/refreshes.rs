@@ -188,7 +188,7 @@ impl<'c> Predictions<'c> {
         let (action, timing, policy) = asked?;
         let held = self.blocking_failure(entry, timing, policy);
         if held.is_none() {
-            let is_open = fate == PredictedResult::Open || self.may_be_postponed(timing, policy);
+            let is_open = fate == PredictedResult::Open || self.may_be_held(timing, policy);
             if is_open && certainty != Certainty::Pending {
                 certainty = Certainty::IfNeeded;
             }
@@ -232,7 +232,7 @@ impl<'c> Predictions<'c> {
 
     /// Returns whether the failure of an unrelated resource might postpone an immediate refresh. A run postpones the
     /// refresh only if the failure happens first, and the plan cannot predict that order.
-    fn may_be_postponed(&self, timing: Timing, policy: AfterFailure) -> bool {
+    fn may_be_held(&self, timing: Timing, policy: AfterFailure) -> bool {
         timing == Timing::Immediate && policy == AfterFailure::Hold && !self.failed.is_empty()
     }
 }

@@ -11,10 +11,10 @@ mod edits;
 mod firewalls;
 mod git_pip_npm;
 mod http;
-mod machine;
 #[path = "../os.rs"]
 mod os;
 mod packages;
+mod system_settings;
 mod trees;
 
 use mesos_iac::prelude::*;
@@ -33,7 +33,7 @@ const CASES_BY_AREA: &[(&str, &[Case])] = &[
     ("edits", edits::CASES),
     ("firewalls", firewalls::CASES),
     ("http", http::CASES),
-    ("machine", machine::CASES),
+    ("machine", system_settings::CASES),
     ("packages", packages::CASES),
     ("trees", trees::CASES),
 ];

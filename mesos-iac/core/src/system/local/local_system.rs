@@ -604,7 +604,7 @@ impl System for LocalSystem {
                 self.require_running("update package lists")?;
                 self.apt.update_source_lists(source)
             }
-            (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.import_keys_and_refresh(source),
+            (Some(_), Some(rpm)) if self.root().place().is_none() => rpm.import_keys_and_fetch_lists(source),
             // The source is a yum repository (a `.repo` file), but this is not a running host that uses rpm. Skip the
             // source.
             (Some(_), _) => Ok(()),

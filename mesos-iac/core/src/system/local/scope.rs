@@ -14,13 +14,13 @@ use std::time::{Duration, Instant};
 type Result<T> = std::result::Result<T, SystemError>;
 
 /// Time limit for systemd to move this process into the new scope.
-const MOVE_TIME_OUT: Duration = Duration::from_secs(5);
+const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time to wait after `SIGTERM` before sending `SIGKILL`, in microseconds.
 const KILL_DELAY_MICROS: u64 = 5_000_000;
 
 /// Time limit for ending the processes of a run.
-const STOP_TIME_OUT: Duration = Duration::from_secs(60);
+const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Mount points of the cgroup hierarchies: v2 alone, v2 on a hybrid host (which has both versions), and v1. The v1
 /// hierarchy comes last, because its list of processes can be incomplete. systemd moves a process to its v2 cgroup
@@ -46,11 +46,11 @@ pub(super) fn enter_new_scope(systemd: &Systemd, run: &str) -> Result<bool> {
     create_scope(systemd, &name, &properties)
         .or_else(|error| create_scope(systemd, &name, for_old_systemd).map_err(|_| error))?;
     // systemd replies before it has finished creating the scope. Wait until it has moved this process into the scope.
-    let deadline = Instant::now() + MOVE_TIME_OUT;
+    let deadline = Instant::now() + MOVE_TIMEOUT;
     while !is_in_scope(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), &name) {
         if Instant::now() > deadline {
             return Err(SystemError::Other(format!(
-                "cannot enter the systemd scope {name}: timed out after {MOVE_TIME_OUT:?}"
+                "cannot enter the systemd scope {name}: timed out after {MOVE_TIMEOUT:?}"
             )));
         }
         sleep(Duration::from_millis(1));
@@ -89,7 +89,7 @@ pub(super) fn end_processes(run: &str) -> Result<Vec<String>> {
         return Ok(processes);
     }
     let stop = command(["systemctl", "--no-ask-password", "--quiet", "stop", "--", &name])?;
-    Call::new(&stop, STOP_TIME_OUT).run_checked()?;
+    Call::new(&stop, STOP_TIMEOUT).run_checked()?;
     let remaining = processes_of(&name);
     match remaining.is_empty() {
         true => Ok(processes),

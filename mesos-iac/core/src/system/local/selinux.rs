@@ -20,7 +20,7 @@ use std::time::Duration;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
-const LABEL_XATTR: &str = "security.selinux";
+const LABEL_ATTRIBUTE: &str = "security.selinux";
 
 /// A program that SELinux allows systemd to start. The agent gets the same label as this program.
 const ORDINARY_PROGRAM: &str = "/bin/true";
@@ -30,7 +30,7 @@ const ORDINARY_PROGRAM: &str = "/bin/true";
 const INSTALLED_AGENT: &str = "/usr/local/lib/mesos-iac/agent";
 
 /// Time limit of `matchpathcon`.
-const TIME_OUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum number of paths in one call of `matchpathcon`.
 const PATHS_PER_CALL: usize = 200;
@@ -70,7 +70,7 @@ impl Label {
 }
 
 fn set_label_xattr(path: &str, label: &[u8]) -> std::result::Result<(), Errno> {
-    match rustix::fs::setxattr(path, LABEL_XATTR, label, XattrFlags::empty()) {
+    match rustix::fs::setxattr(path, LABEL_ATTRIBUTE, label, XattrFlags::empty()) {
         // Ignore the error: file systems such as FAT cannot store a label for each file.
         Err(Errno::NOTSUP) => Ok(()),
         result => result,
@@ -175,7 +175,7 @@ fn look_up_labels(paths: &[&AbsPath], kind: FileType) -> Result<Vec<Option<Label
     // `-n` omits the paths, and `-N` prints labels as the kernel expects them.
     let words = ["matchpathcon", "-n", "-N", "-m", type_name];
     let command = command(words.into_iter().chain(paths.iter().map(|path| path.as_str())))?;
-    let output = Call::new(&command, TIME_OUT).run_checked()?;
+    let output = Call::new(&command, TIMEOUT).run_checked()?;
     let text = String::from_utf8_lossy(&output.stdout);
     if text.lines().count() != paths.len() {
         return Err(SystemError::Other(format!(
@@ -207,7 +207,7 @@ pub(super) fn label_as_executable(program: &str) -> Result<()> {
         )
     };
     let mut label = vec![0; 4096];
-    let length = rustix::fs::getxattr(ORDINARY_PROGRAM, LABEL_XATTR, &mut label).map_err(failed)?;
+    let length = rustix::fs::getxattr(ORDINARY_PROGRAM, LABEL_ATTRIBUTE, &mut label).map_err(failed)?;
     label.truncate(length);
     set_label_xattr(program.as_str(), &label).map_err(failed)
 }

@@ -46,11 +46,11 @@ const MOUNT_SOURCE: &str = "/usr/sbin/policy-rc.d.mesos-iac";
 const LOCK_FILE: &str = "/run/mesos-iac.no-services";
 
 /// Time limit for running the host's own `policy-rc.d`, and for `unshare`.
-const SCRIPT_TIME_OUT: Duration = Duration::from_secs(30);
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum time to wait for another package transaction, such as that of an interrupted run. `apt-get` uses the same
 /// limit when it waits for other programs.
-const TRANSACTION_TIME_OUT: Duration = Duration::from_secs(600);
+const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The service actions that maintainer scripts are not allowed to perform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,11 +89,11 @@ fn wait_for_other_transaction(files: &Files) -> Result<()> {
     };
     let started = Instant::now();
     while let Ok(Some(holder)) = fcntl_getlk(&file, &Flock::from(FlockType::WriteLock)) {
-        if started.elapsed() >= TRANSACTION_TIME_OUT {
+        if started.elapsed() >= TRANSACTION_TIMEOUT {
             let id = Pid::as_raw(holder.pid);
             let name = std::fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
             return Err(SystemError::Other(format!(
-                "cannot change packages: the process {} ({id}) still holds {lock} after {TRANSACTION_TIME_OUT:?}; \
+                "cannot change packages: the process {} ({id}) still holds {lock} after {TRANSACTION_TIMEOUT:?}; \
                  apply again after it has ended",
                 name.trim_end()
             )));
@@ -242,7 +242,7 @@ fn take_lock(files: &Files, denied: DeniedActions) -> Result<FileLock> {
     let lock = loop {
         match FileLock::try_take(file).map_err(|error| failed("lock", &error))? {
             Ok(lock) => break lock,
-            Err(held) if started.elapsed() < TRANSACTION_TIME_OUT => {
+            Err(held) if started.elapsed() < TRANSACTION_TIMEOUT => {
                 file = held;
                 std::thread::sleep(Duration::from_millis(50));
             }
@@ -269,14 +269,14 @@ fn is_own_script(script: &[u8]) -> bool {
 
 fn can_unshare() -> Result<bool> {
     let command = command(["unshare", "--mount", "--propagation", "slave", "true"])?;
-    Ok(Call::new(&command, SCRIPT_TIME_OUT).run()?.ended == Ended::Exit(0))
+    Ok(Call::new(&command, SCRIPT_TIMEOUT).run()?.ended == Ended::Exit(0))
 }
 
 /// Returns whether the host's own `policy-rc.d` denies all actions, as is usual in container images. Tests this with a
 /// made-up service name.
 fn denies_everything(policy: &AbsPath) -> Result<bool> {
     let command = command([policy.as_str(), "mesos-iac-asks.service", "restart"])?;
-    Ok(Call::new(&command, SCRIPT_TIME_OUT).run()?.ended == Ended::Exit(101))
+    Ok(Call::new(&command, SCRIPT_TIMEOUT).run()?.ended == Ended::Exit(101))
 }
 
 #[cfg(test)]

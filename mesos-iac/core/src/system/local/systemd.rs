@@ -22,10 +22,10 @@ type Result<T> = std::result::Result<T, SystemError>;
 type Replies = Vec<std::result::Result<Value, (String, String)>>;
 
 /// Time limit for a response from systemd. It is long, because systemd doesn't respond while it reloads its units.
-const RESPONSE_TIME_OUT: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time limit for starting or stopping a unit. The unit's own timeout, 90 seconds by default, usually expires first.
-const CONTROL_TIME_OUT: Duration = Duration::from_secs(900);
+const CONTROL_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Number of lines from a unit's journal to include in an error message.
 const JOURNAL_LINES: u8 = 10;
@@ -155,7 +155,7 @@ impl Systemd {
         }
         words.extend(["--", name]);
         let command = command(words)?;
-        let output = Call::new(&command, CONTROL_TIME_OUT).run()?;
+        let output = Call::new(&command, CONTROL_TIMEOUT).run()?;
         if output.ended == Ended::Exit(0) {
             if changes_links {
                 self.reload()?;
@@ -252,7 +252,7 @@ impl Systemd {
         *self.connection.lock().unwrap_or_else(PoisonError::into_inner) = None;
         let command = command(["systemctl", "--no-ask-password", "--quiet", "daemon-reload"])?;
         let sources = UnitFilesDigest::current();
-        Call::new(&command, CONTROL_TIME_OUT).run_checked()?;
+        Call::new(&command, CONTROL_TIMEOUT).run_checked()?;
         sources.record_as_loaded();
         Ok(())
     }
@@ -322,7 +322,7 @@ impl Systemd {
         let failed = |error: io::Error| SystemError::Other(format!("cannot query systemd: {}", reason(&error)));
         let mut held = self.connection.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(connection) = held.as_mut() {
-            match connection.call_methods(calls, RESPONSE_TIME_OUT) {
+            match connection.call_methods(calls, RESPONSE_TIMEOUT) {
                 Ok(replies) => return Ok(replies),
                 // systemd closes its connections when it is upgraded. Reconnect below and send the calls again. Every
                 // call is safe to repeat.
@@ -337,7 +337,7 @@ impl Systemd {
         }
         *held = None;
         let mut connection = connect()?;
-        let replies = connection.call_methods(calls, RESPONSE_TIME_OUT).map_err(failed)?;
+        let replies = connection.call_methods(calls, RESPONSE_TIMEOUT).map_err(failed)?;
         *held = Some(connection);
         drop(held);
         Ok(replies)
@@ -373,8 +373,8 @@ fn require_systemd() -> Result<()> {
 /// keeps working while the bus restarts, but only root can use it.
 fn connect() -> Result<Connection> {
     require_systemd()?;
-    Connection::connect_to_peer(Path::new("/run/systemd/private"), RESPONSE_TIME_OUT)
-        .or_else(|_| Connection::connect_to_bus(Path::new("/run/dbus/system_bus_socket"), RESPONSE_TIME_OUT))
+    Connection::connect_to_peer(Path::new("/run/systemd/private"), RESPONSE_TIMEOUT)
+        .or_else(|_| Connection::connect_to_bus(Path::new("/run/dbus/system_bus_socket"), RESPONSE_TIMEOUT))
         .map_err(|error| SystemError::Other(format!("cannot connect to systemd: {}", reason(&error))))
 }
 
@@ -414,7 +414,7 @@ fn status_output(name: &str) -> Option<String> {
 /// Runs a command that collects details for an error message. Returns the output, or `None` if the command prints
 /// nothing. A failure of the command is ignored, because the details are optional.
 fn run_diagnostic<'w>(words: impl IntoIterator<Item = &'w str>) -> Option<String> {
-    let Output { stdout, .. } = Call::new(&command(words).ok()?, RESPONSE_TIME_OUT).run().ok()?;
+    let Output { stdout, .. } = Call::new(&command(words).ok()?, RESPONSE_TIMEOUT).run().ok()?;
     let text = String::from_utf8_lossy(&stdout).trim_end().to_owned();
     (!text.is_empty()).then_some(text)
 }

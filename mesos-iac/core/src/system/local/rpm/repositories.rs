@@ -108,7 +108,7 @@ impl Rpm {
 
     /// Imports the keys of a repository and downloads its metadata. If either step fails, removes the newly imported
     /// keys.
-    pub(in crate::system::local) fn import_keys_and_refresh(&self, source: &PackageSource) -> Result<()> {
+    pub(in crate::system::local) fn import_keys_and_fetch_lists(&self, source: &PackageSource) -> Result<()> {
         let Some(repository) = self.enabled_repository(source)? else {
             return Ok(());
         };
