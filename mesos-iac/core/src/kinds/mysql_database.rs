@@ -5,7 +5,7 @@ use crate::model::{Check, Converge, Diff, Effects, ReadSystem, Resource, Result,
 use mesos_iac_macros::Resource;
 use serde::{Deserialize, Serialize};
 
-/// A `MySQL` or `MariaDB` database; see [`mysql_database()`].
+/// A MySQL or MariaDB database; see [`mysql_database()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.mysql-database", key = key)]
@@ -25,7 +25,7 @@ pub struct MysqlDatabase {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct MysqlDatabaseBuilder(MysqlDatabase);
 
-/// Ensures that a `MySQL` or `MariaDB` database exists.
+/// Ensures that a MySQL or MariaDB database exists.
 ///
 /// The character set and the collation are defaults for new tables; existing tables are not converted. `--prune` drops
 /// the database only if it is empty.

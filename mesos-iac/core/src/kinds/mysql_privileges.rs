@@ -33,7 +33,7 @@ const PRIVILEGES: [&str; 20] = [
 ];
 const TABLE_PRIVILEGE_COUNT: usize = 13;
 
-/// The privileges of a `MySQL` or `MariaDB` account on a server, database or table; see [`mysql_privileges()`].
+/// The privileges of a MySQL or MariaDB account on a server, database or table; see [`mysql_privileges()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.mysql-privileges", key = key)]
@@ -52,7 +52,7 @@ pub struct MysqlPrivileges {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct MysqlPrivilegesBuilder(MysqlPrivileges);
 
-/// Ensures that a `MySQL` or `MariaDB` account has or lacks privileges on a database, a table or the server.
+/// Ensures that a MySQL or MariaDB account has or lacks privileges on a database, a table or the server.
 ///
 /// Pass `*` as the database to select the whole server. In a database name, `_` and `%` are not wildcards. The check
 /// compares only the grants at the selected level: server, database or table.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 const NATIVE_PLUGIN: &str = "mysql_native_password";
 const SHA2_PLUGIN: &str = "caching_sha2_password";
 
-/// A `MySQL` or `MariaDB` account; see [`mysql_user()`].
+/// A MySQL or MariaDB account; see [`mysql_user()`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.mysql-user", key = key)]
@@ -31,7 +31,7 @@ pub struct MysqlUser {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct MysqlUserBuilder(MysqlUser);
 
-/// Ensures that a `MySQL` or `MariaDB` account exists.
+/// Ensures that a MySQL or MariaDB account exists.
 ///
 /// An account needs either `.password(…)` or `.unix_socket()`. The name `""` selects the anonymous account, which can
 /// only be declared with `.absent()`.

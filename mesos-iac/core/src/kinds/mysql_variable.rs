@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 /// Length at which `SHOW VARIABLES` may truncate a value.
 const SHOW_VARIABLES_MAX_BYTES: usize = 1023;
 
-/// A global variable of a running `MySQL` or `MariaDB` server; see [`mysql_variable()`].
+/// A global variable of a running MySQL or MariaDB server; see [`mysql_variable()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.mysql-variable", key = key)]
@@ -24,7 +24,7 @@ pub struct MysqlVariable {
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 pub struct MysqlVariableBuilder(MysqlVariable);
 
-/// Ensures that a global variable has the given value on a running `MySQL` or `MariaDB` server.
+/// Ensures that a global variable has the given value on a running MySQL or MariaDB server.
 ///
 /// ```
 /// # use mesos_iac::prelude::*;

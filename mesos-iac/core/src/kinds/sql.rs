@@ -1,4 +1,4 @@
-//! Wrappers for the PostgreSQL and `MySQL` command-line clients on a host. The clients read SQL from standard input and
+//! Wrappers for the PostgreSQL and MySQL command-line clients on a host. The clients read SQL from standard input and
 //! print tab-separated rows.
 
 use crate::model::{
@@ -215,7 +215,7 @@ impl Postgres {
     }
 }
 
-/// The `MySQL` or `MariaDB` server of a host.
+/// The MySQL or MariaDB server of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Mysql {

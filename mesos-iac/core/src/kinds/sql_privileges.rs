@@ -1,4 +1,4 @@
-//! Compares a user's declared privileges with the privileges that the user has on a PostgreSQL or `MySQL` server.
+//! Compares a user's declared privileges with the privileges that the user has on a PostgreSQL or MySQL server.
 
 use super::sql::invalid_error;
 use crate::model::{Diff, Error, Result, Shown};

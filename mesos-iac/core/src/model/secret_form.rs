@@ -59,7 +59,7 @@ forms! {
         HaProxyWord,
         /// Text between single quotes in standard SQL, such as that of PostgreSQL. Quotes are doubled.
         Sql,
-        /// Text between single quotes in `MySQL` or `MariaDB`. Quotes and backslashes are doubled.
+        /// Text between single quotes in MySQL or MariaDB. Quotes and backslashes are doubled.
         MySql,
     }
 }
