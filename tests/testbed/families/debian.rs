@@ -22,19 +22,19 @@ pub(crate) const TESTS: &[Test] = &[
         apt_packages::virtual_package_is_satisfied_by_provider,
     ),
     (
-        "ambiguous_virtual_package_names_providers",
+        "ambiguous_package_error_shows_providers",
         apt_packages::ambiguous_package_error_shows_providers,
     ),
     (
-        "missing_version_names_available_ones",
+        "version_error_shows_available_versions",
         apt_packages::version_error_shows_available_versions,
     ),
     (
-        "held_package_names_way_out",
+        "held_package_error_suggests_unhold",
         apt_packages::held_package_error_suggests_unhold,
     ),
     (
-        "waits_for_lock_of_archives",
+        "apply_waits_for_apt_archive_lock",
         apt_packages::apply_waits_for_apt_archive_lock,
     ),
     (

@@ -28,7 +28,7 @@ pub(crate) const LOCAL_MIRROR_TESTS: &[Test] = &[
         "built_repository_works_on_any_web_server",
         built_repository_works_on_any_web_server,
     ),
-    ("hosts_need_no_server", local_mirror_needs_no_server),
+    ("local_mirror_needs_no_server", local_mirror_needs_no_server),
 ];
 
 const MIRROR_PACKAGE_DIRECTORY: &str = "/var/lib/mesos-iac-mirrors/site/packages";

@@ -7,8 +7,8 @@ use std::process::Command;
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[("all_roles_converge_and_upgrade", all_roles_converge_and_upgrade)];
-pub(crate) const STACKI_TESTS: &[Test] = &[("master_converges", stacki_master_converges)];
-pub(crate) const PHOTON_TESTS: &[Test] = &[("agent_converges", photon_agent_converges)];
+pub(crate) const STACKI_TESTS: &[Test] = &[("stacki_master_converges", stacki_master_converges)];
+pub(crate) const PHOTON_TESTS: &[Test] = &[("photon_agent_converges", photon_agent_converges)];
 
 fn build_fixture_rpms(host: &Host<'_>, arguments: &str) {
     let directory = repository().join("tests/testbed");

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
     (
-        "installs_exact_versions_without_starting",
+        "install_pins_versions_and_starts_nothing",
         install_pins_versions_and_starts_nothing,
     ),
     (
@@ -21,7 +21,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("excluded_package_is_explained", excluded_package_is_explained),
     ("conflicts_are_explained", conflicts_are_explained),
     (
-        "provider_satisfies_capability_file_or_old_name",
+        "provider_satisfies_capability_or_old_name",
         provider_satisfies_capability_or_old_name,
     ),
     (
@@ -36,14 +36,17 @@ pub(crate) const TESTS: &[Test] = &[
     ),
     ("edited_configuration_is_kept", edited_configuration_is_kept),
     (
-        "upgrade_restarts_nothing_and_removal_stops",
+        "service_survives_upgrade_and_stops_on_removal",
         service_survives_upgrade_and_stops_on_removal,
     ),
     ("failed_scripts_are_reported", failed_scripts_are_reported),
     ("full_disk_is_explained", full_disk_is_explained),
-    ("waits_for_other_package_tools", apply_waits_for_other_package_tools),
     (
-        "saved_plan_installs_its_versions",
+        "apply_waits_for_other_package_tools",
+        apply_waits_for_other_package_tools,
+    ),
+    (
+        "saved_plan_installs_the_planned_versions",
         saved_plan_installs_the_planned_versions,
     ),
     (
@@ -66,7 +69,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("key_of_signed_metadata_is_imported", key_of_signed_metadata_is_imported),
     ("duplicate_versions_are_reported", duplicate_versions_are_reported),
     (
-        "old_systemd_is_hidden_from_scripts",
+        "old_systemd_is_hidden_from_rpm_scripts",
         old_systemd_is_hidden_from_rpm_scripts,
     ),
     (

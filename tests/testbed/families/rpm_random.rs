@@ -9,11 +9,11 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 pub(crate) const TESTS: &[Test] = &[
     ("plan_matches_apply", plan_matches_apply),
     (
-        "transaction_killed_in_script_is_finished",
+        "next_run_finishes_killed_transaction",
         next_run_finishes_killed_transaction,
     ),
     (
-        "transactions_killed_at_random_are_finished",
+        "next_run_recovers_from_random_kills",
         next_run_recovers_from_random_kills,
     ),
 ];

@@ -6,7 +6,7 @@ use crate::host::Host;
 
 pub(crate) const TESTS: &[Test] = &[
     (
-        "nothing_is_labeled_while_disabled",
+        "nothing_is_labeled_if_selinux_is_disabled",
         nothing_is_labeled_if_selinux_is_disabled,
     ),
     (
@@ -14,7 +14,10 @@ pub(crate) const TESTS: &[Test] = &[
         new_paths_are_labeled_according_to_policy,
     ),
     ("downloads_and_archives_are_labeled", downloads_and_archives_are_labeled),
-    ("guard_gets_label_of_programs", revert_agent_is_labeled_as_a_program),
+    (
+        "revert_agent_is_labeled_as_a_program",
+        revert_agent_is_labeled_as_a_program,
+    ),
     (
         "broken_policy_prevents_file_creation",
         broken_policy_prevents_file_creation,

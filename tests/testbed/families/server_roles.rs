@@ -10,7 +10,7 @@ use std::process::Output;
 use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[(
-    "five_services_work_on_two_families",
+    "server_roles_work_on_debian_and_rocky",
     server_roles_work_on_debian_and_rocky,
 )];
 

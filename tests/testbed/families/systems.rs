@@ -9,7 +9,7 @@ pub(crate) const TESTS: &[Test] = &[
         declared_systems_converge_in_one_run,
     ),
     (
-        "each_system_has_only_its_own_tool",
+        "each_system_has_only_its_package_manager",
         each_system_has_only_its_package_manager,
     ),
 ];

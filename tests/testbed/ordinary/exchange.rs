@@ -6,22 +6,25 @@ use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
     (
-        "hosts_swap_secrets_with_one_place",
+        "hosts_swap_secrets_without_parallelism",
         hosts_swap_secrets_without_parallelism,
     ),
     (
-        "values_need_one_login_per_host",
+        "value_exchange_needs_one_login_per_host",
         value_exchange_needs_one_login_per_host,
     ),
     (
-        "saved_plan_with_limit_only_reads_the_other_host",
+        "limited_plan_leaves_other_host_unchanged",
         limited_plan_leaves_other_host_unchanged,
     ),
     (
         "consumer_is_skipped_when_producer_dies",
         consumer_is_skipped_when_producer_dies,
     ),
-    ("interrupt_ends_a_wait", interrupt_ends_the_wait_for_a_value),
+    (
+        "interrupt_ends_the_wait_for_a_value",
+        interrupt_ends_the_wait_for_a_value,
+    ),
     ("fail_fast_stops_the_other_host", fail_fast_stops_the_other_host),
     (
         "unselected_peer_is_contacted_only_for_update",

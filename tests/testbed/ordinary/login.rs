@@ -10,16 +10,13 @@ mod agent;
 use agent::SshAgent;
 
 pub(crate) const TESTS: &[Test] = &[
+    ("encrypted_identity_uses_ssh_agent", encrypted_identity_uses_ssh_agent),
     (
-        "encrypted_identity_comes_from_the_agent",
-        encrypted_identity_uses_ssh_agent,
-    ),
-    (
-        "identity_excludes_other_keys_of_the_agent",
+        "identity_excludes_other_ssh_agent_keys",
         identity_excludes_other_ssh_agent_keys,
     ),
     (
-        "sudo_that_requires_a_terminal_is_named",
+        "error_explains_sudo_requiretty_setting",
         error_explains_sudo_requiretty_setting,
     ),
     ("run_survives_shell_idle_timeout", run_survives_shell_idle_timeout),
@@ -34,7 +31,7 @@ pub(crate) const TESTS: &[Test] = &[
         login_uses_jump_host_from_ssh_config,
     ),
     (
-        "local_run_asks_for_the_password_without_echo",
+        "local_run_reads_password_without_echo",
         local_run_reads_password_without_echo,
     ),
 ];

@@ -6,7 +6,10 @@ pub(crate) const TESTS: &[Test] = &[
         "conflicting_repository_fails_in_plan",
         conflicting_repository_fails_in_plan,
     ),
-    ("lists_are_found_for_any_address", package_lists_are_found_for_any_uri),
+    (
+        "package_lists_are_found_for_any_uri",
+        package_lists_are_found_for_any_uri,
+    ),
     (
         "declared_dependency_survives_autoremove",
         declared_dependency_survives_autoremove,
@@ -16,18 +19,18 @@ pub(crate) const TESTS: &[Test] = &[
         virtual_package_is_satisfied_by_provider,
     ),
     (
-        "ambiguous_virtual_package_names_providers",
+        "ambiguous_package_error_shows_providers",
         ambiguous_package_error_shows_providers,
     ),
-    ("waits_for_lock_of_archives", apply_waits_for_apt_archive_lock),
+    ("apply_waits_for_apt_archive_lock", apply_waits_for_apt_archive_lock),
     (
-        "missing_version_names_available_ones",
+        "version_error_shows_available_versions",
         version_error_shows_available_versions,
     ),
-    ("held_package_names_way_out", held_package_error_suggests_unhold),
+    ("held_package_error_suggests_unhold", held_package_error_suggests_unhold),
     ("downloads_use_proxy_of_host", downloads_use_proxy_of_host),
     (
-        "verify_waits_for_package_of_program",
+        "verify_command_runs_after_package_install",
         verify_command_runs_after_package_install,
     ),
     (

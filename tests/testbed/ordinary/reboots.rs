@@ -8,7 +8,7 @@ use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
     (
-        "turn_drain_and_values_outlast_the_reboot",
+        "rolling_update_continues_after_reboot",
         rolling_update_continues_after_reboot,
     ),
     (
@@ -16,12 +16,12 @@ pub(crate) const TESTS: &[Test] = &[
         killed_controller_causes_no_second_reboot,
     ),
     (
-        "lasting_condition_reboots_only_once",
+        "persistent_trigger_reboots_only_once",
         persistent_trigger_reboots_only_once,
     ),
     ("refused_or_slow_reboot_fails", refused_or_slow_reboot_fails),
     (
-        "local_host_and_sandbox_keep_running",
+        "local_host_and_sandbox_are_not_rebooted",
         local_host_and_sandbox_are_not_rebooted,
     ),
 ];
