@@ -81,13 +81,14 @@ impl Conversion {
 
     fn summary(&self) -> String {
         let count = |outcome| self.items.iter().filter(|item| item.outcome == outcome).count();
-        let summary = format!(
-            "{} items converted, {} left over",
-            count(Outcome::Carried),
-            self.left_over().count()
-        );
+        let converted = match count(Outcome::Carried) {
+            1 => "1 item".to_owned(),
+            count => format!("{count} items"),
+        };
+        let summary = format!("{converted} converted, {} left over", self.left_over().count());
         match count(Outcome::Status) {
             0 => summary,
+            1 => format!("{summary}, 1 status field ignored"),
             count => format!("{summary}, {count} status fields ignored"),
         }
     }
