@@ -151,7 +151,8 @@ fn generate_resources_page() -> String {
     let definitions: String = files.map(|file| fs::read_to_string(file).unwrap()).collect();
     page += "\n| kind | ensures | proved on |\n|---|---|---|\n";
     for KindDocumentation { name, summary, .. } in &kinds {
-        let ensures = summary.trim_start_matches("Ensures that ").trim_end_matches('.');
+        let sentence = first_sentence(summary);
+        let ensures = sentence.trim_start_matches("Ensures that ").trim_end_matches('.');
         let proof = describe_test_coverage(name, &definitions);
         writeln!(page, "| [`{name}`](#{name}) | {ensures} | {proof} |").unwrap();
     }
@@ -185,7 +186,7 @@ fn read_kinds() -> Vec<KindDocumentation> {
         let function = find_function(&source, &name).unwrap();
         let doc = doc_comment_text(&function.attrs);
         let kind = KindDocumentation {
-            summary: first_sentence(&doc),
+            summary: first_paragraph(&doc),
             example: first_example(&doc),
             methods: builder_methods(&source, &return_type_name(function), &shared_methods),
             name,
@@ -304,7 +305,7 @@ fn describe_method(item: &ImplItem) -> Option<(String, String)> {
     let call = format!(".{}({})", method.sig.ident, arguments.join(", "));
     Some((
         call,
-        first_sentence(&doc_comment_text(&method.attrs)).replace('|', "\\|"),
+        first_paragraph(&doc_comment_text(&method.attrs)).replace('|', "\\|"),
     ))
 }
 
@@ -318,7 +319,7 @@ fn parse_method_macro(input: ParseStream<'_>) -> syn::Result<(String, String)> {
     }
     Ok((
         format!(".{name}({name})"),
-        first_sentence(&doc_comment_text(&attributes)).replace('|', "\\|"),
+        first_paragraph(&doc_comment_text(&attributes)).replace('|', "\\|"),
     ))
 }
 
@@ -371,10 +372,15 @@ fn doc_comment_text(attributes: &[Attribute]) -> String {
     doc
 }
 
+/// Returns the first paragraph of a doc comment on one line. Converts rustdoc links to plain text.
+fn first_paragraph(doc: &str) -> String {
+    let lines: Vec<&str> = doc.lines().take_while(|line| !line.is_empty()).collect();
+    without_links(&lines.join(" "))
+}
+
 /// Returns the first sentence of a doc comment. Converts rustdoc links to plain text.
 fn first_sentence(doc: &str) -> String {
-    let paragraph: Vec<&str> = doc.lines().take_while(|line| !line.is_empty()).collect();
-    let text = without_links(&paragraph.join(" "));
+    let text = first_paragraph(doc);
     let mut in_code = false;
     let end = text.char_indices().find(|(at, c)| {
         in_code ^= *c == '`';
@@ -434,6 +440,12 @@ fn first_example(doc: &str) -> String {
     let example = from_example.take_while(|line| !line.starts_with("```"));
     let shown = example.filter(|line| *line != "#" && !line.starts_with("# "));
     shown.flat_map(|line| [line, "\n"]).collect()
+}
+
+#[test]
+fn first_paragraph_keeps_later_sentences() {
+    let doc = "Runs a [`command`](super::command).\nIt must change nothing.\n\nDetails.\n";
+    assert_eq!(first_paragraph(doc), "Runs a `command`. It must change nothing.");
 }
 
 #[test]
