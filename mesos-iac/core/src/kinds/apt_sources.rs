@@ -69,40 +69,40 @@ fn find_conflict(own: &AbsPath, sources: &[(AbsPath, SourceEntry)]) -> Option<St
             if (file == own) == (other_file == own) {
                 continue;
             }
-            let (theirs, their_options) = match file == own {
+            let (conflicting_file, conflicting_options) = match file == own {
                 true => (other_file, &other.options),
                 false => (file, &source.options),
             };
             let (uri, suite) = &source.repository;
-            let removal = match theirs.as_str().starts_with(SOURCES_DIRECTORY) {
-                true => format!("declare `file(\"{theirs}\").absent()`"),
+            let removal = match conflicting_file.as_str().starts_with(SOURCES_DIRECTORY) {
+                true => format!("declare `file(\"{conflicting_file}\").absent()`"),
                 false => "remove it there".to_owned(),
             };
-            let refusal = |reason: String, way_out: String| {
+            let rejection = |reason: String, hint: String| {
                 format!(
-                    "cannot use {uri} {suite}: {theirs} configures the same repository {reason}, which apt rejects; \
-                     {removal}{way_out}"
+                    "cannot use {uri} {suite}: {conflicting_file} configures the same repository {reason}, which \
+                     apt rejects; {removal}{hint}"
                 )
             };
             let key = |source: &SourceEntry| source.options.get("signed-by").cloned();
             // `other` comes before `source` and configures the same repository. If `other` sets a signing key, apt
             // requires `source` to set the same key.
             if key(other).is_some() && key(other) != key(source) {
-                let their_key = their_options.get("signed-by");
-                let way_out = their_key.filter(|key| key.starts_with('/') && !key.contains([',', ' ']));
-                return Some(refusal(
-                    match their_key {
+                let conflicting_key = conflicting_options.get("signed-by");
+                let key_path = conflicting_key.filter(|key| key.starts_with('/') && !key.contains([',', ' ']));
+                return Some(rejection(
+                    match conflicting_key {
                         Some(key) => format!("with the key {}", key.lines().next().unwrap_or_default()),
                         None => "without a key".to_owned(),
                     },
-                    way_out.map_or_else(String::new, |key| {
+                    key_path.map_or_else(String::new, |key| {
                         format!(", or use its key with `.signed_by_file(\"{key}\")`")
                     }),
                 ));
             }
             let differs = |option: &&&str| source.options.get(**option) != other.options.get(**option);
             if let Some(option) = MUST_MATCH_OPTIONS.iter().find(differs) {
-                return Some(refusal(format!("with another value of `{option}`"), String::new()));
+                return Some(rejection(format!("with another value of `{option}`"), String::new()));
             }
         }
     }

@@ -211,11 +211,11 @@ impl Edit {
         Ok(lines.revision != revision)
     }
 
-    fn cannot_edit_error(&self, why: impl ToString) -> Error {
+    fn cannot_edit_error(&self, reason: impl ToString) -> Error {
         Error::System(SystemError::Path {
             action: "edit".to_owned(),
             path: self.path().clone(),
-            why: why.to_string(),
+            why: reason.to_string(),
         })
     }
 
@@ -276,13 +276,13 @@ impl Edit {
                 "it is a dangling symbolic link to {target:?}; create the target first, or correct the link"
             ));
         }
-        let way_out = if self.has_back_references() {
+        let hint = if self.has_back_references() {
             ""
         } else {
             ", or add `.create()`"
         };
         self.cannot_edit_error(format!(
-            "no such file; name the package that contains it in `.after(…)`{way_out}"
+            "no such file; name the package that contains it in `.after(…)`{hint}"
         ))
     }
 
@@ -380,11 +380,11 @@ impl Edit {
             changes(index, &mut lines);
         }
         let undone = (0..edits.len()).find(|index| changes(*index, &mut lines))?;
-        let culprit = (0..edits.len()).find(|index| {
+        let undoing = (0..edits.len()).find(|index| {
             changes(*index, &mut start);
             *index > undone && changes(undone, &mut start.clone())
         })?;
-        Some((undone, culprit))
+        Some((undone, undoing))
     }
 }
 

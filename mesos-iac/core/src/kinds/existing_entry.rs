@@ -36,8 +36,8 @@ pub(super) fn is_link_a_setting(path: &AbsPath) -> bool {
 
 /// Fails if the link at `path` points to a `target` where changes would not last: one that belongs to a package or the
 /// kernel, or is lost at boot. To change such a target anyway, a definition must declare the target's own path.
-/// `way_out` is an alternative fix to include in the error message.
-pub(super) fn require_lasting_target(path: &AbsPath, target: &AbsPath, way_out: &str) -> Result<()> {
+/// `hint` is an alternative fix to include in the error message.
+pub(super) fn require_lasting_target(path: &AbsPath, target: &AbsPath, hint: &str) -> Result<()> {
     let leads_to = |directories: &[&str]| is_below_any(target, directories) && !is_below_any(path, directories);
     let reason = if leads_to(&PACKAGE_DIRECTORIES) && !is_below_any(target, &["/usr/local"]) {
         "belongs to a package"
@@ -51,7 +51,7 @@ pub(super) fn require_lasting_target(path: &AbsPath, target: &AbsPath, way_out: 
     Err(SystemError::Path {
         action: "write".to_owned(),
         path: path.clone(),
-        why: format!("it leads to {target}, which {reason}; {way_out}declare the path {target} if you mean it"),
+        why: format!("it leads to {target}, which {reason}; {hint}declare the path {target} if you mean it"),
     }
     .into())
 }
@@ -106,11 +106,11 @@ pub(super) fn path_conflict_with_replace_hint(path: &AbsPath, current: &PathKind
     }
 }
 
-fn conflict_error(path: &AbsPath, current: &PathKind, desired: &str, way_out: &str) -> SystemError {
+fn conflict_error(path: &AbsPath, current: &PathKind, desired: &str, hint: &str) -> SystemError {
     SystemError::Path {
         action: format!("create {desired} at"),
         path: path.clone(),
-        why: format!("{current} already exists there; {way_out}"),
+        why: format!("{current} already exists there; {hint}"),
     }
 }
 

@@ -119,8 +119,8 @@ impl Declare for LineBuilder {
 
     fn build(mut self, host: &HostView<'_>) -> Result<Edit> {
         let content = self.options.take_content(host)?;
-        if let Some(mistake) = self.find_option_error(content.as_ref()) {
-            return Err(Error::message(format!("invalid line: {mistake}")));
+        if let Some(problem) = self.find_option_error(content.as_ref()) {
+            return Err(Error::message(format!("invalid line: {problem}")));
         }
         let part = self.edit_label(content.as_ref());
         self.options.build(&part, Rule::Line(self.rule), content)

@@ -116,8 +116,8 @@ impl Converge for PackageUpgrade {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let changes = system.foresee_package_maintenance(self.maintenance_operation())?;
         match changes.iter().find_map(|change| self.reason_to_reject(change)) {
-            Some(objection) => Err(Error::message(format!(
-                "cannot upgrade the packages: that would {objection}"
+            Some(forbidden_change) => Err(Error::message(format!(
+                "cannot upgrade the packages: that would {forbidden_change}"
             ))),
             None => Ok(diff_from_package_changes(changes).into()),
         }

@@ -219,9 +219,9 @@ impl Machine {
     }
 }
 
-fn missing_error(what: &str, name: &str) -> SystemError {
+fn missing_error(noun: &str, name: &str) -> SystemError {
     SystemError::Missing {
-        what: what.to_owned(),
+        what: noun.to_owned(),
         name: name.to_owned(),
     }
 }

@@ -154,15 +154,15 @@ impl ToolCommand {
 }
 
 /// Rejects a user or group name that tools such as `useradd` could mistake for an option or split into several fields.
-pub(super) fn check_name(what: &str, name: &str) -> Result<()> {
-    check_account_name(name).map_err(|error| SystemError::Other(format!("invalid {what} name: {error}")))
+pub(super) fn check_name(noun: &str, name: &str) -> Result<()> {
+    check_account_name(name).map_err(|error| SystemError::Other(format!("invalid {noun} name: {error}")))
 }
 
 /// Rejects characters that would start another field or line in `/etc/passwd`.
-fn check_passwd_field<'a>(what: &str, text: &'a str) -> Result<&'a str> {
+fn check_passwd_field<'a>(noun: &str, text: &'a str) -> Result<&'a str> {
     if text.contains(':') || text.contains(char::is_control) {
         return Err(SystemError::Other(format!(
-            "invalid {what} {text:?}: colons and control characters aren't allowed"
+            "invalid {noun} {text:?}: colons and control characters aren't allowed"
         )));
     }
     Ok(text)

@@ -201,9 +201,9 @@ fn parse_id(name: &str) -> Option<u32> {
         .filter(|number| *number != u32::MAX)
 }
 
-pub(super) fn missing_error(what: &str, name: &str) -> SystemError {
+pub(super) fn missing_error(noun: &str, name: &str) -> SystemError {
     SystemError::Missing {
-        what: what.to_owned(),
+        what: noun.to_owned(),
         name: name.to_owned(),
     }
 }

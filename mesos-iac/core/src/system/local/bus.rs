@@ -205,11 +205,11 @@ mod tests {
     fn times_out_without_a_response() {
         let (_directory, socket) = start_peer(vec![b"OK 0123\r\n".to_vec()]);
         let mut connection = Connection::connect_to_peer(&socket, LONG_TIMEOUT).unwrap();
-        let begun = Instant::now();
+        let started = Instant::now();
         let error = connection
             .call_methods(&[sample_call()], Duration::from_millis(50))
             .unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-        assert!(begun.elapsed() < Duration::from_secs(10));
+        assert!(started.elapsed() < Duration::from_secs(10));
     }
 }

@@ -55,7 +55,7 @@ pub struct LocalSystem {
     rpm: Option<Rpm>,
     systemd: Systemd,
     secrets: KnownSecrets,
-    enclosure: RunCgroup,
+    run_cgroup: RunCgroup,
     uploads: Option<Box<dyn Uploads>>,
 }
 
@@ -89,7 +89,7 @@ impl LocalSystem {
             ),
             systemd: Systemd::default(),
             secrets: KnownSecrets::default(),
-            enclosure: RunCgroup::default(),
+            run_cgroup: RunCgroup::default(),
             uploads: None,
         }
     }
@@ -172,7 +172,7 @@ impl LocalSystem {
 
     /// Moves this process into the run's cgroup, and creates that cgroup first if necessary.
     fn enter_run_cgroup(&self) {
-        self.enclosure.enter(|run| match self.root().place() {
+        self.run_cgroup.enter(|run| match self.root().place() {
             None => scope::enter_new_scope(&self.systemd, run),
             Some(_) => Ok(false),
         });
@@ -668,7 +668,7 @@ impl System for LocalSystem {
     }
 
     fn announce_run(&self, run: &str) {
-        self.enclosure.set_run(run);
+        self.run_cgroup.set_run(run);
     }
 
     fn enclose(&self) {
@@ -676,7 +676,7 @@ impl System for LocalSystem {
     }
 
     fn left_running(&self) -> Vec<String> {
-        let entered = self.enclosure.entered_run();
+        let entered = self.run_cgroup.entered_run();
         entered.map(|run| scope::other_processes(&run)).unwrap_or_default()
     }
 
@@ -700,7 +700,7 @@ impl System for LocalSystem {
         let notes = self.files.notes().into_iter().chain(self.single_files.notes());
         let notes = notes.map(|note| format!("{}: {}", note.path, note.text));
         let notes = notes.chain(self.rpm.iter().flat_map(Rpm::take_notes));
-        notes.chain(self.enclosure.take_notes()).collect()
+        notes.chain(self.run_cgroup.take_notes()).collect()
     }
 
     fn http_send(&self, question: &HttpQuestion, change: HttpChange, body: &[u8]) -> Result<HttpAnswer> {

@@ -27,13 +27,13 @@ impl RunCgroup {
         }
     }
 
-    /// Calls `enclose` to create and enter the cgroup, at most once per run. If `enclose` fails, the method records a
+    /// Calls `create` to create and enter the cgroup, at most once per run. If `create` fails, the method records a
     /// note for the user instead of returning an error.
-    pub(super) fn enter(&self, enclose: impl FnOnce(&str) -> Result<bool>) {
+    pub(super) fn enter(&self, create: impl FnOnce(&str) -> Result<bool>) {
         // Hold the lock until the cgroup exists, so that other threads cannot start programs before then.
         let mut state = self.lock();
         let Some(run) = state.pending_run.take() else { return };
-        match enclose(&run) {
+        match create(&run) {
             Ok(true) => state.entered = Some(run),
             Ok(false) => {}
             Err(error) => state.notes.push(format!(
@@ -66,21 +66,21 @@ mod tests {
     #[test]
     fn cgroup_is_created_at_most_once_per_run() {
         let tried = RefCell::new(Vec::new());
-        let enter = |enclosure: &RunCgroup, how: Result<bool>| {
-            enclosure.enter(|run| {
+        let enter = |cgroup: &RunCgroup, result: Result<bool>| {
+            cgroup.enter(|run| {
                 tried.borrow_mut().push(run.to_owned());
-                how
+                result
             });
         };
-        let enclosure = RunCgroup::default();
-        enter(&enclosure, Ok(true));
-        assert_eq!((enclosure.entered_run(), tried.borrow().len()), (None, 0));
-        enclosure.set_run("7-1");
-        enter(&enclosure, Ok(true));
-        enclosure.set_run("7-1");
-        enter(&enclosure, Ok(true));
+        let cgroup = RunCgroup::default();
+        enter(&cgroup, Ok(true));
+        assert_eq!((cgroup.entered_run(), tried.borrow().len()), (None, 0));
+        cgroup.set_run("7-1");
+        enter(&cgroup, Ok(true));
+        cgroup.set_run("7-1");
+        enter(&cgroup, Ok(true));
         assert_eq!(
-            (enclosure.entered_run().as_deref(), tried.borrow().len()),
+            (cgroup.entered_run().as_deref(), tried.borrow().len()),
             (Some("7-1"), 1)
         );
         let refused = RunCgroup::default();

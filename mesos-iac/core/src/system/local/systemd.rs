@@ -390,8 +390,8 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
     // Pass only one of `--since` and `--lines`. With both, some versions of `journalctl` print the first lines instead
     // of the last.
     let range = since.unwrap_or_else(|| format!("--lines={lines}"));
-    let journal = |of: &str| {
-        let text = run_diagnostic(["journalctl", &range, "--no-pager", "--quiet", "--output=cat", of])?;
+    let journal = |filter: &str| {
+        let text = run_diagnostic(["journalctl", &range, "--no-pager", "--quiet", "--output=cat", filter])?;
         let older = text.lines().count().saturating_sub(lines.into());
         Some(text.lines().skip(older).collect::<Vec<_>>().join("\n"))
     };
