@@ -1,6 +1,7 @@
 #!/bin/bash
-# Builds the agent for arm64, and applies a definition on a test host, where qemu-user runs that agent. With the
-# argument `build`, only installs the tools and builds the agent. Needs root, `testbed.sh install`, and Linux 6.7.
+# Builds the agent for arm64, and applies a definition to a test host that runs this agent with qemu-user. With the
+# argument `build`, only installs the tools and builds the agent. Needs root, `testbed.sh install`, and Linux 6.7 or
+# newer.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -45,8 +46,9 @@ on_host() {
     $TESTBED exec $HOST -- sh -ec "$1"
 }
 
-# Moves SSH logins to a user namespace in which qemu runs arm64 programs. Outside such a namespace, binfmt_misc would
-# affect the whole machine. All other programs of the host stay native, so a fake `uname` reports the architecture.
+# Makes the test host look like an arm64 machine to SSH logins. The logins enter a user namespace, in which binfmt_misc
+# runs arm64 programs with qemu. Without that namespace, the binfmt_misc entry would affect the whole machine. The
+# host's own programs stay native, so a fake `uname` has to report aarch64.
 emulate_arm64() {
     on_host 'cat >/opt/qemu; chmod 755 /opt/qemu' <"$PLACE/usr/bin/qemu-aarch64-static"
     on_host 'sh -e' <<'END' || fail 'cannot register qemu in a user namespace: expected Linux 6.7 or newer'
@@ -93,7 +95,8 @@ eval "$($TESTBED env)"
 $TESTBED list | awk -v host=$HOST '$1 == host { printf "[host.login]\naddress = \"%s\"\n", $2 }' >"$PLACE/inputs.toml"
 emulate_arm64
 
-# The definition declares no architecture, and the native agent comes first, so the program has to ask the host.
+# The definition declares no architecture, so the cluster program must ask the host for it to choose an agent. The
+# native agent is listed first, so that simply taking the first agent fails the test.
 agents=(--agent "$PLACE/native-agent" --agent "$PLACE/$TRIPLE/agent/mesos-iac-agent")
 expect 4 'no mesos-iac agent for aarch64' plan "${agents[@]:0:2}"
 expect 2 agent_uploaded plan --detailed-exitcode "${agents[@]}"

@@ -1,11 +1,12 @@
 #!/bin/bash
-# Runs on a test host, and prepares it for the workloads of definitions/kind_workload.rs. `bench.sh kinds` starts it.
+# Prepares a test host for the workloads of definitions/kind_workload.rs. `bench.sh kinds` runs this script on the host.
 set -euo pipefail
 export DEBIAN_FRONTEND=noninteractive
 mkdir -p /etc/bench /etc/docker /srv/bench /tmp/work
 cd /tmp/work
 
-# Configure Docker to work without kernel keyrings, cgroup controllers and a writable /proc/sys, which test hosts lack.
+# Test hosts have no kernel keyrings, no cgroup controllers and no writable /proc/sys. Configure Docker to need none of
+# these.
 echo '{"storage-driver": "vfs", "ip-forward": false, "iptables": false, "default-runtime": "lab",
     "runtimes": {"lab": {"path": "/usr/local/bin/runtime"}}}' >/etc/docker/daemon.json
 install /dev/stdin /usr/local/bin/runtime <<'END'
@@ -34,8 +35,8 @@ systemd-run -q busybox httpd -f -p 127.0.0.1:8080 -h /srv/origin
 
 tar -c /bin/busybox | docker import - localhost/bench:1
 
-# Generate the pip and npm packages, and install them in advance with one command per tool. This shortens the first runs
-# by minutes.
+# Generate the pip and npm packages, and install them now with one command per tool. Leaving the installation to the
+# first `apply` would take minutes longer.
 python3 - <<'END'
 import io, tarfile, zipfile
 for n in range(400):

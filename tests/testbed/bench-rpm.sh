@@ -1,6 +1,6 @@
 #!/bin/bash
-# Benchmark: an `apply` without changes on ten rpm hosts, compared with the same workload on ten Debian hosts.
-# Creates the hosts and removes them afterwards. The last line is the result.
+# Measures an `apply` that changes nothing on ten rpm hosts, and compares it with the same workload on ten Debian hosts.
+# Creates the hosts and removes them afterwards. The last line of the output is the result.
 #
 # usage: bench-rpm.sh        (as root, after `testbed.sh install`)
 set -euo pipefail
@@ -35,7 +35,7 @@ median() {
     sort -n "$SCRATCH/$1.samples" | sed -n "$(((ROUNDS + 1) / 2))p"
 }
 
-# Install a package to create a dnf history, because real hosts have such a history and each run reads it.
+# Real hosts have a dnf history, and each run takes time to read it. Install a package to create such a history.
 for host in bench-1-{0..9}; do testbed exec "$host" -- dnf --assumeyes install httpd-like >/dev/null 2>&1; done
 for rack in 0 1; do
     testbed inputs | grep --no-group-separator -A 1 "bench-$rack-" >"$SCRATCH/$rack.toml"

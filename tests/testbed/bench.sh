@@ -1,20 +1,23 @@
 #!/bin/bash
-# Measures `apply` for the reference workload, compared with connecting to the same hosts. Creates the hosts and removes
-# them afterwards. Must run as root, after `testbed.sh install`.
+# Measures how long `apply` takes for the reference workload, compared with only connecting to the same hosts. Creates
+# the hosts and removes them afterwards. Must run as root, after `testbed.sh install`.
 #
 # usage: bench.sh [FIGURE [GROUP...]]
 #
-#   ten       first runs, edited definitions and runs without changes on ten hosts (default)
-#   hundred   runs without changes on 100 hosts
-#   edit      from an edit of the source code to its plan on six hosts, with a debug build and no separate agent
-#   kinds     runs without changes of 1,000 resources of many kinds, compared with 1,000 files. GROUP selects workloads of
-#             definitions/kind_workload.rs. With BENCH_BUILD=DIRECTORY, uses the programs `testbed_kind_workload` and `fleet`
-#             from there, and no separate agent
+# FIGURE selects the measurement:
+#
+#   ten       on ten hosts: first runs, runs after an edit of the definition, and runs that change nothing (default)
+#   hundred   on 100 hosts: runs that change nothing
+#   edit      on six hosts: the time to rebuild the program and run `plan` after an edit of its source code. Uses a
+#             debug build and no separate agent
+#   kinds     runs that change nothing, with 1,000 resources of many kinds, compared with 1,000 files. Each GROUP names
+#             a workload of definitions/kind_workload.rs. If BENCH_BUILD names a directory, uses the programs
+#             `testbed_kind_workload` and `fleet` from that directory, and no separate agent
 set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$HERE/../.."
 readonly FIGURE=${1:-ten} SOURCE=tests/testbed/definitions/reference_workload.rs
-# Number of measurements of first runs and of edits. The hosts must be reset before each first run.
+# Number of times that a first run and an edit are measured. Each first run needs a reset of the hosts.
 readonly FIRST_RUNS=3 EDITS=7
 
 case $FIGURE in
@@ -39,7 +42,7 @@ executable_of() {
     "$@" --quiet --message-format json-render-diagnostics | sed -n 's/.*"executable":"\([^"]*\)".*/\1/p' | tail -n 1
 }
 
-# usage: measure LABEL STATUS COMMAND...
+# Arguments: LABEL STATUS COMMAND...
 measure() {
     testbed controller "$FLEET" time "$SCRATCH/samples" "$@"
 }
@@ -94,8 +97,8 @@ figure_hundred() {
     compare
 }
 
-# usage: first_run HOST GROUP
-# Applies a workload to a host that has no state of earlier runs, and sets RUN to the command of the second run.
+# Arguments: HOST GROUP
+# Deletes the state of earlier runs from HOST, and applies the workload GROUP. Sets RUN to the command for a second run.
 first_run() {
     testbed inputs | grep -A 1 -- "$1" >"$SCRATCH/$1.toml"
     testbed exec "$1" -- rm -rf /var/lib/mesos-iac
@@ -108,8 +111,8 @@ quietly() {
     "$@" >"$SCRATCH/output" 2>&1 || { cat "$SCRATCH/output" >&2 && exit 1; }
 }
 
-# Measures the workload of each group. `mix` comes first, because each workload leaves its objects on the host.
-# `firewalld` comes last, because it replaces ufw.
+# Measures the workload of each group. All groups share one host and leave their files and other objects on it, so `mix`
+# comes first, while the host is still clean. `firewalld` comes last, because it replaces ufw.
 figure_kinds() {
     local group files groups=(mix local edits accounts trees machine packages languages git postgres mysql ufw containers http firewalld)
     if (($# > 0)); then groups=("$@"); fi

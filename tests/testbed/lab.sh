@@ -1,5 +1,5 @@
 #!/bin/bash
-# Tests the command `lab` and the option `--lab` of a cluster program. The image is the base of the testbed.
+# Tests the command `lab` and the option `--lab` of a cluster program. The lab hosts boot from the testbed's base image.
 #
 # usage: lab.sh        (as root, after `testbed.sh install`)
 
@@ -16,7 +16,8 @@ export MESOS_IAC_LAB_DIR=$SCRATCH/labs no_proxy=127.0.0.1
 NAMESPACE=mesos-iac-$(printf %s "$MESOS_IAC_LAB_DIR/cluster-lab" | sha256sum | cut -c 1-8)
 readonly PROGRAM=("${CARGO_TARGET_DIR:-target}/debug/examples/testbed_lab" --inputs "$SCRATCH/inputs.toml")
 readonly HOSTS='lab-0-[0-4]' IMAGE=(--image "$MESOS_IAC_TESTBED_DIR/base")
-# The lab must ignore the pinned key of the real host.
+# The definition pins this SSH host key for lab-0-0, as it would for a production host. The lab's copy of that host has
+# a different key, so the tests pass only if `--lab` ignores the pin.
 export LAB_HOST_KEY=SHA256:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA
 
 mkdir "$MESOS_IAC_LAB_DIR"
@@ -28,7 +29,7 @@ lab-0-2 = { address = "db.example.test" }
 lab-0-3 = { address = "198.18.0.1", connect = "public.example.test" }
 END
 
-# Serves the repository of the testbed on the loopback interface, and prints the port.
+# Start an HTTP server for the testbed's package repository on the loopback interface. The server prints its port.
 exec {server}< <(cd "$MESOS_IAC_TESTBED_DIR/repo" && exec perl -MIO::Socket::INET -e '
     my $listener = IO::Socket::INET->new(LocalAddr => "127.0.0.1", Listen => 5);
     syswrite STDOUT, $listener->sockport . "\n";
@@ -54,7 +55,7 @@ expect() {
     [[ $status -eq $code && $output == *"$text"* ]] || fail "$*: expected code $code and '$text', got $status: $output"
 }
 
-# Prints the kinds of lab objects that exist on this machine, such as mounts.
+# Prints which traces of the lab exist on this machine: mounts, namespaces, cgroups, processes or files.
 traces() {
     if grep -qe "$SCRATCH" -e "$NAMESPACE" /proc/self/mounts; then echo mounts; fi
     if compgen -G "/run/netns/$NAMESPACE*" >/dev/null; then echo namespaces; fi
@@ -119,7 +120,7 @@ down_leaves_nothing() {
     expect_no_traces
 }
 
-# Kills `lab up` as soon as a file of the lab exists.
+# Starts `lab up`, and kills it as soon as it has created the path $1 in the lab's directory.
 kill_up_at() {
     local pid
     "${PROGRAM[@]}" lab up "$HOSTS" "${IMAGE[@]}" >/dev/null 2>&1 &

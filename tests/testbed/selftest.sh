@@ -1,5 +1,5 @@
 #!/bin/bash
-# selftest.sh: tests the subcommands of testbed.sh on its own hosts.
+# Tests the subcommands of testbed.sh. Creates the hosts for these tests and removes them afterwards.
 #
 # usage: selftest.sh        (as root, while no hosts are running; takes less than a minute if the base exists)
 
@@ -17,7 +17,7 @@ testbed() {
     "$TESTBED" "$@" </dev/null
 }
 
-# Runs a command, which must succeed, and prints the result of the test.
+# Runs one test and prints its result. $1 describes the test, and the other arguments are a command that must succeed.
 holds() {
     local claim=$1 output
     shift
@@ -171,7 +171,7 @@ holds "the daemon rejects a leftover file as a flag" in_host self-2 bash -c 'sed
 holds "purging mesos removes its units" in_host self-2 bash -c 'rm -r /etc/mesos-slave/*  &&
     apt-get purge -y mesos && ! systemctl cat mesos-master'
 
-# ---- reboot, power, cable
+# ---- reboot, power and network connection
 boot_id=$(in_host self-0 cat /proc/sys/kernel/random/boot_id)
 in_host self-0 touch /root/kept
 holds "reboot" testbed reboot self-0
@@ -215,7 +215,7 @@ rm -f "$old_known"
 holds "down removes one host" testbed down self-1
 holds "down keeps the other hosts" prints $'self-0\nself-2' bash -c "'$TESTBED' list | cut -f 1"
 holds "a removed host keeps its address" bash -c "'$TESTBED' up self-1 && '$TESTBED' list | grep 198.18.0.12"
-# Simulates a crash: the list of hosts is corrupt, and a host is incomplete.
+# Simulate a crash: corrupt the list of hosts, and make one host look only partly created.
 : >"$MESOS_IAC_TESTBED_DIR/hosts.json"
 rm "$MESOS_IAC_TESTBED_DIR/hosts/self-2/prepared"
 holds "down removes all hosts" testbed down

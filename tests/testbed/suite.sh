@@ -1,5 +1,5 @@
 #!/bin/bash
-# Installs the requirements of the testbed, and then runs the tests on real hosts.
+# Installs the requirements of the testbed, and then runs the tests that need test hosts.
 #
 # usage: suite.sh [NAME]     run only the tests whose names contain NAME
 set -euo pipefail

@@ -1,13 +1,13 @@
 #!/bin/bash
 # testbed.sh: creates test hosts with systemd and sshd on a Debian machine.
 #
-# The hosts are a lab (docs/lab.md), which control.rs operates. This script builds that program, the root file systems
-# and the package repositories. Must run as root. See README.md for details.
+# The hosts form a lab (see docs/lab.md), and the program control.rs operates them. This script builds that program, the
+# root file systems and the package repositories. Must run as root. See README.md for details.
 #
 # usage: testbed.sh SUBCOMMAND [ARGUMENT...]
 #
 #   install               install missing packages on this machine with apt-get, and build control.rs
-#   base [SYSTEM...]      build the root file system, the package repository and these systems, unless they are up to date
+#   base [SYSTEM...]      build the root file system, the package repository and each SYSTEM, unless they are up to date
 #   up NAME[:SYSTEM]...   create and boot hosts; running hosts are not changed
 #   down [NAME...]        remove hosts; without names, remove all hosts and forget their addresses
 #   reset NAME...         restore the original file system; keep address, SSH host keys and machine ID
@@ -20,12 +20,12 @@
 #   rekey NAME...         replace the SSH host keys of running hosts
 #   exec NAME -- CMD...   run a command on a host without SSH, and return its exit code
 #   controller CMD...     run a command in the network of the hosts
-#   list                  print name, address, state (up, cut, booting, off) and ID of the init process, separated by tabs
+#   list                  print name, address, state (up, cut, booting, off) and PID of init, separated by tabs
 #   env                   print paths for tests as shell assignments
 #   inputs                print a TOML file with the addresses of all hosts
 #   destroy               remove all hosts, the root file system and the repository
 #
-# systems: debian12 (default), debian11, debian13, rocky9, centos7, fedora41, photon5, opensuse15
+# systems: debian12 (default), debian11, debian13, java, rocky9, centos7, fedora41, photon5, opensuse15
 #
 # environment:
 #   MESOS_IAC_TESTBED_DIR      state directory (default: /var/lib/mesos-iac-testbed)
@@ -117,7 +117,7 @@ case $subcommand in
         begin_build
         "command_$subcommand" "$@"
         ;;
-    # Tests call these subcommands thousands of times, so run the control program without starting other processes first.
+    # Tests call these subcommands thousands of times, so skip the check whether the control program is up to date.
     down | reset | reimage | reboot | cut | mend | poweroff | start | rekey | exec | controller | list | env | inputs)
         [[ -x $CONTROL ]] || (
             begin_build

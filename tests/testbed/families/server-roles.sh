@@ -1,10 +1,12 @@
 #!/bin/bash
-# Prepares a test host for examples/server_roles. All programs are Debian's, unpacked to /opt/debian. The packages that
-# this script builds have the upstream names, and contain only the upstream layout: links to these programs, units,
-# accounts and configuration files.
+# Prepares a test host for examples/server_roles. The roles install upstream packages such as docker-ce, so this script
+# builds substitutes with the same names. The real programs come from Debian packages, which are unpacked to
+# /opt/debian. A substitute has only the upstream layout: units, accounts, configuration files, and links to these
+# programs.
 #
-# usage: server-roles.sh debian    unpacks Docker, and replaces large dependencies with empty packages
-#        server-roles.sh rocky     fills the host's repository, and serves the sites of Docker and the node exporter
+# usage: server-roles.sh debian    unpack Docker, and replace large dependencies with empty packages
+#        server-roles.sh rocky     fill the host's repository, and serve fake download sites for Docker and the node
+#                                  exporter
 set -euo pipefail
 export PATH=$PATH:/usr/lib/debian GNUPGHOME=/srv/rpm-signing
 readonly DEBIAN=/opt/debian MIRROR=/srv/mirror WORK=/var/tmp/server-roles UNITS=/usr/lib/systemd/system
@@ -14,7 +16,7 @@ unpack() {
     for name; do dpkg-deb --extract /srv/apt/"$name"_*.deb $DEBIAN; done
 }
 
-# Creates the empty file tree of a package. The functions below add files to this tree.
+# Starts a package: creates its empty file tree, and stores the path in $tree. The functions below work on $tree.
 package() {
     tree=$WORK/$1
     mkdir -p "$tree"
@@ -170,7 +172,8 @@ fake_dependencies() {
     dpkg --install $WORK/*.deb
 }
 
-# Renames the unit of the running SSH server to the name that Red Hat uses. Also adds a drop-in that the role must disable.
+# Renames the unit of the running SSH server to sshd, as on Red Hat. Also adds an sshd configuration drop-in, which must
+# have no effect after the role ssh_hardening is applied.
 rename_sshd() {
     systemctl disable --quiet --now ssh
     grep -v '^Alias=' $UNITS/ssh.service >$UNITS/sshd.service

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Adds test users and the offline repository to an image of the lab. A change of this file, repository.sh or the
-# fixtures requires a new build.
+# Builds the base, the root file system that test hosts share: a lab image plus test users and an offline package
+# repository. Any change to this file, repository.sh or the fixtures makes the base outdated.
 
 # Required commands, each with its Debian package.
 readonly MACHINE_NEEDS=(
@@ -84,7 +84,8 @@ build_base() {
     local began=$SECONDS
     : >"$STATE/base.log"
     rm -f "$STATE/base.stamp"
-    # Other systems are built on the base, or with the same scripts.
+    # Remove the other systems, so that they are rebuilt too. Each is either a layer over the base, or depends on the
+    # same build scripts as the base.
     remove_tree "$STATE/systems"
     build_debian "$BASE_VERSION" "$STATE" "${OFFERED_PACKAGES[@]}"
     base_inputs | replace_file "$STATE/base.stamp" 0644
@@ -118,7 +119,7 @@ build_debian() {
     remove_tree "$work"
 }
 
-# Runs a command with its output in the build log. Prints the end of the log if the command fails.
+# Runs a command and appends its output to the build log. If the command fails, prints the end of the log and exits.
 logged() {
     if ! "$@" </dev/null >>"$STATE/base.log" 2>&1; then
         tail -n 20 "$STATE/base.log" >&2
@@ -126,7 +127,7 @@ logged() {
     fi
 }
 
-# Runs a command in the root file system of the build, with the package repository mounted as on hosts.
+# Runs a command in a chroot at $1. Mounts the package repository at /srv/apt, where hosts also have it.
 in_root() {
     local root=$1
     shift
@@ -138,7 +139,8 @@ in_root() {
             chroot "$0" "$@"' "$root" "$@"
 }
 
-# Uses the download settings and DNS servers of this machine during the build.
+# Copies this machine's apt download settings and DNS configuration into a root file system, so that apt can download
+# there.
 lend_network() {
     local root=$1
     fetch_settings >"$root/etc/apt/apt.conf.d/00machine"
@@ -153,7 +155,7 @@ return_network() {
 
 configure_base() {
     local root=$1 name
-    # Hosts install packages faster without documentation, and without writing each file to the disk at once.
+    # Speed up package installation: dpkg skips documentation and translations, and does not sync each file to disk.
     printf '%s\n' force-unsafe-io 'path-exclude=/usr/share/'{doc,'man/*','locale/*'}'/*' >"$root/etc/dpkg/dpkg.cfg.d/testbed"
     cat >"$root/etc/ssh/sshd_config.d/testbed.conf" <<'END'
 HostKey /etc/ssh/ssh_host_ed25519_key

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Functions for the control program, the lock and files.
+# Helpers that build and run the control program (control.rs), take the build lock, and handle files.
 
 control() {
     "$CONTROL" "$STATE" "$@"
@@ -47,7 +47,7 @@ remove_tree() {
     rm -rf --one-file-system "$tree"
 }
 
-# Prints a small file, or nothing if it is missing. $(<FILE) would exit the shell in that case.
+# Prints a small file, or nothing if the file is missing. With $(<FILE), a missing file would exit the shell.
 read_if_there() {
     local content=
     read -r -d '' content 2>/dev/null <"$1" || true

@@ -10,18 +10,18 @@ readonly OFFERED_PACKAGES=(
     git python3-venv npm podman crun docker-compose busybox-static openssl prometheus-node-exporter
 )
 
-# Packages of the base, which hosts can install again after removing them. The pattern matches the dependencies, whose
-# names differ between releases.
+# Packages that are already installed in the base. The repository offers them, so that a test can remove and reinstall
+# them. The apt pattern selects their dependencies, whose names differ between Debian releases.
 readonly OFFERED_AGAIN=(sudo cron procps '?and(?installed,?or(?name(^cron-),?name(^libproc)))')
 
 # Names and versions of the packages that are built from fixtures/.
 readonly FIXTURES=(
-    # For storage_profiles, which upgrades these packages.
+    # For the example storage_profiles, whose test upgrades these packages.
     mesos=0.21.0-1
     mesos=0.22.0-1
     marathon=0.7.5-1
     marathon=0.8.0-1
-    # For stacki_appliances, ansible_mesos and cloud_native_stack.
+    # For the examples stacki_appliances, ansible_mesos and cloud_native_stack.
     mesos=0.22.1-1
     mesos=1.11.0-1
     marathon=0.8.2-1
@@ -31,9 +31,9 @@ readonly FIXTURES=(
     mesos=1.11.0-fixture2
     marathon=1.4.13-fixture1
     chronos=3.0.2-1
-    # For an upgrade from a release without DRAIN_AGENT.
+    # For testing an upgrade from a Mesos release that lacks the API call DRAIN_AGENT.
     mesos=1.8.1-1
-    # Newer than Debian's version.
+    # The epoch 99 makes apt prefer this fixture to Debian's own default-jre.
     default-jre=99:1-fixture1
 )
 
@@ -59,7 +59,8 @@ download_closure() {
     "${download[@]}" "${together[@]}" "${OFFERED_AGAIN[@]}"
     for file in "$root"/var/cache/apt/archives/*.deb; do
         name=${file##*/}
-        # Remove the epoch from the file name, because apt writes its colon as %3a, which would be decoded in a URL.
+        # apt writes the colon after a version's epoch as %3a in the file name. In a URL, %3a would be decoded and the
+        # file would not be found, so remove the epoch from the name.
         if [[ $name == *%3a* ]]; then mv "$file" "${file%/*}/${name%%_*}_${name#*%3a}"; fi
     done
     mv "$root"/var/cache/apt/archives/*.deb "$repository"
@@ -68,7 +69,7 @@ download_closure() {
     done
 }
 
-# Repacks a package without compression, because decompressing xz on many hosts would take most of the installation time.
+# Repacks a package without compression. Otherwise, hosts would spend most of the installation time decompressing xz.
 decompress_package() (
     cd "$STATE/building" || exit 1
     dpkg-deb --fsys-tarfile "$1" >data.tar
@@ -83,7 +84,7 @@ build_fixture() {
     architecture=$(dpkg --print-architecture)
     remove_tree "$tree"
     mkdir -p "$tree"
-    # Metapackages have no content.
+    # A metapackage such as default-jre has no files, and therefore no directory root/.
     if [[ -d $HERE/fixtures/$name/root ]]; then
         cp --recursive --no-dereference --preserve=mode "$HERE/fixtures/$name/root/." "$tree/"
         install -D -t "$tree/usr/share/$name/fixture" "$HERE/fixtures/shared/fake-api"
@@ -91,7 +92,7 @@ build_fixture() {
     cp --recursive --preserve=mode "$HERE/fixtures/$name/DEBIAN" "$tree/"
     while IFS= read -r -d '' file; do
         sed -i "s/@VERSION@/$version/g; s/@ARCHITECTURE@/$architecture/g" "$file"
-        # Sets the modes, because the umask of the checkout may differ.
+        # Set fixed modes, because the modes in the checkout depend on the user's umask.
         if [[ -x $file ]]; then chmod 0755 "$file"; else chmod 0644 "$file"; fi
     done < <(find "$tree" -type f -print0)
     find "$tree" -type d -exec chmod 0755 {} +

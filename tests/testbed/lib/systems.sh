@@ -1,12 +1,15 @@
 # shellcheck shell=bash
-# Builds the systems that hosts can have instead of the base.
+# Builds the operating systems that a host can run instead of the base (Debian 12). A system is either another Debian
+# release, or an overlay layer on top of a parent system.
 #
-#   $STATE/systems/NAME/   stamp (checksum of the inputs), and either layer (changes to the parent system), or base and
-#                          repo (another Debian release)
+# $STATE/systems/NAME/ contains:
+#   stamp        checksum of the build inputs
+#   layer        for a layer: the changes to the parent system
+#   base, repo   for a Debian release: the root file system and the package repository
 
 readonly SYSTEMS=(debian11 debian12 debian13 java rocky9 centos7 fedora41 photon5 opensuse15)
 
-# Prints the packages that hosts of another Debian release can install.
+# Prints the packages to offer in the repository of a Debian release other than the base.
 packages_of_system() {
     case $1 in
         debian-sid) echo dnf5 rpm createrepo-c gnupg file python3 ;;
@@ -40,7 +43,7 @@ require_system() {
     [[ $1 =~ ^[a-z0-9]+$ && " ${SYSTEMS[*]} " == *" $1 "* ]] || fail "unknown system '$1': expected one of ${SYSTEMS[*]}"
 }
 
-# Prints the lower directories of an overlay, topmost first.
+# Prints the directories that make up a system, in the format of the overlay option `lowerdir`: topmost first.
 layers_of_system() {
     case $1 in
         debian12) printf '%s' "$STATE/base" ;;
@@ -97,12 +100,13 @@ ensure_system() {
     say "$system: built in $((SECONDS - began)) s"
 }
 
-# Runs the scripts of a system in one shell, in an overlay over its parent. The upper directory becomes the layer.
+# Builds the layer of a system. Mounts an overlay on top of the parent system, and runs the system's scripts there in
+# one shell. The upper directory of the overlay collects the changes and becomes the layer.
 build_layer() {
     local system=$1 parent=$2 directory=$STATE/systems/$1
     mkdir "$directory/layer" "$directory/work" "$directory/root"
-    # With `volatile`, dpkg and rpm do not wait for the disk. The namespaces ensure that no mount or process outlives
-    # the build.
+    # The mount option `volatile` disables syncing, so dpkg and rpm do not wait for the disk. The namespaces ensure that
+    # no mount or process outlives the build.
     # shellcheck disable=SC2016
     logged unshare --mount --net --pid --fork --kill-child sh -ec '
         root=$0/root

@@ -1,4 +1,7 @@
-"""A fake Heat API on the loopback interface with at most one stack. Prints its port, then each request that changes the stack."""
+"""A fake OpenStack Heat API on the loopback interface. Holds at most one stack.
+
+Prints its port, and then one line for each request that changes the stack.
+"""
 import json
 from http.server import BaseHTTPRequestHandler, HTTPServer
 

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Installs the tools of `cargo test --test machines` into target/machine-tools. Needs root and Debian 12.
-# cloud-init is only unpacked, so it never becomes a service of this machine.
+# Installs the tools that `cargo test --test machines` needs into target/machine-tools. Needs root and Debian 12. The
+# cloud-init package is only unpacked, because installing it would add its services to this machine.
 #
 # usage: tools.sh [--aws]    --aws adds Terraform's AWS provider (300 MB) from conda-forge
 set -euo pipefail

@@ -1,4 +1,4 @@
-"""Validates templates with the engine of Heat, and prints one line for each.
+"""Validates templates with the OpenStack Heat engine, and prints one line of result per template.
 
 No cloud is involved: all services count as available, and names of images, flavors and networks are not looked up.
 """

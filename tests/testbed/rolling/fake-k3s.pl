@@ -1,5 +1,6 @@
 #!/usr/bin/perl
-# A fake k3s. The server creates a random token, and adds each agent that sends this token to /run/fake-k3s-nodes.
+# A fake k3s server and agent. The server creates a random token. When an agent sends this token, the server appends the
+# agent's address to /run/fake-k3s-nodes.
 use strict;
 use IO::Socket::INET;
 

@@ -38,7 +38,7 @@ echo "%dist $dist" >/etc/rpm/macros.dist
 printf 'enable %s\n' ssh.service cron.service 'dbus.*' >/usr/lib/systemd/system-preset/90-default.preset
 echo 'disable *' >/usr/lib/systemd/system-preset/99-default-disable.preset
 
-# Build a release package, from which dnf reads $releasever.
+# dnf reads $releasever from the distribution's release package, so build and register such a package.
 cd /tmp || exit
 cat >release.spec <<END
 Name: $id-release

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016
-# Builds the packages that rpm hosts can install. All are signed later, unless their names start with `unsigned-`.
+# Builds the packages that rpm hosts can install. rpm-repository.sh then signs all except those named `unsigned-*`.
 
 cd /tmp || exit
 
@@ -7,7 +7,7 @@ build() {
     rpmbuild -bb --quiet --define '_topdir /tmp' "$@"
 }
 
-# A daemon with a user, configuration files, a unit and scriptlets, packaged as Fedora does.
+# A daemon package in Fedora's style, with a user, configuration files, a unit and scriptlets.
 cat >httpd-like.spec <<'EOF'
 Name: httpd-like
 Version: %{v}
@@ -129,8 +129,8 @@ small locked-like 1.0 1 'BuildArch: noarch'
 small locked-like 2.0 1 'BuildArch: noarch'
 small unsigned-like 1.0 1 'BuildArch: noarch'
 
-# Packages for tests that kill a transaction. The package scripts leave marker files, and pause so that a test can kill
-# them while they run.
+# Packages for tests that kill an rpm transaction midway. The scriptlets write marker files that show how far the
+# transaction got. They also sleep, to give the test time to kill it.
 for v in 1.0 2.0; do
     small victim-data $v 1 'BuildArch: noarch' $'%pretrans\n: >/run/victim-busy\n%postun\n[ $1 -ne 0 ] || rm -f /run/victim-busy' \
         "head -c 12000000 /dev/zero | split -b 100000 - %{buildroot}/usr/share/victim-data/$v-"

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# Builds the layer that all rpm systems share: Debian's rpm and dnf, a signing key, and a database of installed packages.
+# Builds the layer that the rpm systems share: Debian's rpm and dnf, a signing key, and a database of installed
+# packages.
 
 if [[ $SYSTEM == rpm-sid ]]; then
     apt-get install --assume-yes --no-install-recommends dnf5 rpm createrepo-c gnupg file python3
@@ -34,7 +35,8 @@ gpg --batch --quiet --passphrase '' --quick-generate-key 'testbed <testbed@examp
 gpg --armor --export testbed >/etc/pki/rpm-gpg/RPM-GPG-KEY-testbed
 gpgconf --kill all
 
-# Registers each Debian package with rpm, so that requirements are met and the database has a realistic size.
+# Add each installed Debian package to the rpm database. rpm then finds dependencies such as /bin/sh, and the database
+# has a realistic size.
 cd /tmp || exit
 python3 - >system.spec <<'END'
 import os, subprocess

@@ -1,4 +1,4 @@
-# A module that creates no machine, and returns its input as the address.
+# A fake machine module: creates no machine, and returns the variable `input` as the machine's address.
 variable "input" {}
 variable "triggers_replace" {}
 
