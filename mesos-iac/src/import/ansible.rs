@@ -300,13 +300,13 @@ impl<'a> Importer<'a> {
 
     fn generate_value_code(&mut self, setting: &Setting<'_>) -> String {
         let Variable { value, at, .. } = setting.variable;
-        let place = format!("{} at {}:{}", setting.name, at.file, at.line);
+        let origin = format!("{} at {}:{}", setting.name, at.file, at.line);
         let code = match self.site.type_of(&setting.name) {
             Some(AttributeType::Bool | AttributeType::Number) => return value.to_json().to_string(),
             Some(AttributeType::Secret) => {
                 let create = || {
                     self.program
-                        .add_secret(&setting.name, &format!("the value of {place}"))
+                        .add_secret(&setting.name, &format!("the value of {origin}"))
                         .code
                         .to_string()
                 };
@@ -317,7 +317,7 @@ impl<'a> Importer<'a> {
         };
         if let Some(difference) = value.difference() {
             self.program
-                .add_todo(format!("review {place}, which keeps its spelling: {difference}"));
+                .add_todo(format!("review {origin}, which keeps its spelling: {difference}"));
         }
         code
     }

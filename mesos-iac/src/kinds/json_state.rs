@@ -521,8 +521,8 @@ mod tests {
                 "secrets": { "a": { "source": "x" } },
             })
         );
-        let told = differences(&desired, &current);
-        assert!(told.iter().any(|line| line.starts_with("secrets.b: ")), "{told:?}");
+        let lines = differences(&desired, &current);
+        assert!(lines.iter().any(|line| line.starts_with("secrets.b: ")), "{lines:?}");
     }
 
     #[test]

@@ -152,15 +152,15 @@ pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentVi
         Problem::new(Code::UnplaceableWorkload, format!("{}: {message}", requirements.label))
             .at("declared", requirements.location.clone())
     };
-    if let Some(near) = &placement.nearest {
+    if let Some(nearest) = &placement.nearest {
         let message = match agents.len() {
             1 => "the only declared Mesos agent does not satisfy the constraints".to_owned(),
             count => format!("none of the {count} declared Mesos agents satisfies the constraints"),
         };
         return Some(problem(message).hint(format!(
             "change either the constraints or the attributes of a Mesos agent; closest match: {} ({})",
-            near.host,
-            near.lacks.join(", ")
+            nearest.host,
+            nearest.lacks.join(", ")
         )));
     }
     if let Some((host, shortages)) =
@@ -179,8 +179,8 @@ pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentVi
             shortages.join(", ")
         )));
     }
-    let (room, constraint) = placement.room.zip(placement.bound_by.as_ref())?;
-    if requirements.instances <= room {
+    let (max_instances, constraint) = placement.room.zip(placement.bound_by.as_ref())?;
+    if requirements.instances <= max_instances {
         return None;
     }
     let reason = match constraint.field() {
@@ -194,7 +194,7 @@ pub(super) fn check_placement(requirements: &Requirements<'_>, agents: &[AgentVi
         ),
     };
     let message = format!(
-        "{} instances are requested, but `{constraint}` allows only {room}",
+        "{} instances are requested, but `{constraint}` allows only {max_instances}",
         requirements.instances
     );
     Some(problem(message).hint(format!("request fewer instances, or relax `{constraint}`; {reason}")))

@@ -139,10 +139,10 @@ fn field_by_either_name<'n>(node: &'n Node, names: [&str; 2]) -> Option<&'n Node
 /// Returns the cluster type that the `map` file assigns to the specification file `spec`. This is the `type` field of
 /// the entry whose `path` matches `spec`. Returns `None` unless exactly one entry matches.
 fn find_cluster_type<'n>(entries: &[&'n Node], spec: &SourceFile) -> Option<&'n Node> {
-    let fits = |path: String| Path::new(&path).ends_with(&spec.name) || Path::new(&spec.name).ends_with(&path);
+    let matches_spec = |path: String| Path::new(&path).ends_with(&spec.name) || Path::new(&spec.name).ends_with(&path);
     let mut matching = entries
         .iter()
-        .filter(|entry| entry.get("path").and_then(Node::text).is_some_and(fits));
+        .filter(|entry| entry.get("path").and_then(Node::text).is_some_and(matches_spec));
     let entry = matching.next().filter(|_| matching.next().is_none())?;
     entry.get("path")?.mark_converted();
     entry.get("type")

@@ -378,17 +378,17 @@ fn convert_constraint(node: &Node) -> Option<Built<Constraint>> {
 
 fn convert_health_check(node: &Node) -> Option<Built<HealthCheck>> {
     node.fields()?;
-    let with = |protocol: Built<HealthProtocol>| built!(HealthCheck::new(protocol));
+    let check_for = |protocol: Built<HealthProtocol>| built!(HealthCheck::new(protocol));
     let mut check = match node.read_field::<String>("protocol").as_deref().unwrap_or("HTTP") {
         "COMMAND" => built!(HealthCheck::command(
             node.get("command")?.read_field::<String>("value")?
         )),
         "TCP" => built!(HealthCheck::tcp()),
-        "HTTP" => with(built!(HealthProtocol::Http)),
-        "HTTPS" => with(built!(HealthProtocol::Https)),
-        "MESOS_HTTP" => with(built!(HealthProtocol::MesosHttp)),
-        "MESOS_HTTPS" => with(built!(HealthProtocol::MesosHttps)),
-        "MESOS_TCP" => with(built!(HealthProtocol::MesosTcp)),
+        "HTTP" => check_for(built!(HealthProtocol::Http)),
+        "HTTPS" => check_for(built!(HealthProtocol::Https)),
+        "MESOS_HTTP" => check_for(built!(HealthProtocol::MesosHttp)),
+        "MESOS_HTTPS" => check_for(built!(HealthProtocol::MesosHttps)),
+        "MESOS_TCP" => check_for(built!(HealthProtocol::MesosTcp)),
         _ => return None,
     };
     optional! {

@@ -96,12 +96,15 @@ fn exclude_replaced_files(nodes: &mut [NodeFile<'_>]) {
 /// Returns whether `file` is an attribute table, whose header has the column `target`. A host table has the column
 /// `name` instead.
 fn is_attribute_table(file: &SourceFile) -> bool {
-    let has = |line: &str, column: &str| {
+    let has_column = |line: &str, column: &str| {
         line.split([',', ';', '\t'])
             .any(|cell| cell.trim_matches(['"', ' ']).eq_ignore_ascii_case(column))
     };
-    let header = file.text.lines().find(|line| has(line, "target") || has(line, "name"));
-    header.is_some_and(|line| has(line, "target"))
+    let header = file
+        .text
+        .lines()
+        .find(|line| has_column(line, "target") || has_column(line, "name"));
+    header.is_some_and(|line| has_column(line, "target"))
 }
 
 fn read_tables(tables: &[&SourceFile], program: &mut Program) -> Result<Database, Problems> {
@@ -146,7 +149,7 @@ fn replace_passwords_with_secrets(declaration: &mut Declaration, database: &mut 
         } else {
             format!("the secret in line {line}")
         };
-        let name = database.add_secret(path, format!("{part} of {path} at {}", declaration.place));
+        let name = database.add_secret(path, format!("{part} of {path} at {}", declaration.location));
         content.replace_range(range, &format!("&{name};"));
     }
     Ok(())
@@ -175,7 +178,7 @@ fn resolve_duplicates(declarations: &mut [&mut Declaration]) {
         while let Some(later) = group.pop() {
             for earlier in group.iter_mut().filter(|earlier| earlier.spec != later.spec) {
                 match later.conds.is_empty() {
-                    true => earlier.problem = Some(format!("{} overrides this {kind}", later.place)),
+                    true => earlier.problem = Some(format!("{} overrides this {kind}", later.location)),
                     false => earlier.overridden_by.push(later.conds.clone()),
                 }
             }
@@ -241,14 +244,14 @@ fn resolve_resource_for_host(
     {
         return Err(CondError::unsupported("a test of a secret"));
     }
-    let holds = |conds: &[Cond]| {
+    let all_true = |conds: &[Cond]| {
         conds.iter().try_fold(true, |all, cond| {
             Ok(all && cond.evaluate(|name| database.attribute_value_for_condition(host, name))?)
         })
     };
-    let mut applies = holds(&declaration.conds)?;
+    let mut applies = all_true(&declaration.conds)?;
     for conds in &declaration.overridden_by {
-        applies = applies && !holds(conds)?;
+        applies = applies && !all_true(conds)?;
     }
     let mut spec = declaration.spec.clone();
     if let ResourceSpec::File(FileSpec {
@@ -267,12 +270,12 @@ fn resolve_resource_for_host(
 fn add_roles_to_program(nodes: &[NodeFile<'_>], database: &Database, program: &mut Program) {
     let mut type_names = BTreeSet::new();
     for node in nodes {
-        let carried: Vec<_> = node
+        let converted: Vec<_> = node
             .declarations
             .iter()
             .filter(|declaration| declaration.problem.is_none())
             .collect();
-        for declaration in &carried {
+        for declaration in &converted {
             if let Some((file, line)) = nodes.iter().find_map(|node| {
                 Some((
                     &node.file.name,
@@ -285,14 +288,14 @@ fn add_roles_to_program(nodes: &[NodeFile<'_>], database: &Database, program: &m
                 ));
             }
         }
-        if carried.is_empty() {
+        if converted.is_empty() {
             continue;
         }
         let name = make_unique_name(&to_identifier(&node.lowercase_file_stem(), "-"), |name| {
             type_names.contains(&role_type_name(name))
         });
         let role = role_type_name(&name);
-        let body = indent(&indent(&(generate_role_body(&carried, &database.site) + "\nOk(())")));
+        let body = indent(&indent(&(generate_role_body(&converted, &database.site) + "\nOk(())")));
         program.declarations.extend([
             format!("#[derive(Role, Clone)]\n#[role(name = {name:?})]\nstruct {role};"),
             format!("impl Declares for {role} {{\n    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {{\n{body}\n    }}\n}}"),

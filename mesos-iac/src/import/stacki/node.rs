@@ -171,12 +171,12 @@ impl<'a> NodeFile<'a> {
         scope: ScopeConditions,
         problem: Option<String>,
     ) {
-        let place = format!("{}:{}", self.file.name, self.line_number_at(range.start));
+        let location = format!("{}:{}", self.file.name, self.line_number_at(range.start));
         let problem = scope.clone().err().or(problem);
         self.declarations.push(Declaration {
             spec,
             range,
-            place,
+            location,
             conds: scope.unwrap_or_default(),
             overridden_by: Vec::new(),
             problem,

@@ -138,7 +138,7 @@ pub(super) fn generate_role_body(declarations: &[&Declaration], site: &Site) -> 
         selected
             .flat_map(|declaration| {
                 [
-                    format_as_comment(&format!("From {}", declaration.place)),
+                    format_as_comment(&format!("From {}", declaration.location)),
                     declaration.generate_statement(site),
                 ]
             })
@@ -162,7 +162,7 @@ pub(super) struct Declaration {
     pub(super) spec: ResourceSpec,
     pub(super) range: Range<usize>,
     /// Location of the declaration, as `FILE:LINE`.
-    pub(super) place: String,
+    pub(super) location: String,
     /// Conditions that must all be true for a host to get the resource.
     pub(super) conds: Vec<Cond>,
     /// Conditions of the later declarations of the same resource, one list per declaration. If a host meets every

@@ -151,13 +151,13 @@ fn read_word(word: &str, release: Release) -> Result<Token> {
             .map_err(|_| CondError::unsupported(format!("the dot in `{word}`")))?;
         return Ok(Token::Constant(Value::Float(number)));
     }
-    if let Ok(truth) = word.to_lowercase().parse() {
+    if let Ok(boolean) = word.to_lowercase().parse() {
         // Rocks evaluates conditions with Python 2, where `True` and `False` are ordinary names, not keywords. Rocks
         // looks up every name as a host attribute. No attribute is named `True` or `False`, so both evaluate to `None`.
         return Ok(Token::Constant(if release == Release::Rocks {
             Value::None
         } else {
-            Value::Bool(truth)
+            Value::Bool(boolean)
         }));
     }
     if word.starts_with(|c: char| c.is_ascii_digit()) {

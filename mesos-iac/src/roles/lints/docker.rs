@@ -56,7 +56,7 @@ fn check_other_args_variable(cx: &LintCx<'_>, host: &LintHost<'_>) {
     };
     let is_enterprise_linux = matches!(os.id.as_str(), "centos" | "rhel" | "ol" | "scientific" | "amzn");
     // Enterprise Linux 6 reads `other_args`, so do not warn about this variable if the host might run that release.
-    let may_be_6 =
+    let may_be_el6 =
         is_enterprise_linux && release::parse_os_version(os).is_none_or(|(major, _)| major == 6 || os.id == "amzn");
     // Do not warn if another declared file, such as a systemd unit, mentions `other_args`, because that file may use
     // the variable.
@@ -65,7 +65,8 @@ fn check_other_args_variable(cx: &LintCx<'_>, host: &LintHost<'_>) {
             .iter()
             .any(|other| other.path != PATH && other.text.contains("other_args"))
     };
-    if !may_be_6 && parse_variables(&file.text).any(|variable| variable.name == "other_args") && !is_read_elsewhere() {
+    if !may_be_el6 && parse_variables(&file.text).any(|variable| variable.name == "other_args") && !is_read_elsewhere()
+    {
         let message = format!(
             "`other_args` in {PATH} has no effect on {os}: only the start script of Enterprise Linux 6 reads it"
         );

@@ -44,11 +44,11 @@ fn check_unquoted_variables(cx: &LintCx<'_>) {
 /// Returns whether a systemd unit in the definition loads the file with `EnvironmentFile`. Unquoted values are harmless
 /// in that case, because systemd does not run the file as shell code.
 fn is_read_by_systemd(host: &LintHost<'_>, file: &RenderedFile<'_>) -> bool {
-    let reads = |value: &str| value.trim_start_matches('-') == file.path;
+    let names_file = |value: &str| value.trim_start_matches('-') == file.path;
     read_units(host).iter().any(|unit| {
         unit.service_lines("EnvironmentFile")
             .iter()
-            .any(|line| reads(&line.value))
+            .any(|line| names_file(&line.value))
     })
 }
 

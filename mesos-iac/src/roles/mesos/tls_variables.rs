@@ -62,8 +62,8 @@ pub(super) fn full_variable_name(name: &str, version: Version) -> String {
 /// Returns whether `version` reads, deprecates or ignores a TLS variable. Returns `None` if the variable is not a TLS
 /// variable of Mesos.
 pub(in crate::roles) fn tls_variable_support(variable_name: &str, version: Version) -> Option<TlsVariableSupport> {
-    let long = variable_name.strip_prefix("LIBPROCESS_SSL_");
-    let name = long.or_else(|| variable_name.strip_prefix("SSL_"))?;
+    let libprocess_name = variable_name.strip_prefix("LIBPROCESS_SSL_");
+    let name = libprocess_name.or_else(|| variable_name.strip_prefix("SSL_"))?;
     let newest = RENAMED_VARIABLES
         .iter()
         .find(|(older, _)| *older == name)
@@ -75,8 +75,8 @@ pub(in crate::roles) fn tls_variable_support(variable_name: &str, version: Versi
     // Other programs also use variables that start with `SSL_`. Such a variable may belong to another program if Mesos
     // does not know its name, or if it is `SSL_CERT_FILE`, which OpenSSL reads too.
     let is_foreign = !is_known || name == "CERT_FILE";
-    let is_old_prefix = long.is_none() && version >= Version::new(1, 0, 0);
-    if long.is_none() && is_foreign && (is_old_prefix || !is_known || version < FIRST_VERSION_WITH_TLS) {
+    let is_old_prefix = libprocess_name.is_none() && version >= Version::new(1, 0, 0);
+    if libprocess_name.is_none() && is_foreign && (is_old_prefix || !is_known || version < FIRST_VERSION_WITH_TLS) {
         return None;
     }
     if version < FIRST_VERSION_WITH_TLS || !is_known {
@@ -85,7 +85,9 @@ pub(in crate::roles) fn tls_variable_support(variable_name: &str, version: Versi
     let expected = full_variable_name(newest, version);
     Some(if expected == variable_name {
         TlsVariableSupport::Reads
-    } else if (long.is_some() && version < Version::new(1, 0, 0)) || (is_newer && version < Version::new(1, 10, 0)) {
+    } else if (libprocess_name.is_some() && version < Version::new(1, 0, 0))
+        || (is_newer && version < Version::new(1, 10, 0))
+    {
         TlsVariableSupport::Ignored(Some(expected))
     } else {
         TlsVariableSupport::Deprecated(expected)

@@ -319,8 +319,10 @@ impl ZooKeeper {
             }
         }
         for pair in servers.windows(2) {
-            let [(one, server), (other, same)] = pair else { continue };
-            if server.id == same.id {
+            let [(one, server), (other, other_server)] = pair else {
+                continue;
+            };
+            if server.id == other_server.id {
                 let message = format!(
                     "duplicate ZooKeeper ID {} of {} and {}",
                     server.id,

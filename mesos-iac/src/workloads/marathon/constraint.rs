@@ -345,12 +345,13 @@ mod tests {
 
     #[test]
     fn constraint_support_depends_on_version() {
-        let lacks = |constraint: &Constraint, minor| constraint.unsupported_part(Version::new(1, minor, 0)).is_some();
+        let is_unsupported =
+            |constraint: &Constraint, minor| constraint.unsupported_part(Version::new(1, minor, 0)).is_some();
         let max = Constraint::max_per("rack", 2);
-        assert!(lacks(&max, 1) && !lacks(&max, 2));
+        assert!(is_unsupported(&max, 1) && !is_unsupported(&max, 2));
         let is = Constraint::is("rack", "r1");
-        assert!(lacks(&is, 5) && !lacks(&is, 6));
+        assert!(is_unsupported(&is, 5) && !is_unsupported(&is, 6));
         let zone = Constraint::unique("@zone");
-        assert!(lacks(&zone, 5) && !lacks(&zone, 6));
+        assert!(is_unsupported(&zone, 5) && !is_unsupported(&zone, 6));
     }
 }

@@ -108,11 +108,11 @@ pub fn placement(constraints: &[Constraint], agents: &[AgentView]) -> Placement 
             Operator::GroupBy => number().filter(|groups| values < *groups).map(|_| 1),
             _ => None,
         };
-        let room = per_value.map(|per_value| per_value.saturating_mul(values));
-        if let Some(room) = room
-            && placement.room.is_none_or(|minimum| room < minimum)
+        let limit = per_value.map(|per_value| per_value.saturating_mul(values));
+        if let Some(limit) = limit
+            && placement.room.is_none_or(|minimum| limit < minimum)
         {
-            (placement.room, placement.bound_by) = (Some(room), Some(constraint.clone()));
+            (placement.room, placement.bound_by) = (Some(limit), Some(constraint.clone()));
         }
     }
     placement
@@ -212,27 +212,27 @@ mod tests {
 
     #[test]
     fn instance_limit_depends_on_matching_agents() {
-        let room = |constraints: &[Constraint]| placement(constraints, &sample_agents()).room;
-        assert_eq!(room(&[Constraint::unique("rack")]), Some(2));
+        let instance_limit = |constraints: &[Constraint]| placement(constraints, &sample_agents()).room;
+        assert_eq!(instance_limit(&[Constraint::unique("rack")]), Some(2));
         assert_eq!(
-            room(&[Constraint::max_per("rack", 3), Constraint::unique("hostname")]),
+            instance_limit(&[Constraint::max_per("rack", 3), Constraint::unique("hostname")]),
             Some(3)
         );
         assert_eq!(
-            room(&[Constraint::max_per("rack", 3), Constraint::cluster("rack", "r1")]),
+            instance_limit(&[Constraint::max_per("rack", 3), Constraint::cluster("rack", "r1")]),
             Some(3)
         );
-        assert_eq!(room(&[Constraint::cluster("rack", "r1")]), None);
-        assert_eq!(room(&[Constraint::group_by("rack", 2)]), None);
-        assert_eq!(room(&[Constraint::group_by("rack", 3)]), Some(2));
+        assert_eq!(instance_limit(&[Constraint::cluster("rack", "r1")]), None);
+        assert_eq!(instance_limit(&[Constraint::group_by("rack", 2)]), None);
+        assert_eq!(instance_limit(&[Constraint::group_by("rack", 3)]), Some(2));
     }
 
     #[test]
     fn nearest_agent_violates_the_fewest_constraints() {
         let constraints = [Constraint::cluster("rack", "r2"), Constraint::is("level", "10")];
-        let near = placement(&constraints, &sample_agents()).nearest.unwrap();
-        assert_eq!((near.host.as_str(), near.lacks.len()), ("a-0", 1));
-        assert_eq!(near.lacks, ["rack is `r1`, not `r2`"]);
+        let nearest = placement(&constraints, &sample_agents()).nearest.unwrap();
+        assert_eq!((nearest.host.as_str(), nearest.lacks.len()), ("a-0", 1));
+        assert_eq!(nearest.lacks, ["rack is `r1`, not `r2`"]);
     }
 
     #[test]
